@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "conclave/base/base64.h"
 #include "conclave/base/bytes.h"
 #include "conclave/cli/format/endpoint_rows.h"
 #include "conclave/cli/format/json_text.h"

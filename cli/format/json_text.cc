@@ -4,6 +4,7 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include "conclave/base/base64.h"
 #include "conclave/base/bytes.h"
 #include "conclave/cli/format/text.h"
 

@@ -142,23 +142,6 @@ std::string json_quoted(std::string_view text) {
   return out + '"';
 }
 
-std::string base64(std::string_view bytes) {
-  constexpr char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t at = 0; at < bytes.size(); at += 3) {
-    std::uint32_t group = 0;
-    const std::size_t present = std::min<std::size_t>(3, bytes.size() - at);
-    for (std::size_t i = 0; i < 3; ++i) {
-      group = (group << 8) | (i < present ? static_cast<unsigned char>(bytes[at + i]) : 0);
-    }
-    for (std::size_t i = 0; i < 4; ++i) {
-      out += i <= present ? letters[(group >> (18 - 6 * i)) & 0x3f] : '=';
-    }
-  }
-  return out;
-}
-
 std::string hex_bytes(std::string_view bytes) {
   std::string out;
   for (const char byte : bytes) append_hex_byte(out, byte);

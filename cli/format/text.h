@@ -13,7 +13,6 @@ namespace conclave::cli {
 
 // A string within double quotes with Go's escapes (%q): what is not printable UTF-8 as \xNN.
 std::string go_quoted(std::string_view text);
-std::string base64(std::string_view bytes);
 // A JSON string within double quotes, as Go writes it (& < > escaped; broken UTF-8 replaced).
 std::string json_quoted(std::string_view text);
 // "\x61\x62"

@@ -20,6 +20,7 @@
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
 
+#include "conclave/base/base64.h"
 #include "conclave/server/flag_values.h"
 
 namespace conclave::server {
@@ -49,46 +50,6 @@ std::optional<Method> method_of(const std::string& name) {
   if (bits == "384") return Method{name, family->second, EVP_sha384(), 48};
   if (bits == "512") return Method{name, family->second, EVP_sha512(), 66};
   return std::nullopt;
-}
-
-std::string base64url(std::string_view bytes) {
-  constexpr std::string_view kDigits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string text;
-  std::uint32_t bits = 0;
-  int count = 0;
-  for (const char byte : bytes) {
-    bits = bits << 8 | static_cast<unsigned char>(byte);
-    for (count += 8; count >= 6; count -= 6) text += kDigits[bits >> (count - 6) & 63];
-  }
-  if (count > 0) text += kDigits[bits << (6 - count) & 63];
-  return text;
-}
-
-std::optional<std::string> from_base64url(std::string_view text) {
-  std::string bytes;
-  std::uint32_t bits = 0;
-  int count = 0;
-  for (const char digit : text) {
-    std::uint32_t value = 0;
-    if (digit >= 'A' && digit <= 'Z') {
-      value = static_cast<std::uint32_t>(digit - 'A');
-    } else if (digit >= 'a' && digit <= 'z') {
-      value = static_cast<std::uint32_t>(digit - 'a') + 26;
-    } else if (digit >= '0' && digit <= '9') {
-      value = static_cast<std::uint32_t>(digit - '0') + 52;
-    } else if (digit == '-' || digit == '_') {
-      value = digit == '-' ? 62 : 63;
-    } else {
-      return std::nullopt;
-    }
-    bits = bits << 6 | value;
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    bytes += static_cast<char>(bits >> count & 255);
-  }
-  return bytes;
 }
 
 const unsigned char* data_of(std::string_view bytes) {

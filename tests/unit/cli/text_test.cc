@@ -10,14 +10,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Text, Base64) {
-  EXPECT_EQ(base64(""), "");
-  EXPECT_EQ(base64("a"), "YQ==");
-  EXPECT_EQ(base64("ab"), "YWI=");
-  EXPECT_EQ(base64("abc"), "YWJj");
-  EXPECT_EQ(base64("\xff\xfe\xfd\xfc"), "//79/A==");
-}
-
 TEST(Text, GoQuoted) {
   EXPECT_EQ(go_quoted("a\"\\\n\t\x01\x7f"), R"("a\"\\\n\t\x01\x7f")");
   EXPECT_EQ(go_quoted("h\xc3\xa9\xc3"), "\"h\xc3\xa9\\xc3\"");
