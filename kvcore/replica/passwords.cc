@@ -1,10 +1,24 @@
 #include "conclave/replica/passwords.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "conclave/base/base64.h"
 
 namespace conclave::replica {
 
 using api::Refusal;
+
+std::optional<std::string> decode_password_hash(const std::string& text) {
+  constexpr std::size_t kBcryptBytes = 60;
+  std::optional<std::string> hash = from_base64(text);
+  if (!hash || hash->empty()) return hash;
+  const bool is_printable =
+      std::ranges::all_of(*hash, [](char each) { return each > ' ' && each <= '~'; });
+  if (!is_printable || hash->size() != kBcryptBytes || !hash->starts_with("$2"))
+    return std::nullopt;
+  return hash;
+}
 
 void Passwords::check(RequestId id, const api::AuthenticateCall& call, Instant now) {
   const auth::Accounts& accounts = core_.state.accounts();

@@ -11,6 +11,10 @@
 
 namespace conclave::replica {
 
+// Decodes the hash of a password as a client sends it: bcrypt's text, in base64. Returns "" for "",
+// and nothing for any other text, which would lock its user out or name a weaker method.
+std::optional<std::string> decode_password_hash(const std::string& text);
+
 // Handles the calls that carry a password. Hashing a password is slow by design, so another thread
 // does it, and the call is proposed afterwards, with the hash in place of the password.
 class Passwords {

@@ -227,9 +227,12 @@ struct Replica::Submission {
   std::optional<Refusal> operator()(const api::UserChangePasswordCall& call) {
     Proposal proposal;
     proposal.mutable_user_change_password()->set_name(call.request->name());
-    // As in etcd, a user with an empty password cannot log in.
-    if (call.request->password().empty()) return propose(call, std::move(proposal));
-    return hash(call, std::move(proposal));
+    if (!call.request->password().empty()) return hash(call, std::move(proposal));
+    // As in etcd, the client may send a hash instead. A user with neither cannot log in.
+    std::optional<std::string> given = decode_password_hash(call.request->hashedpassword());
+    if (!given) return Refusal::invalid_auth_management;
+    proposal.mutable_user_change_password()->set_hashedpassword(*std::move(given));
+    return propose(call, std::move(proposal));
   }
   std::optional<Refusal> operator()(const api::AuthEnableCall& call) {
     return propose_as(call, &Proposal::mutable_auth_enable);

@@ -104,6 +104,18 @@ TEST_P(UserTest, OnlyTheRightPasswordOpensAnAccount) {
             "UNKNOWN auth: authentication failed, password was given for no password user");
 }
 
+TEST_P(UserTest, ANewPasswordMayBeGivenAsItsHash) {
+  const std::string hash_of_b =
+      "JDJiJDA0JGpuYldJZG5Ra2tGYTlTYVRIbC8wRC5kSTgwVURqU1doTC5UUDhuMGszenFUUWU0TzlTMEJL";
+  enable();
+  EXPECT_EQ(
+      ask("root", "Auth/UserChangePassword", "name: 'ann' hashedPassword: '" + hash_of_b + "'"),
+      "ok");
+  EXPECT_NE(ask("root", "Auth/UserChangePassword", "name: 'ann' hashedPassword: '?'"), "ok");
+  EXPECT_NE(log_in("ann", "a"), "ok");
+  EXPECT_EQ(log_in("ann", "b"), "ok");
+}
+
 TEST_P(UserTest, ATokenEndsWithThePassword) {
   enable();
   EXPECT_EQ(ask("ann", "Auth/UserGet", "name: 'ann'"), "ok roles: \"dev\"");
