@@ -52,6 +52,13 @@ std::optional<Refusal> Proposals::refuse_for_growth() const {
   return std::nullopt;
 }
 
+// The store frees committed entries only. If the others alone fill the memory, the follower needs
+// the leader's next entries, which commit or replace them.
+bool Proposals::must_wait_for_store() const {
+  const raft::Log& log = core_.raft.log();
+  return refuse_for_growth() && log.committed() > log.compacted().index;
+}
+
 void Proposals::begin_to_lead() {
   forwarded_once_.clear();
   led_term_ = core_.raft.term();

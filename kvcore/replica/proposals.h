@@ -33,6 +33,8 @@ class Proposals {
   std::uint64_t next_sequence() const { return next_sequence_; }
   // Returns a refusal if uncommitted writes or the log take too much memory for more entries.
   std::optional<api::Refusal> refuse_for_growth() const;
+  // Whether a follower must take no entries until its store has caught up.
+  bool must_wait_for_store() const;
 
   // This member leads from now on.
   void begin_to_lead();

@@ -359,7 +359,7 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
     // A snapshot comes with its bytes; see snapshot_arrived().
     if (message->from != from || message->kind == raft::MessageKind::snapshot) return;
     // The store cannot keep up. The leader sends the entries again after its next heartbeats.
-    if (!message->entries.empty() && proposals_.refuse_for_growth()) return;
+    if (!message->entries.empty() && proposals_.must_wait_for_store()) return;
     leases_.note_leader_time(*message);
     elections_.note_leaving(*message);
     elections_.give_way(*message, now);

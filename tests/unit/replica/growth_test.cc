@@ -15,26 +15,32 @@ class GrowthTest : public OneOfThreeTest {
   void SetUp() override {
     Options options = options_of_first();
     options.max_uncommitted_bytes = kBytesMax;
+    options.kept_log_bytes = kBytesMax / 2;
     options.batch_bytes = kBytesMax / 4;
     start(std::move(options));
   }
 
-  // Leader 2 sends the next entry, a put of a KiB, and commits it.
-  void follow() {
+  struct Put {
+    raft::Term term = 2;
+    std::size_t bytes = 1024;
+    bool is_committed = true;
+  };
+  // Leader 2 sends the next entry.
+  void follow(const Put& put) {
     Proposal proposal;
     proposal.set_version(kProposalVersion);
     proposal.mutable_put()->set_key("k");
-    proposal.mutable_put()->set_value(std::string(1024, 'v'));
+    proposal.mutable_put()->set_value(std::string(put.bytes, 'v'));
     const raft::Log& log = replica_->raft().log();
     receive({.kind = raft::MessageKind::append,
              .from = 2,
-             .term = 2,
+             .term = put.term,
              .log_index = log.last_index(),
              .log_term = log.last_term(),
-             .entries = {{.term = 2,
+             .entries = {{.term = put.term,
                           .index = log.last_index() + 1,
                           .payload = proposal.SerializeAsString()}},
-             .commit = log.last_index() + 1},
+             .commit = log.last_index() + (put.is_committed ? 1 : 0)},
             kStart);
     process();
   }
@@ -64,12 +70,21 @@ class GrowthTest : public OneOfThreeTest {
 };
 
 TEST_F(GrowthTest, AFollowerTakesNoMoreEntriesThanMemoryAllows) {
-  for (int i = 0; i < 1000; ++i) follow();
+  for (int i = 0; i < 1000; ++i) follow({});
   EXPECT_LT(bytes_in_memory(), 4 * kBytesMax);
   const raft::Index before = replica_->state().applied_index();
   commit_all();
-  follow();
+  follow({});
   EXPECT_EQ(replica_->state().applied_index(), before + 1);
+}
+
+TEST_F(GrowthTest, AnUncommittedEntryThatFillsTheMemoryDoesNotBlockTheNextTerm) {
+  follow({});
+  const raft::Index before = replica_->state().applied_index();
+  follow({.bytes = 2 * kBytesMax, .is_committed = false});
+  commit_all();
+  follow({.term = 3});
+  EXPECT_EQ(replica_->state().applied_index(), before + 2);
 }
 
 }  // namespace
