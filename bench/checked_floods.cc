@@ -37,4 +37,21 @@ Result<Row> flood_of_ranges(Rig& rig, const FloodPlan& plan, CallSource& source,
   return flood_row(std::move(id), std::move(title), *outcome);
 }
 
+Result<std::vector<Row>> floods_of_puts_and_ranges(Rig& rig, int number,
+                                                   const std::string& setting) {
+  constexpr char kRangePrefix = 'r';
+  const std::string digits = std::to_string(number);
+  const auto parameter = [&](const char* name) { return rig.parameter("w" + digits + "-" + name); };
+  const std::int64_t keys = parameter("keys");
+  Result<Row> puts = flood_of_puts(rig, plan_of(100, 10, parameter("puts")), keys,
+                                   "W" + digits + "/put", setting + ", put, 100 clients");
+  if (!puts) return puts.error();
+  if (const Result<void> loaded = load(rig, kRangePrefix, keys); !loaded) return loaded.error();
+  RangeSource source(kRangePrefix, keys, rig.parameter("value-bytes"), /*serializable=*/false);
+  Result<Row> ranges = flood_of_ranges(rig, plan_of(1000, 50, parameter("ranges")), source,
+                                       "W" + digits + "/range", setting + ", range, 1000 clients");
+  if (!ranges) return ranges.error();
+  return std::vector<Row>{*std::move(puts), *std::move(ranges)};
+}
+
 }  // namespace conclave::bench

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "conclave/bench/flood.h"
 
@@ -18,5 +19,10 @@ Result<Row> flood_of_puts(Rig& rig, const FloodPlan& plan, std::int64_t keys, st
 // Reads that `source` chooses and checks.
 Result<Row> flood_of_ranges(Rig& rig, const FloodPlan& plan, CallSource& source, std::string id,
                             std::string title);
+
+// Puts of 100 clients as in W2, then ranges of 1000 as in W4, with the parameters of the workload
+// that has this number. `setting` begins the titles of both rows.
+Result<std::vector<Row>> floods_of_puts_and_ranges(Rig& rig, int number,
+                                                   const std::string& setting);
 
 }  // namespace conclave::bench

@@ -112,7 +112,7 @@ struct Connection::Callbacks {
 };
 
 Result<std::unique_ptr<Connection>> Connection::open(EventLoop& loop, std::uint16_t port,
-                                                     bool has_tls) {
+                                                     const Access& access) {
   const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) {
     return Error{Errc::io, std::string("no socket can be made: ") + std::strerror(errno)};
@@ -130,14 +130,19 @@ Result<std::unique_ptr<Connection>> Connection::open(EventLoop& loop, std::uint1
   }
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-  std::unique_ptr<Socket> begun = has_tls ? begin_tls(fd) : std::make_unique<Socket>(fd);
+  std::unique_ptr<Socket> begun = access.has_tls ? begin_tls(fd) : std::make_unique<Socket>(fd);
   if (begun == nullptr) return Error{Errc::unavailable, authority + " refuses TLS"};
   fcntl(fd, F_SETFL, O_NONBLOCK);
-  return std::unique_ptr<Connection>(new Connection(loop, std::move(begun), authority));
+  return std::unique_ptr<Connection>(
+      new Connection(loop, std::move(begun), authority, access.token));
 }
 
-Connection::Connection(EventLoop& loop, std::unique_ptr<Socket> socket, std::string authority)
-    : loop_(loop), socket_(std::move(socket)), authority_(std::move(authority)) {
+Connection::Connection(EventLoop& loop, std::unique_ptr<Socket> socket, std::string authority,
+                       std::string token)
+    : loop_(loop),
+      socket_(std::move(socket)),
+      authority_(std::move(authority)),
+      token_(std::move(token)) {
   nghttp2_session_callbacks* callbacks = nullptr;
   nghttp2_option* options = nullptr;
   CONCLAVE_CHECK(
@@ -223,12 +228,13 @@ void Connection::submit(std::string_view path, Stream* stream) {
                                 header(":path", path),
                                 header(":authority", authority_),
                                 header("content-type", "application/grpc"),
-                                header("te", "trailers")};
+                                header("te", "trailers"),
+                                header("token", token_)};
+  const std::size_t count = std::size(headers) - (token_.empty() ? 1 : 0);
   nghttp2_data_provider body{};
   body.source.ptr = stream;
   body.read_callback = Callbacks::read_body;
-  stream->id =
-      nghttp2_submit_request(session_, nullptr, headers, std::size(headers), &body, stream);
+  stream->id = nghttp2_submit_request(session_, nullptr, headers, count, &body, stream);
   CONCLAVE_CHECK(stream->id > 0, "HTTP/2 refuses one more stream");
   wake();
 }

@@ -21,6 +21,12 @@ struct Status {
   std::string_view message;
 };
 
+// How a client gets in.
+struct Access {
+  bool has_tls = false;
+  std::string token;  // empty: authentication is off
+};
+
 // Receives the answers to a call. Both functions may begin new calls on the same connection.
 class StreamHandler {
  public:
@@ -39,7 +45,7 @@ class Connection : private Pollable {
 
   // Connects to a port of this machine. Blocks until connected.
   static Result<std::unique_ptr<Connection>> open(EventLoop& loop, std::uint16_t port,
-                                                  bool has_tls = false);
+                                                  const Access& access = {});
   ~Connection() override;
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -58,7 +64,8 @@ class Connection : private Pollable {
  private:
   struct Callbacks;
 
-  Connection(EventLoop& loop, std::unique_ptr<Socket> socket, std::string authority);
+  Connection(EventLoop& loop, std::unique_ptr<Socket> socket, std::string authority,
+             std::string token);
 
   void on_ready(std::uint32_t events) override;
   void flush() override;
@@ -73,6 +80,7 @@ class Connection : private Pollable {
   EventLoop& loop_;
   const std::unique_ptr<Socket> socket_;
   const std::string authority_;
+  const std::string token_;
   nghttp2_session* session_ = nullptr;
   std::string held_;  // bytes of the session that the socket has not taken yet
   std::size_t held_sent_ = 0;

@@ -79,7 +79,7 @@ void Rig::aim_at(std::size_t member) {
 
 Result<void> Rig::connect(int count) {
   while (static_cast<int>(connections_.size()) < count) {
-    auto connection = Connection::open(loop_, server().port(), has_tls_);
+    auto connection = Connection::open(loop_, server().port(), access_);
     if (!connection) return connection.error();
     connections_.push_back(*std::move(connection));
   }
@@ -100,7 +100,7 @@ Result<std::string> Rig::call_encoded_at(std::size_t member, std::string_view pa
                                          const std::string& framed_request,
                                          std::chrono::seconds limit) {
   OneCall call;
-  const auto connection = Connection::open(loop_, servers_[member].port(), has_tls_);
+  const auto connection = Connection::open(loop_, servers_[member].port(), access_);
   if (!connection) return connection.error();
   (*connection)->unary(path, framed_request, call);
   loop_.run([&call] { return call.is_ended(); }, limit);

@@ -43,7 +43,9 @@ class Rig {
   // Chooses the member that later calls go to, and closes the connections to the former one.
   void aim_at(std::size_t member);
   // Later connections speak TLS.
-  void use_tls() { has_tls_ = true; }
+  void use_tls() { access_.has_tls = true; }
+  // Later connections send this token with each call.
+  void use_token(const std::string& token) { access_.token = token; }
   // Opens connections until there are `count`.
   Result<void> connect(int count);
   // Closes all connections. The handlers of open calls are not called.
@@ -89,7 +91,7 @@ class Rig {
   ServerCluster& servers_;
   const Parameters& parameters_;
   std::size_t aim_ = 0;
-  bool has_tls_ = false;
+  Access access_;
   EventLoop loop_;
   std::vector<std::unique_ptr<Connection>> connections_;
 };

@@ -1,6 +1,5 @@
 // W22: the floods of W2 and W4 over TLS.
 #include "conclave/bench/checked_floods.h"
-#include "conclave/bench/sources.h"
 #include "conclave/bench/workload.h"
 #include "conclave/tls/self_signed.h"
 
@@ -8,7 +7,6 @@ namespace conclave::bench {
 namespace {
 
 constexpr std::chrono::seconds kRestartLimit(60);
-constexpr char kReadPrefix = 'r';
 
 }  // namespace
 
@@ -24,17 +22,7 @@ Result<std::vector<Row>> run_over_tls(Rig& rig) {
   rig.use_tls();
   const Result<void> ready = rig.wait_until_serving(kRestartLimit);
   if (!ready) return ready.error();
-
-  const std::int64_t keys = rig.parameter("w22-keys");
-  Result<Row> puts = flood_of_puts(rig, plan_of(100, 10, rig.parameter("w22-puts")), keys,
-                                   "W22/put", "TLS, put, 100 clients");
-  if (!puts) return puts.error();
-  if (const Result<void> loaded = load(rig, kReadPrefix, keys); !loaded) return loaded.error();
-  RangeSource source(kReadPrefix, keys, rig.parameter("value-bytes"), /*serializable=*/false);
-  Result<Row> ranges = flood_of_ranges(rig, plan_of(1000, 50, rig.parameter("w22-ranges")), source,
-                                       "W22/range", "TLS, range, 1000 clients");
-  if (!ranges) return ranges.error();
-  return std::vector<Row>{*std::move(puts), *std::move(ranges)};
+  return floods_of_puts_and_ranges(rig, 22, "TLS");
 }
 
 }  // namespace conclave::bench

@@ -1,4 +1,4 @@
-// W6 to W8: delivery of events to watchers, the cost of watchers, and their effect on puts.
+// W6 to W8, W24: delivery of events, the cost of watchers, and their effect on puts.
 #include <algorithm>
 #include <cmath>
 
@@ -212,6 +212,35 @@ Result<std::vector<Row>> run_watch_catch_up(Rig& rig) {
        Better::lower}};
   add_usage(row, usage, 0, "");
   return std::vector<Row>{std::move(row)};
+}
+
+Result<std::vector<Row>> run_idle_watches(Rig& rig) {
+  constexpr std::int64_t kAtOnce =
+      100;  // more could overflow the server's queue of new connections
+  const std::int64_t count = rig.parameter("w24-connections");
+  Watchers watchers(rig);
+  const HangUp closes_first(rig);
+  for (int open = 1; open <= count; ++open) {
+    if (const Result<void> connected = rig.connect(open); !connected) return connected.error();
+    watchers.add_stream(static_cast<std::size_t>(open - 1), 1, watch_of_prefix('w'));
+    if (open % kAtOnce != 0 && open < count) continue;
+    const Result<void> created = watchers.wait_until_created(kCreateLimit);
+    if (!created) return created.error();
+  }
+  rig.loop().run([&] { return watchers.is_failed(); },
+                 std::chrono::seconds(rig.parameter("w24-idle-seconds")));
+  const Memory memory = memory_of(rig.server().pid());
+
+  // One event for each watcher shows that the server has kept them all.
+  PutSource source('w', 1, rig.parameter("value-bytes"), Order::ascending);
+  PacedPuts put(rig, source, {.per_second = 100, .limit = 1});
+  const HangUp closes_before_put(rig);
+  const Result<void> delivered = run_until(
+      rig, put, watchers, [&] { return put.is_finished() && watchers.events() == count; });
+  if (!delivered) return delivered.error();
+  return std::vector<Row>{{"W24",
+                           std::to_string(count) + " idle connections, a watch each",
+                           {{"resident", "MiB", memory.resident_mib, Better::lower}}}};
 }
 
 }  // namespace conclave::bench

@@ -23,6 +23,8 @@ constexpr Workload kWorkloads[] = {
     {"W18", "start after kill -9, and memory (W19)", "w18-", 2, run_restart},
     {"W20", "three members: puts and ranges", "w20-", kAnyNumber, run_three_members, 3},
     {"W22", "over TLS: puts and ranges", "w22-", kAnyNumber, run_over_tls},
+    {"W23", "with authentication: puts and ranges", "w23-", kAnyNumber, run_with_authentication},
+    {"W24", "memory for idle connections with a watch each", "w24-", 1, run_idle_watches},
 };
 
 }  // namespace

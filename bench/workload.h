@@ -70,5 +70,7 @@ Result<std::vector<Row>> run_registry(Rig& rig);
 Result<std::vector<Row>> run_restart(Rig& rig);
 Result<std::vector<Row>> run_three_members(Rig& rig);
 Result<std::vector<Row>> run_over_tls(Rig& rig);
+Result<std::vector<Row>> run_with_authentication(Rig& rig);
+Result<std::vector<Row>> run_idle_watches(Rig& rig);
 
 }  // namespace conclave::bench
