@@ -86,7 +86,7 @@ std::optional<Refusal> Passwords::finish(UnderWay& call, std::optional<std::stri
   } else {
     proposal.mutable_user_change_password()->set_hashedpassword(*std::move(text));
   }
-  return proposals_.propose(call.id, call.response, std::move(proposal), now);
+  return proposals_.propose(call.id, call.response, proposal, now);
 }
 
 bool Passwords::give_up(const google::protobuf::Message* response) {

@@ -20,12 +20,12 @@ std::string serialized(const Proposal& proposal) {
 }  // namespace
 
 std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Message* response,
-                                          Proposal proposal, Instant now,
+                                          Proposal& proposal, Instant now,
                                           std::optional<Instant> deadline) {
   if (proposal.ByteSizeLong() > core_.options.max_request_bytes) return Refusal::request_too_large;
   if (auto refusal = core_.state.alarms().refusal_of(proposal)) return refusal;
   const Instant until = deadline.value_or(now + core_.options.request_timeout);
-  return send({id, response, std::move(proposal), until}, now);
+  return send({id, response, proposal, until}, now);
 }
 
 // A member's own proposals are checked against no size limit and no alarm: leases must be renewed
@@ -33,7 +33,7 @@ std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Messag
 std::optional<std::uint64_t> Proposals::propose_own(Proposal proposal, Instant now) {
   const std::uint64_t sequence = next_sequence_;
   proposal.set_by_member(true);
-  if (send({0, nullptr, std::move(proposal), now + core_.options.request_timeout}, now)) {
+  if (send({0, nullptr, proposal, now + core_.options.request_timeout}, now)) {
     return std::nullopt;
   }
   return sequence;
@@ -76,7 +76,7 @@ std::optional<Refusal> Proposals::send(Write write, Instant now) {
   std::optional<Refusal> refusal = Refusal::no_leader;
   std::string payload;
   if (core_.leads()) {
-    refusal = append(write, payload, now);
+    refusal = append(write.proposal, payload, now);
   } else {
     payload = serialized(write.proposal);
     if (core_.may_send()) {
@@ -106,14 +106,14 @@ void Proposals::forward(std::uint64_t sequence, std::string proposal) {
 
 // Sets `payload` to the entry's bytes, which the caller keeps, to propose them again if the entry
 // is lost.
-std::optional<Refusal> Proposals::append(Write& write, std::string& payload, Instant now) {
+std::optional<Refusal> Proposals::append(Proposal& proposal, std::string& payload, Instant now) {
   core_.clock.advance(now);
-  write.proposal.set_cluster_time_ms(core_.clock.now_ms());
-  payload = serialized(write.proposal);
-  if (write.proposal.has_member_change()) {
+  proposal.set_cluster_time_ms(core_.clock.now_ms());
+  payload = serialized(proposal);
+  if (proposal.has_member_change()) {
     // The member that forwards it may not know yet that requests are checked.
-    if (const auto refusal = core_.state.refuse_for_rights(write.proposal)) return refusal;
-    return members_.propose(write.proposal.member_change(), payload, now);
+    if (const auto refusal = core_.state.refuse_for_rights(proposal)) return refusal;
+    return members_.propose(proposal.member_change(), payload, now);
   }
   std::vector<std::string> payloads;
   payloads.push_back(core_.is_grouped() ? payload : std::move(payload));
@@ -127,10 +127,11 @@ std::optional<Refusal> Proposals::append(Write& write, std::string& payload, Ins
 void Proposals::send_parked(Instant now) {
   if (!core_.may_send()) return;
   for (PendingCalls::Pending& call : parked_.take_before(std::numeric_limits<raft::Term>::max())) {
-    Write write{call.id, call.response, {}, call.deadline};
-    const bool readable = parse_proposal(call.proposal, write.proposal);
+    Proposal proposal;
+    const bool readable = parse_proposal(call.proposal, proposal);
     CONCLAVE_CHECK(readable, "a proposal of this member's own");
-    if (const auto refusal = send(std::move(write), now)) core_.answer(call.id, refusal);
+    const auto refusal = send({call.id, call.response, proposal, call.deadline}, now);
+    if (refusal) core_.answer(call.id, refusal);
   }
 }
 
@@ -169,20 +170,19 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
     return;
   }
   if (!core_.leads() || forward.term != core_.raft.term()) return refuse(Refusal::no_leader);
-  Write write;
-  if (!parse_proposal(forward.proposal, write.proposal) ||
-      write.proposal.version() != kProposalVersion || write.proposal.member() != from ||
-      write.proposal.request_case() == Proposal::REQUEST_NOT_SET) {
+  Proposal proposal;
+  if (!parse_proposal(forward.proposal, proposal) || proposal.version() != kProposalVersion ||
+      proposal.member() != from || proposal.request_case() == Proposal::REQUEST_NOT_SET) {
     return refuse(Refusal::corrupt);
   }
-  if (const auto refusal = core_.state.alarms().refusal_of(write.proposal)) return refuse(*refusal);
+  if (const auto refusal = core_.state.alarms().refusal_of(proposal)) return refuse(*refusal);
   // Members propose little by themselves, and leases depend on it, so this limit is for clients
   // only.
-  if (is_client_write(write.proposal)) {
+  if (is_client_write(proposal)) {
     if (const auto refusal = refuse_for_growth()) return refuse(*refusal);
   }
   std::string payload;
-  if (const auto refusal = append(write, payload, now)) refuse(*refusal);
+  if (const auto refusal = append(proposal, payload, now)) refuse(*refusal);
 }
 
 void Proposals::receive(const ForwardRefused& refused) {

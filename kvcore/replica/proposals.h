@@ -19,9 +19,9 @@ class Proposals {
 
   // Returns a refusal, or nothing; then the caller `id` is answered later, normally when the entry
   // is applied. At `deadline` it is refused as a timeout; by default that is
-  // Options::request_timeout from now.
+  // Options::request_timeout from now. Numbers and encodes `proposal`, and keeps no reference to it.
   std::optional<api::Refusal> propose(RequestId id, google::protobuf::Message* response,
-                                      Proposal proposal, Instant now,
+                                      Proposal& proposal, Instant now,
                                       std::optional<Instant> deadline = std::nullopt);
   // Proposes something that this member decided by itself; no caller waits. Returns the sequence
   // number of the entry, or nothing if it was refused.
@@ -74,12 +74,12 @@ class Proposals {
   struct Write {
     RequestId id = 0;  // means something only if `response` is set
     google::protobuf::Message* response = nullptr;
-    Proposal proposal;
+    Proposal& proposal;
     Instant deadline{};
   };
 
   std::optional<api::Refusal> send(Write write, Instant now);
-  std::optional<api::Refusal> append(Write& write, std::string& payload, Instant now);
+  std::optional<api::Refusal> append(Proposal& proposal, std::string& payload, Instant now);
   void forward(std::uint64_t sequence, std::string proposal);
   void park(PendingCalls::Pending call) { parked_.add(next_parked_++, std::move(call)); }
 

@@ -1,8 +1,12 @@
 #include "conclave/replica/replica.h"
 
 #include <algorithm>
+#include <array>
+#include <cstddef>
 #include <string>
 #include <utility>
+
+#include <google/protobuf/arena.h>
 
 #include "conclave/api/limits.h"
 #include "conclave/base/planted_bugs.h"
@@ -289,7 +293,10 @@ Result<void> Replica::apply(const raft::Entry& entry) {
     core_.state.skip(entry);
     return {};
   }
-  Proposal proposal;
+  // A transaction consists of a dozen small messages; on the stack they need no allocation.
+  alignas(std::max_align_t) std::array<char, 2048> block;
+  google::protobuf::Arena arena(block.data(), block.size());
+  Proposal& proposal = *google::protobuf::Arena::CreateMessage<Proposal>(&arena);
   if (!parse_proposal(entry.payload, proposal)) {
     return Error{Errc::corrupt, "log entry " + std::to_string(entry.index) + " cannot be read"};
   }

@@ -220,7 +220,8 @@ void StateMachine::keep(api::Reply<mvcc::Applied<Response>> applied,
   keep(std::move(applied->events), outcome);
   if (response == nullptr) return;
   if (applied->response_too_large) outcome.refusal = api::Refusal::done_but_response_too_large;
-  static_cast<Response*>(response)->Swap(&applied->response);
+  // Swap() would copy both ways, since the caller's response is on an arena.
+  *static_cast<Response*>(response) = std::move(applied->response);
 }
 
 // Each revoked lease makes one revision, or none if it had no keys.

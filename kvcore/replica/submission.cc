@@ -65,28 +65,22 @@ struct Replica::Submission {
   }
   std::optional<Refusal> operator()(const api::PutCall& call) {
     if (auto refusal = refusal_of(mvcc::validate(*call.request))) return refusal;
-    Proposal proposal;
-    *proposal.mutable_put() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose_uncopied(call, &Proposal::unsafe_arena_set_allocated_put,
+                            &Proposal::unsafe_arena_release_put);
   }
   std::optional<Refusal> operator()(const api::DeleteRangeCall& call) {
     if (auto refusal = refusal_of(mvcc::validate(*call.request))) return refusal;
-    Proposal proposal;
-    *proposal.mutable_delete_range() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose_as(call, &Proposal::mutable_delete_range);
   }
   std::optional<Refusal> operator()(const api::TxnCall& call) {
     const auto valid = mvcc::validate(*call.request, options().max_txn_operations);
     if (auto refusal = refusal_of(valid)) return refusal;
     if (!call.writes(*call.request)) return read(call, api::is_serializable(*call.request));
-    Proposal proposal;
-    *proposal.mutable_txn() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose_uncopied(call, &Proposal::unsafe_arena_set_allocated_txn,
+                            &Proposal::unsafe_arena_release_txn);
   }
   std::optional<Refusal> operator()(const api::CompactCall& call) {
-    Proposal proposal;
-    *proposal.mutable_compact() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose_as(call, &Proposal::mutable_compact);
   }
 
   std::optional<Refusal> operator()(const api::LeaseGrantCall& call) {
@@ -97,12 +91,10 @@ struct Replica::Submission {
       const auto drawn = static_cast<std::int64_t>(replica.core_.random.next() >> 1);
       if (!state().lessor().exists(drawn)) proposal.mutable_lease_grant()->set_id(drawn);
     }
-    return propose(call, std::move(proposal));
+    return propose(call, proposal);
   }
   std::optional<Refusal> operator()(const api::LeaseRevokeCall& call) {
-    Proposal proposal;
-    *proposal.mutable_lease_revoke() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose_as(call, &Proposal::mutable_lease_revoke);
   }
   std::optional<Refusal> operator()(const api::LeaseKeepAliveCall& call) {
     if (auto refusal = refuse(call)) return refusal;
@@ -125,7 +117,7 @@ struct Replica::Submission {
     if (!call.writes(*call.request)) return read(call, false);
     Proposal proposal;
     *proposal.mutable_alarm_change()->mutable_request() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose(call, proposal);
   }
   std::optional<Refusal> operator()(const api::MoveLeaderCall& call) {
     if (auto refusal = refuse(call)) return refusal;
@@ -221,7 +213,7 @@ struct Replica::Submission {
     Proposal proposal;
     proposal.mutable_user_add()->set_name(call.request->name());
     *proposal.mutable_user_add()->mutable_options() = call.request->options();
-    if (call.request->options().no_password()) return propose(call, std::move(proposal));
+    if (call.request->options().no_password()) return propose(call, proposal);
     return hash(call, std::move(proposal));
   }
   std::optional<Refusal> operator()(const api::UserChangePasswordCall& call) {
@@ -232,7 +224,7 @@ struct Replica::Submission {
     std::optional<std::string> given = decode_password_hash(call.request->hashedpassword());
     if (!given) return Refusal::invalid_auth_management;
     proposal.mutable_user_change_password()->set_hashedpassword(*std::move(given));
-    return propose(call, std::move(proposal));
+    return propose(call, proposal);
   }
   std::optional<Refusal> operator()(const api::AuthEnableCall& call) {
     return propose_as(call, &Proposal::mutable_auth_enable);
@@ -287,11 +279,11 @@ struct Replica::Submission {
     proposal.mutable_caller()->set_revision(caller->revision);
     return std::nullopt;
   }
-  std::optional<Refusal> propose(const auto& call, Proposal proposal) {
+  std::optional<Refusal> propose(const auto& call, Proposal& proposal) {
     if (state().accounts().enabled()) {
       if (auto refusal = name_caller(call.credentials, proposal)) return refusal;
     }
-    return replica.proposals_.propose(id, call.response, std::move(proposal), now, deadline);
+    return replica.proposals_.propose(id, call.response, proposal, now, deadline);
   }
   // Makes another call in place of this one. `convert` fills this call's response (the header is
   // already set) from the other's, or returns a refusal.
@@ -314,7 +306,18 @@ struct Replica::Submission {
                                     typename Call::Request* (Proposal::*request)()) {
     Proposal proposal;
     *(proposal.*request)() = *call.request;
-    return propose(call, std::move(proposal));
+    return propose(call, proposal);
+  }
+  // For the frequent writes: the proposal borrows the request while it is encoded, which leaves
+  // the request unchanged.
+  template <class Request>
+  std::optional<Refusal> propose_uncopied(const auto& call, void (Proposal::*lend)(Request*),
+                                          Request* (Proposal::*take_back)()) {
+    Proposal proposal;
+    (proposal.*lend)(const_cast<Request*>(call.request));
+    const std::optional<Refusal> refusal = propose(call, proposal);
+    (proposal.*take_back)();
+    return refusal;
   }
   // Checks the client's rights before this member spends time on the hash.
   std::optional<Refusal> hash(const auto& call, Proposal proposal) {
@@ -331,7 +334,7 @@ struct Replica::Submission {
     Proposal proposal;
     proposal.mutable_member_change()->set_kind(kind);
     *proposal.mutable_member_change()->mutable_member() = std::move(member);
-    return propose(call, std::move(proposal));
+    return propose(call, proposal);
   }
 };
 
