@@ -11,7 +11,7 @@ constexpr std::chrono::seconds kGrace{1};
 
 std::optional<api::Refusal> Calls::enter(OpenCall& call) {
   const bool is_endless = call.terms().is_endless;
-  ++come_;
+  ++received_;
   // no_leader tells clients that nothing was done, so that they may try another member.
   if (is_ending_) return is_endless ? api::Refusal::stopped : api::Refusal::no_leader;
   if (call.terms().wants_leader && !handler.has_leader()) return api::Refusal::no_leader;

@@ -91,7 +91,7 @@ class Calls {
   void sweep();
 
   bool empty() const { return open_.empty(); }
-  std::uint64_t come() const { return come_; }  // calls since the start
+  std::uint64_t received() const { return received_; }  // calls since the start
 
  private:
   template <class Condition>
@@ -99,7 +99,7 @@ class Calls {
 
   boost::intrusive::list<OpenCall, boost::intrusive::constant_time_size<false>> open_;
   bool is_ending_ = false;
-  std::uint64_t come_ = 0;
+  std::uint64_t received_ = 0;
 };
 
 }  // namespace conclave::front

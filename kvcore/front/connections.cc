@@ -40,8 +40,8 @@ void Connections::close(std::chrono::milliseconds patience, Closed closed) {
   closed_ = std::move(closed);
   patience_ = patience;
   closing_ = Closing::sending_away;
-  last_came_at_ = loop_.timers().now();
-  step_ends_ = last_came_at_ + kQuietPatience;
+  last_call_at_ = loop_.timers().now();
+  step_ends_ = last_call_at_ + kQuietPatience;
   for (auto next = open_.begin(); next != open_.end();) (next++)->send_away();
   close_on();
 }
@@ -62,9 +62,9 @@ bool Connections::is_step_done() {
   if (now >= step_ends_) return true;
   if (closing_ == Closing::answering_calls) return calls_->empty();
   if (closing_ == Closing::closing_connections) return open_.empty();
-  if (calls_come_ != calls_->come()) last_came_at_ = now;
-  calls_come_ = calls_->come();
-  return now - last_came_at_ >= kQuiet;
+  if (calls_received_ != calls_->received()) last_call_at_ = now;
+  calls_received_ = calls_->received();
+  return now - last_call_at_ >= kQuiet;
 }
 
 void Connections::begin_next_step() {

@@ -50,8 +50,8 @@ class Connections {
   Closed closed_;
   std::chrono::milliseconds patience_{};
   Time step_ends_{};
-  std::uint64_t calls_come_ = 0;
-  Time last_came_at_{};  // when a call last came, about
+  std::uint64_t calls_received_ = 0;
+  Time last_call_at_{};  // when a call last came, about
 };
 
 }  // namespace conclave::front

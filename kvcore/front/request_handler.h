@@ -100,7 +100,7 @@ class RequestHandler {
   virtual std::unique_ptr<WatchStream> open_watch(std::shared_ptr<WatchSink> sink) = 0;
 
   // Whether authentication is on. If not, a call needs no credentials.
-  virtual bool asks_who() const { return false; }
+  virtual bool needs_credentials() const { return false; }
 
   // has_leader(): whether this member knows a leader, or has only just started and looks for its
   // first one. is_cut_off(): whether it has known none for three election timeouts, so that its

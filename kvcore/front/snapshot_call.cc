@@ -8,7 +8,7 @@ void SnapshotCall::on_message(std::string_view message) {
   if (is_asked_) return;
   if (!decode(message, request_)) return end(unreadable_request());
   is_asked_ = true;
-  if (!calls().handler.asks_who()) return open();
+  if (!calls().handler.needs_credentials()) return open();
   calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},
                          [this, self = shared_from_this()](const api::Outcome& outcome) {
                            calls().mailbox->run([this, self, outcome] {

@@ -125,6 +125,7 @@ void Listener::stop() {
 void Listener::shut_down(grpc::Server& server, std::chrono::milliseconds grace) {
   stop();
   std::promise<void> closed;
+  // Shutdown() may wait beyond its deadline for connections to close, so this thread cuts them.
   std::thread cutter([this, grace, all_closed = closed.get_future()] {
     if (all_closed.wait_for(grace + kCloseTime) == std::future_status::timeout) accepted_.cut_all();
   });

@@ -20,7 +20,7 @@ using etcdserverpb::ResponseOp;
 using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
 
-// The bound on the work for the compares of one transaction with changes: some tenths of a second.
+// Limits the compares of a writing transaction to a few tenths of a second.
 // It must be the same on all members, so that all accept or refuse the same transactions.
 constexpr WalkBudget kComparesMax{.work = 2'000'000, .bytes = 128 << 20};
 
@@ -37,11 +37,11 @@ class Store::Transaction {
       : store_(store), is_answered_(is_answered) {}
 
   // The newest revision that an operation sees, and that its response names.
-  std::int64_t now() const { return store_.current_ + (changes_ > 0 ? 1 : 0); }
+  std::int64_t visible_revision() const { return store_.current_ + (changes_ > 0 ? 1 : 0); }
 
   PutResponse put(const PutRequest& request);
   DeleteRangeResponse delete_range(const DeleteRangeRequest& request);
-  bool delete_key(std::string_view key, DeleteRangeResponse* previous_to);
+  bool delete_key(std::string_view key, DeleteRangeResponse* prev_kvs_out);
   // False if a read failed.
   bool run(const TxnRequest& request, const Branches& branches, std::size_t& next_branch,
            TxnResponse& response);
@@ -54,7 +54,9 @@ class Store::Transaction {
                      ResponseOp& response);
   void write(mvccpb::Event event, const KeyVersion& version);
   bool range(const RangeRequest& request, RangeResponse& response);
-  bool has_room() const { return is_answered_ && response_bytes_ <= store_.response_bytes_max_; }
+  bool response_has_room() const {
+    return is_answered_ && response_bytes_ <= store_.response_bytes_max_;
+  }
 
   Store& store_;
   const bool is_answered_;
@@ -89,7 +91,7 @@ PutResponse Store::Transaction::put(const PutRequest& request) {
   const Revision revision{store_.current_ + 1, changes_};
   const KeyIndex::Entry* before = store_.index_.find_live(request.key());
   mvccpb::KeyValue previous;
-  const bool shows_previous = request.prev_kv() && has_room();
+  const bool shows_previous = request.prev_kv() && response_has_room();
   const bool needs_previous = shows_previous || request.ignore_value();
   if (before != nullptr && needs_previous) store_.read_record(before->head().modified, previous);
 
@@ -112,15 +114,15 @@ PutResponse Store::Transaction::put(const PutRequest& request) {
     response.mutable_prev_kv()->Swap(&previous);
   }
   write(std::move(event), version);
-  response.mutable_header()->set_revision(now());
+  response.mutable_header()->set_revision(visible_revision());
   return response;
 }
 
-bool Store::Transaction::delete_key(std::string_view key, DeleteRangeResponse* previous_to) {
+bool Store::Transaction::delete_key(std::string_view key, DeleteRangeResponse* prev_kvs_out) {
   const KeyIndex::Entry* before = store_.index_.find_live(key);
   if (before == nullptr) return false;
-  if (previous_to != nullptr && has_room()) {
-    mvccpb::KeyValue& previous = *previous_to->add_prev_kvs();
+  if (prev_kvs_out != nullptr && response_has_room()) {
+    mvccpb::KeyValue& previous = *prev_kvs_out->add_prev_kvs();
     store_.read_record(before->head().modified, previous);
     response_bytes_ += response_bytes(key.size(), previous.value().size());
   }
@@ -141,14 +143,15 @@ DeleteRangeResponse Store::Transaction::delete_range(const DeleteRangeRequest& r
                            });
   for (const std::string& key : keys) delete_key(key, request.prev_kv() ? &response : nullptr);
   response.set_deleted(static_cast<std::int64_t>(keys.size()));
-  response.mutable_header()->set_revision(now());
+  response.mutable_header()->set_revision(visible_revision());
   return response;
 }
 
 // False if a read failed.
 bool Store::Transaction::range(const RangeRequest& request, RangeResponse& response) {
-  if (!has_room()) return true;
-  const std::int64_t seen = CONCLAVE_PLANTED(own_changes_unseen) ? store_.current_ : now();
+  if (!response_has_room()) return true;
+  const std::int64_t seen =
+      CONCLAVE_PLANTED(own_changes_unseen) ? store_.current_ : visible_revision();
   RangeWalk walk(store_, request, response, seen, store_.compacted_,
                  store_.response_bytes_max_ - response_bytes_);
   WalkBudget budget = WalkBudget::unlimited();
@@ -219,7 +222,7 @@ api::Reply<Applied<DeleteRangeResponse>> Store::delete_keys(std::span<const std:
   for (const std::string& key : keys) {
     if (transaction.delete_key(key, nullptr)) response.set_deleted(response.deleted() + 1);
   }
-  response.mutable_header()->set_revision(transaction.now());
+  response.mutable_header()->set_revision(transaction.visible_revision());
   return transaction.finish(std::move(response));
 }
 
@@ -238,7 +241,7 @@ api::Reply<Applied<TxnResponse>> Store::txn(const TxnRequest& request, const Lea
   TxnResponse response;
   std::size_t next_branch = 0;
   if (!transaction.run(request, branches, next_branch, response)) return api::Refusal::corrupt;
-  response.mutable_header()->set_revision(transaction.now());
+  response.mutable_header()->set_revision(transaction.visible_revision());
   return transaction.finish(std::move(response));
 }
 

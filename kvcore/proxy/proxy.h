@@ -55,7 +55,7 @@ class Proxy final : public front::RequestHandler {
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
   void measure(std::function<void(std::string)> done) override;
   std::unique_ptr<front::WatchStream> open_watch(std::shared_ptr<front::WatchSink> sink) override;
-  bool asks_who() const override { return true; }
+  bool needs_credentials() const override { return true; }
   bool has_leader() const override;
   bool is_cut_off() const override { return !has_leader(); }
 

@@ -13,13 +13,13 @@ namespace conclave::replica {
 // Chosen by the caller of Replica::submit(); the answer bears the same one.
 using RequestId = std::uint64_t;
 
-// Marks the calls that a member makes to itself (own_calls.h). A driver counts up from 0.
+// Marks the calls that a member makes to itself (own_calls.h). Other ids never reach this bit.
 inline constexpr RequestId kOwnCall = RequestId{1} << 62;
 constexpr bool is_own_call(RequestId id) {
   return id >> 62 == 1;
 }
 
-// The response of the call is complete, unless there is a refusal.
+// Tells the caller that a call has ended: its response is filled in, or `refusal` says why not.
 //
 // Long responses take memory until they are sent. Where `held` is set, the caller tells
 // Replica::response_sent(held_bytes) once that message is gone.

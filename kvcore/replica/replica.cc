@@ -432,7 +432,7 @@ void Replica::finish_installation() {
 
 void Replica::watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request,
                     const api::Credentials* credentials, Instant now) {
-  if (!asks_who() || request.start_revision() < 0) {  // the latter is refused
+  if (!needs_credentials() || request.start_revision() < 0) {  // the latter is refused
     return watches_.create(stream, std::move(request));
   }
   if (!callers_.is_ahead(credentials)) return watch_if_allowed(stream, request, credentials, now);

@@ -158,11 +158,11 @@ class Replica {
   // Whether clients can be served.
   bool may_serve() const { return is_ready() && !corruption_.holds_back(); }
   // Whether authentication is on: then clients have to show who they are.
-  bool asks_who() const { return core_.state.accounts().enabled(); }
+  bool needs_credentials() const { return core_.state.accounts().enabled(); }
   bool has_leader() const { return core_.has_leader(); }
-  // Whether clients that want no answer without a leader are served. After a start they are, since
-  // a leader is about to appear: those that come back to a cluster that has been restarted would
-  // take a refusal for the end of their watches.
+  // Whether this member accepts calls that require a leader. It also does just after its start:
+  // clients may reconnect to a restarted cluster before the first election, and would take a
+  // refusal for the end of their watches.
   bool leader_is_near(Instant now) const {
     return has_leader() || elections_.awaits_first_leader(now);
   }

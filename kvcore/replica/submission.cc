@@ -344,7 +344,7 @@ void Replica::submit(RequestId id, const api::AnyCall& call, Instant now) {
   if (auto refusal = refuse_for_load(call)) return core_.answer(id, refusal);
   if (!quota_.has_room_for(added_bytes(call))) return quota_.refuse(id, now);
   const api::Credentials* credentials = Callers::shown_by(call);
-  if (asks_who() && callers_.is_ahead(credentials)) {
+  if (needs_credentials() && callers_.is_ahead(credentials)) {
     const auto* response =
         std::visit([](const auto& each) -> const Message* { return each.response; }, call);
     const auto go_on = [this, id, call](Instant later) { carry_out(id, call, later); };

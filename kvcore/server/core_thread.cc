@@ -88,7 +88,7 @@ void CoreThread::connect_if_due() {
   const raft::ConfigState& members = replica_->raft().config();
   if (!later_links_ || members.voters.size() + members.learners.size() < 2) return;
   // Other threads wait for the core while a port is being opened, so it is not done here.
-  const auto begun = run_beside([this, options = *std::exchange(later_links_, {})] {
+  const auto begun = run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
     const Result<void> connected = connect(options, {});
     notice(connected ? "there is another member: this one listens for it from now on"
                      : "this member cannot listen for the other one, and has to be restarted: " +
@@ -226,7 +226,7 @@ void CoreThread::step() {
   if (tick_due) {
     replica_->tick(now);
     note_space();
-    close_silent_snapshots(now);
+    close_idle_snapshots(now);
   }
   if (stopping_) replica_->flush();
   if (Result<void> processed = replica_->process(now); !processed) fail(processed.error());
@@ -252,7 +252,7 @@ void CoreThread::step() {
 
 void CoreThread::note_leader(Instant now) {
   ready_.store(!failure_ && replica_->may_serve(), std::memory_order_release);
-  asks_who_.store(replica_->asks_who(), std::memory_order_release);
+  needs_credentials_.store(replica_->needs_credentials(), std::memory_order_release);
   has_leader_.store(replica_->leader_is_near(now), std::memory_order_release);
   is_cut_off_.store(replica_->is_cut_off(now), std::memory_order_release);
   is_learner_.store(replica_->is_learner(), std::memory_order_release);

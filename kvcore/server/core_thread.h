@@ -64,7 +64,9 @@ class CoreThread final : public Node {
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
   void measure(std::function<void(std::string)> done) override;
   std::unique_ptr<WatchStream> open_watch(std::shared_ptr<WatchSink> sink) override;
-  bool asks_who() const override { return asks_who_.load(std::memory_order_acquire); }
+  bool needs_credentials() const override {
+    return needs_credentials_.load(std::memory_order_acquire);
+  }
   bool has_leader() const override { return has_leader_.load(std::memory_order_acquire); }
   bool is_cut_off() const override { return is_cut_off_.load(std::memory_order_acquire); }
   bool is_learner() const override { return is_learner_.load(std::memory_order_acquire); }
@@ -104,9 +106,9 @@ class CoreThread final : public Node {
   void finish_installation();
   void open_pieces(replica::Output::Snapshot snapshot);
   void close_pieces(std::uint64_t number);
-  void close_silent_snapshots(Instant now);
+  void close_idle_snapshots(Instant now);
   void refuse_snapshots();  // refuses the calls that wait for a snapshot
-  bool run_beside(
+  bool run_on_answer_thread(
       std::function<void()> work);  // false once the core has ended: the work is dropped
   void notice(const std::string& text) const;
   void fail(const Error& error);
@@ -138,7 +140,7 @@ class CoreThread final : public Node {
   std::uint64_t next_stream_ = 1;
 
   std::atomic<bool> ready_{false};
-  std::atomic<bool> asks_who_{false};
+  std::atomic<bool> needs_credentials_{false};
   std::atomic<bool> has_leader_{true};
   std::atomic<bool> is_cut_off_{false};
   std::atomic<bool> is_learner_{false};

@@ -94,12 +94,12 @@ class CoreThread::Pieces final : public SnapshotPieces,
       if (closed_) return done(Error{Errc::timed_out, "the client stopped reading the snapshot"});
       is_reading_ = true;
     }
-    const bool runs = core_.run_beside([self = shared_from_this(), done] {
+    const bool runs = core_.run_on_answer_thread([self = shared_from_this(), done] {
       Piece piece = self->next_piece();
-      self->wait_for_reader();
+      self->mark_idle();
       done(std::move(piece));
     });
-    if (!runs) done(Error{Errc::cancelled, "the server stops"});
+    if (!runs) done(Error{Errc::cancelled, "the server is stopping"});
   }
 
   // Closes the snapshot if the client has not asked for a piece since `time`. Returns whether it is
@@ -122,7 +122,7 @@ class CoreThread::Pieces final : public SnapshotPieces,
     return piece;
   }
 
-  void wait_for_reader() {
+  void mark_idle() {
     const std::lock_guard guard(mutex_);
     is_reading_ = false;
     idle_since_ = BootClock::now();
@@ -140,7 +140,7 @@ class CoreThread::Pieces final : public SnapshotPieces,
   Instant idle_since_ = BootClock::now();
 };
 
-bool CoreThread::run_beside(std::function<void()> work) {
+bool CoreThread::run_on_answer_thread(std::function<void()> work) {
   const std::lock_guard guard(mutex_);
   if (closed_) return false;
   answer_thread_->run_soon(std::move(work));
@@ -171,7 +171,7 @@ void CoreThread::close_pieces(std::uint64_t number) {
   if (open_pieces_.erase(number) > 0 && !failure_) replica_->snapshot_ended(number, true);
 }
 
-void CoreThread::close_silent_snapshots(Instant now) {
+void CoreThread::close_idle_snapshots(Instant now) {
   for (auto next = open_pieces_.begin(); next != open_pieces_.end();) {
     const auto [number, pieces] = *next++;
     const std::shared_ptr<Pieces> open = pieces.lock();

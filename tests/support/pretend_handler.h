@@ -130,8 +130,8 @@ class PretendHandler : public front::RequestHandler {
   }
 
   // From now on the front gathers who calls.
-  void ask_who() { asks_who_ = true; }
-  bool asks_who() const override { return asks_who_; }
+  void ask_who() { needs_credentials_ = true; }
+  bool needs_credentials() const override { return needs_credentials_; }
   // What the client of the last call has shown: "token/certificate name"; "nobody" if nothing.
   std::string last_caller() {
     const std::lock_guard lock(mutex_);
@@ -254,7 +254,7 @@ class PretendHandler : public front::RequestHandler {
   std::map<std::string, std::string> last_;
   std::int64_t requests_ = 0;
   std::string last_caller_;
-  std::atomic<bool> asks_who_{false};
+  std::atomic<bool> needs_credentials_{false};
   std::atomic<bool> has_leader_{true};
   std::vector<OpenedWatch> watches_;
 };
