@@ -19,7 +19,7 @@ class Proposals {
 
   // Returns a refusal, or nothing; then the caller `id` is answered later, normally when the entry
   // is applied. At `deadline` it is refused as a timeout; by default that is
-  // Options::request_timeout from now. Numbers and encodes `proposal`, and keeps no reference to it.
+  // Options::request_timeout from now. Numbers and encodes `proposal`, but does not keep it.
   std::optional<api::Refusal> propose(RequestId id, google::protobuf::Message* response,
                                       Proposal& proposal, Instant now,
                                       std::optional<Instant> deadline = std::nullopt);
