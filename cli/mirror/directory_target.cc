@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <climits>
 #include <cstdio>
+#include <sstream>
 #include <system_error>
 #include <vector>
 
@@ -20,6 +21,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kState[] = "%state";
+constexpr char kNames[] = "%names";
 constexpr char kNew[] = "%new";      // a file that is being written
 constexpr char kMoved[] = "%moved";  // a file that moves into a new directory, or out of one
 constexpr char kValue[] = "%value";
@@ -83,7 +85,9 @@ fs::path DirectoryTarget::file_of(const std::string& name) const {
   return is_folder(name) ? folder_of(name) / kValue : folder_of(name);
 }
 
-bool DirectoryTarget::read_names() {
+Result<bool> DirectoryTarget::read_names() {
+  std::istringstream lines(contents(root_ / kNames).value_or(""));
+  for (std::string line; std::getline(lines, line);) owned_.insert(decode(line));
   bool complete = true;
   std::vector<fs::path> unfinished;
   std::vector<fs::path> folders;
@@ -91,7 +95,7 @@ bool DirectoryTarget::read_names() {
     if (entry.is_directory() && !entry.is_symlink()) folders.push_back(entry.path());
     if (entry.is_directory()) continue;
     const fs::path path = entry.path().lexically_relative(root_);
-    if (path == kState) continue;
+    if (path == kState || path == kNames) continue;
     if (path == kNew || path == kMoved) {
       unfinished.push_back(entry.path());
       continue;
@@ -102,6 +106,11 @@ bool DirectoryTarget::read_names() {
       if (part == kValue) break;
       name += separator + decode(part.string());
       separator = "/";
+    }
+    if (!owned_.contains(name)) {
+      return Error{
+          Errc::refused,
+          entry.path().string() + " was not written by a mirror; move it out of " + root_.string()};
     }
     complete = names_.insert(name).second && complete;
   }
@@ -134,8 +143,9 @@ Result<std::optional<MirrorPoint>> DirectoryTarget::begin(const std::stop_token&
       return Error{Errc::refused,
                    root_.string() + " has " + *other + "; give it another directory, or --replace"};
     }
-    const bool complete = read_names();
-    if (!complete || other || present.revision == 0) return std::optional<MirrorPoint>();
+    const Result<bool> complete = read_names();
+    if (!complete) return complete.error();
+    if (!*complete || other || present.revision == 0) return std::optional<MirrorPoint>();
     return std::optional(
         MirrorPoint{present.origin.cluster_id, present.revision, std::ssize(names_)});
   } catch (const fs::filesystem_error& error) {
@@ -154,6 +164,7 @@ Result<void> DirectoryTarget::take(const MirrorStep& step, const std::stop_token
         if (!step.changes.contains(name)) erase(name);
       }
     }
+    if (Result<void> claimed = claim_names(step); !claimed) return claimed;
     for (const auto& [name, value] : step.changes) {
       if (stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
       if (!value) {
@@ -165,11 +176,35 @@ Result<void> DirectoryTarget::take(const MirrorStep& step, const std::stop_token
         if (Result<void> written = write(name, *value); !written) return written;
       }
     }
+    if (owned_.size() != names_.size()) {
+      owned_ = names_;
+      if (Result<void> written = write_owned(); !written) return written;
+    }
   } catch (const fs::filesystem_error& error) {
     return Error{Errc::io,
                  "cannot write " + error.path1().string() + ": " + error.code().message()};
   }
   return write_state(step.cluster_id, step.revision);
+}
+
+// Names are recorded before their files exist, so that a crash leaves no file that looks foreign.
+Result<void> DirectoryTarget::claim_names(const MirrorStep& step) {
+  const std::size_t before = owned_.size();
+  for (const auto& [name, value] : step.changes) {
+    if (value) owned_.insert(name);
+  }
+  return owned_.size() == before ? Result<void>() : write_owned();
+}
+
+Result<void> DirectoryTarget::write_owned() const {
+  if (owned_.empty()) {
+    fs::remove(root_ / kNames);
+    return {};
+  }
+  std::string lines;
+  for (const std::string& name : owned_) lines += encode(name) + '\n';
+  if (Result<void> good = write_synced(root_ / kNew, lines); !good) return good;
+  return rename_over(root_ / kNew, root_ / kNames);
 }
 
 bool DirectoryTarget::has_room_for(const std::string& name) const {

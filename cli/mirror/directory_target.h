@@ -19,7 +19,7 @@ namespace conclave::cli {
 // Some keys cannot be names of files: "%" and control characters are written as %25 and so on, an
 // empty part of a key as %empty, and the parts "." and ".." as %2e and %2e%2e. If there are both
 // "a" and "a/b", the value of "a" is in a/%value. The file %state contains the revision that the
-// copy has.
+// copy has, and %names the keys whose files the mirror has written: it deletes no others.
 class DirectoryTarget final : public MirrorTarget {
  public:
   // `replaces`: also replace the copy of another origin.
@@ -44,13 +44,17 @@ class DirectoryTarget final : public MirrorTarget {
   // Records the revision that the directory has; 0 while it is incomplete.
   Result<void> write_state(std::uint64_t cluster_id, std::int64_t revision) const;
   // Returns false if an earlier mirror has ended in the middle of a change.
-  bool read_names();
+  // Errors: refused: a file is not among the recorded names.
+  Result<bool> read_names();
+  Result<void> claim_names(const MirrorStep& step);
+  Result<void> write_owned() const;
 
   const std::filesystem::path root_;
   UniqueFd lock_;  // on the directory, until this object is destroyed
   const MirrorOrigin origin_;
   const bool replaces_;
-  std::set<std::string> names_;
+  std::set<std::string> names_;  // keys that have a file
+  std::set<std::string> owned_;  // as in %names; includes names_
 };
 
 }  // namespace conclave::cli

@@ -224,8 +224,8 @@ constexpr std::string_view kMirrorDetails =
     "prefix, the one that was started first ends.\n"
     "\n"
     "If --to has a \"/\" or is an existing directory, each key becomes a file in it, and each\n"
-    "\"/\" in a key begins a subfolder. A file is replaced as a whole. The file %state records\n"
-    "how far the mirror has come. Keys whose names are too long for a file are left out, and a\n"
+    "\"/\" in a key begins a subfolder. A file is replaced as a whole. %state and %names record\n"
+    "what the mirror has written. Keys whose names are too long for a file are left out, and a\n"
     "line on stderr names them; with --once the exit status is then 1.";
 
 constexpr VerbRow kRegistryRows[] = {

@@ -82,6 +82,22 @@ TEST_F(DirectoryTargetTest, FilesOfOthersAreLeftAlone) {
   EXPECT_EQ(contents(root_ / "mine"), "x");
 }
 
+TEST_F(DirectoryTargetTest, FilesThatOthersAddLaterAreLeftAlone) {
+  begin();
+  take({{"a", "1"}, {"former", "2"}}, true);
+  take({{"former", std::nullopt}});
+  for (const char* name : {"tls.key", "former", ".git/HEAD"}) {
+    fs::create_directories((root_ / name).parent_path());
+    std::ofstream(root_ / name) << "x";
+    target_ = std::make_unique<DirectoryTarget>(root_);
+    const auto refused = target_->begin({});
+    ASSERT_FALSE(refused) << name;
+    EXPECT_NE(refused.error().message.find(name), std::string::npos);
+    EXPECT_TRUE(fs::remove(root_ / name));
+  }
+  EXPECT_TRUE(begin());
+}
+
 TEST_F(DirectoryTargetTest, ACopyOfSomethingElseIsLeftAlone) {
   const auto begin_with = [&](MirrorOrigin origin, bool replaces) {
     target_ = std::make_unique<DirectoryTarget>(root_, std::move(origin), replaces);
