@@ -132,7 +132,8 @@ class Announcement {
         if (::tcgetpgrp(STDIN_FILENO) == ::getpgrp()) command_->pass_foreground();
       }
       while (const auto signal = signals_.next()) {
-        if (!asks_for_end(*signal)) {
+        // Many servers reload on SIGHUP and go on, so the command decides what it means.
+        if (!asks_for_end(*signal) || (command_ && *signal == SIGHUP)) {
           if (command_) pass_on(*signal);
         } else if (asked_to_end != 0) {
           drained_at = BootClock::now();  // a second signal ends the draining

@@ -64,7 +64,7 @@ constexpr std::string_view kRegisterDetails =
     "time of --drain to finish those that it has. Then the signal is passed on to COMMAND. A\n"
     "second signal is passed on at once. When COMMAND ends, the instance is removed, and\n"
     "conclave ends with the same exit status or signal. While the store is unreachable, COMMAND\n"
-    "keeps running.\n"
+    "keeps running. SIGHUP, SIGUSR1 and SIGUSR2 are passed on without draining.\n"
     "\n"
     "--drain should be longer than the time for which clients use an old answer: 2 s for\n"
     "`conclave dns`, 30 s for CoreDNS (--skydns).\n"

@@ -62,6 +62,15 @@ TEST_F(RegistryCommandTest, ServicesComeAndGo) {
   EXPECT_EQ(nobody.output, "Error: nobody offers " + name_ + "\n");
 }
 
+TEST_F(RegistryCommandTest, AReloadTakesNoInstanceOutOfService) {
+  Process& a = serve("a", {}, "trap 'echo reloaded' HUP; echo ready; while :; do sleep 0.05; done");
+  ASSERT_TRUE(comes_to("10.0.0.1:80\n"));
+  ASSERT_TRUE(wait_until([&] { return a.output().find("ready") != std::string::npos; }));
+  a.kill(SIGHUP);
+  ASSERT_TRUE(wait_until([&] { return a.output().find("reloaded") != std::string::npos; }));
+  EXPECT_EQ(addresses(), "10.0.0.1:80\n");
+}
+
 TEST_F(RegistryCommandTest, WhoIsKilledIsGoneWithItsLease) {
   serve("a");
   serve("b");
