@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
 #include <set>
 #include <string>
 #include <utility>
@@ -144,6 +145,10 @@ int run_render(const Invocation& invocation) {
   }
   if (arguments.operands.size() < 2) {
     return fail({Errc::invalid_argument, "render needs a file to write, after the template"});
+  }
+  if (std::error_code absent; !built_in_template(name) &&
+                              std::filesystem::equivalent(name, arguments.operands.at(1), absent)) {
+    return fail({Errc::invalid_argument, "FILE would overwrite the template " + name});
   }
   if (arguments.has("prefix") && arguments.has("service")) {
     return fail({Errc::invalid_argument, "--prefix is for keys, --service for services"});

@@ -23,11 +23,15 @@ Error cannot_write(const std::string& path, const std::string& what) {
 }
 
 Result<void> run(GuardedCommand& line, const char* flag, const std::string& file,
-                 const std::stop_token& stop) {
-  const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop);
+                 std::chrono::milliseconds timeout, const std::stop_token& stop) {
+  const Instant deadline = timeout.count() > 0 ? BootClock::now() + timeout : Instant::max();
+  const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop, deadline);
   const std::string what(flag);
   if (stop.stop_requested()) return Error{Errc::cancelled, what + " was interrupted"};
   if (!end.started) return Error{Errc::refused, what + " cannot be run"};
+  if (BootClock::now() >= deadline) {
+    return Error{Errc::refused, what + " took longer than --exec-timeout, and was ended"};
+  }
   if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) return {};
   const int status =
       WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : 128 + WTERMSIG(end.wait_status);
@@ -73,6 +77,7 @@ Result<RenderedFile> RenderedFile::prepare(const Invocation& invocation, std::st
     return cannot_write(path, target.string() + ": ");
   }
   RenderedFile file(unknown ? std::move(path) : whole.string());
+  file.timeout_ = invocation.arguments.duration("exec-timeout");
   for (const auto& [flag, line] :
        {std::pair("check", &file.check_), std::pair("exec", &file.exec_)}) {
     if (!invocation.arguments.has(flag)) continue;
@@ -97,11 +102,9 @@ Result<bool> RenderedFile::write(const std::string& text, const std::stop_token&
     return true;
   }
   if (const Result<std::string> old = read_file(place->path); old && *old == text) return false;
-  // A name that nobody else uses: FILE.new could be an operator's draft.
-  const std::string fresh =
-      place->path.parent_path() / ("." + place->path.filename().string() + ".conclave-new");
+  const std::string fresh = successor_path(place->path);
   Result<void> good = write_successor(fresh, place->path, text);
-  if (good && check_) good = run(*check_, "--check", fresh, stop);
+  if (good && check_) good = run(*check_, "--check", fresh, timeout_, stop);
   if (good) good = rename_over(fresh, place->path);
   std::error_code ignored;
   if (!good) std::filesystem::remove(fresh, ignored);
@@ -116,7 +119,7 @@ Result<RenderedFile::Replacement> RenderedFile::replace(const std::string& text,
   if (*changed) told_ = false;
   Replacement done{.is_new = *changed};
   if (!told_ && exec_) {
-    if (Result<void> good = run(*exec_, "--exec", path_, stop); !good) {
+    if (Result<void> good = run(*exec_, "--exec", path_, timeout_, stop); !good) {
       done.exec_error = good.error();
       return done;
     }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -38,6 +39,7 @@ class RenderedFile {
   std::string path_;
   std::optional<GuardedCommand> check_{};
   std::optional<GuardedCommand> exec_{};
+  std::chrono::milliseconds timeout_{};   // for each of them; 0: none
   std::optional<std::string> written_{};  // the last text, for a FIFO or a device
   // Whether --exec has succeeded since the last change. False at first: an earlier process may have
   // ended after it changed the file and before it ran --exec.

@@ -10,9 +10,9 @@
 namespace conclave::cli {
 
 // Runs a command that was prepared with GuardOptions::repeated once, and blocks until it has ended.
-// If a stop is requested meanwhile, the command is ended: SIGTERM and, after 2 s, SIGKILL.
+// On a stop request or at `deadline` the command is ended: SIGTERM and, after 2 s, SIGKILL.
 CommandEnd run_once(GuardedCommand& command,
                     std::vector<std::pair<std::string, std::string>> environment,
-                    const std::stop_token& stop);
+                    const std::stop_token& stop, Instant deadline = Instant::max());
 
 }  // namespace conclave::cli

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <random>
 #include <string>
 #include <system_error>
 
@@ -113,6 +114,12 @@ Result<FilePlace> find_place(const fs::path& named) {
     path = path.parent_path() / next;
   }
   return cannot_write(named, ELOOP);
+}
+
+fs::path successor_path(const fs::path& old) {
+  // Not the process id: containers that share a volume often have the same one.
+  const std::string number = std::to_string(std::random_device()());
+  return old.parent_path() / ("." + old.filename().string() + ".conclave-" + number);
 }
 
 Result<void> write_successor(const fs::path& fresh, const fs::path& old, std::string_view bytes) {

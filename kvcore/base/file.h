@@ -28,6 +28,10 @@ struct FilePlace {
 // Errors: io: it is a directory, or links lead nowhere.
 Result<FilePlace> find_place(const std::filesystem::path& path);
 
+// A new hidden name beside `old`, for its successor. No other process gets the same name, so none
+// can rename a file that another one is still writing or checking.
+std::filesystem::path successor_path(const std::filesystem::path& old);
+
 // Makes the file `fresh`, which is to replace `old`, and syncs it. `fresh` gets the owner, group
 // and permissions of `old`; if there is no `old`, the umask decides. If this process may not set
 // owner and group, `fresh` is not writable for its group. Errors: io, with the path; also if the

@@ -104,7 +104,7 @@ Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {
 Result<void> write_copy(const std::filesystem::path& path, const DirectoryCopy& copy) {
   const Result<FilePlace> place = find_place(path);
   if (!place) return place.error();
-  const std::filesystem::path part = place->path.string() + ".part";
+  const std::filesystem::path part = successor_path(place->path);
   Result<void> written = write_successor(part, place->path, encode(copy));
   if (written) written = rename_over(part, place->path);
   std::error_code ignored;

@@ -251,6 +251,35 @@ TEST_F(RegistryCommandTest, NginxTakesWhateverIsRegistered) {
   EXPECT_THAT(ended.output, HasSubstr("/bad is left out: nosuch.invalid has no address"));
 }
 
+TEST_F(RegistryCommandTest, OfTwoRendersEachInstallsOnlyWhatItHasChecked) {
+  const auto render_until_check = [&](const std::string& text) -> Process& {
+    std::ofstream(file(text)) << text;
+    const std::string check =
+        "echo checking; while test -e " + file(text) + "; do sleep 0.05; done";
+    Process& render = conclave({"render", file(text), file("out"), "--once", "--check", check});
+    EXPECT_TRUE(wait_until([&] { return render.output().ends_with("checking\n"); }));
+    return render;
+  };
+  Process& first = render_until_check("checked");
+  render_until_check("unchecked");
+  std::filesystem::remove(file("checked"));
+  EXPECT_EQ(status_of(first), 0) << first.output();
+  EXPECT_EQ(contents("out"), "checked");
+}
+
+TEST_F(RegistryCommandTest, AReloadThatHangsIsEnded) {
+  const Ended hung = run({"render", "nginx", file("out"), "--once", "--exec", "sleep 1000",
+                          "--exec-timeout", "100ms"});
+  EXPECT_EQ(hung.status, 1);
+  EXPECT_THAT(hung.output, HasSubstr("--exec took longer than --exec-timeout"));
+}
+
+TEST_F(RegistryCommandTest, ATemplateIsNotOverwritten) {
+  std::ofstream(file("template")) << "{{set.a}}";
+  EXPECT_NE(run({"render", file("template"), file("template"), "--once"}).status, 0);
+  EXPECT_EQ(contents("template"), "{{set.a}}");
+}
+
 TEST_F(RegistryCommandTest, AConfigurationFollowsKeys) {
   std::ofstream(file("template")) << "{{#keys}}{{name}}={{value}};{{/keys}}";
   EXPECT_EQ(run({"put", name_ + "/limit", "7"}).status, 0);
