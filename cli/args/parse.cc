@@ -260,7 +260,8 @@ class Parser {
     if (const auto bad = value_error(flag, text)) {
       return wrong("--" + std::string(flag.name) + " " + *bad);
     }
-    arguments_.values_[std::string(flag.name)] = {.text = text, .given = true};
+    Arguments::Value& value = arguments_.values_[std::string(flag.name)];
+    value = {.text = flag.is_list && value.given ? value.text + "," + text : text, .given = true};
     return {};
   }
 
@@ -347,6 +348,19 @@ std::vector<std::string> Arguments::list(std::string_view flag) const {
     from = comma + 1;
   }
   return pieces;
+}
+
+Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view flag) const {
+  std::map<std::string, std::string> values;
+  for (const std::string& pair : list(flag)) {
+    const std::size_t equals = pair.find('=');
+    if (equals == 0 || equals == std::string::npos) {
+      return Error{Errc::invalid_argument,
+                   "--" + std::string(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair};
+    }
+    values[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  return values;
 }
 
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,

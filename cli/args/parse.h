@@ -27,6 +27,8 @@ class Arguments {
   std::chrono::milliseconds duration(std::string_view flag) const;
   // The parts of a text that is separated by commas, without empty ones.
   std::vector<std::string> list(std::string_view flag) const;
+  // A list of NAME=VALUE. Errors: invalid_argument, naming the flag.
+  Result<std::map<std::string, std::string>> pairs(std::string_view flag) const;
 
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;

@@ -21,6 +21,7 @@ struct Flag {
   FlagKind kind = FlagKind::boolean;
   std::string_view fallback{};  // the value if it is not given; empty: none
   std::string_view help{};
+  bool is_list = false;  // given several times, its values add up; otherwise the last one counts
 };
 
 struct Verb {

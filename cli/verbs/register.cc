@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <thread>
@@ -30,19 +29,6 @@ constexpr auto kCloseTimeout = 400ms;
 // Unlike a command under a lock, a service keeps running while the store is unreachable.
 constexpr std::chrono::hours kNoDeadline(24 * 365 * 100);
 
-// "a=1,b=2"
-Result<std::map<std::string, std::string>> metadata_of(const Arguments& arguments) {
-  std::map<std::string, std::string> metadata;
-  for (const std::string& pair : arguments.list("meta")) {
-    const std::size_t equals = pair.find('=');
-    if (equals == 0 || equals == std::string::npos) {
-      return Error{Errc::invalid_argument, "--meta takes NAME=VALUE,NAME=VALUE, not " + pair};
-    }
-    metadata[pair.substr(0, equals)] = pair.substr(equals + 1);
-  }
-  return metadata;
-}
-
 // Errors of the library name its option fields; replaces them by the flags that the user knows.
 Error with_flag(Error error) {
   constexpr std::pair<std::string_view, std::string_view> kFlags[] = {
@@ -54,7 +40,7 @@ Error with_flag(Error error) {
 }
 
 Result<Instance> instance_of(const Arguments& arguments) {
-  auto metadata = metadata_of(arguments);
+  auto metadata = arguments.pairs("meta");
   if (!metadata) return metadata.error();
   const std::string& address = arguments.operands.at(1);
   Instance instance;

@@ -30,18 +30,6 @@ Result<std::string> template_of(const std::string& name) {
                                            "and caddy"};
 }
 
-Result<std::map<std::string, std::string>> values_of(const Arguments& arguments) {
-  std::map<std::string, std::string> values;
-  for (const std::string& pair : arguments.list("set")) {
-    const std::size_t equals = pair.find('=');
-    if (equals == 0 || equals == std::string::npos) {
-      return Error{Errc::invalid_argument, "--set takes NAME=VALUE,NAME=VALUE, not " + pair};
-    }
-    values[pair.substr(0, equals)] = pair.substr(equals + 1);
-  }
-  return values;
-}
-
 // Each service of --service must have at least `min` instances that get requests. Without
 // --service, all services together must have them.
 Result<void> check_enough(const RenderInput& input, std::int64_t min) {
@@ -158,7 +146,7 @@ int run_render(const Invocation& invocation) {
   }
   auto text = template_of(name);
   if (!text) return fail(text.error());
-  auto values = values_of(arguments);
+  auto values = arguments.pairs("set");
   if (!values) return fail(values.error());
   // Reports a syntax error in the template at once, without waiting for the store.
   if (const auto tried = render(*text, {}); !tried) {

@@ -41,9 +41,22 @@ std::string label(std::string_view text, bool (*is_plain)(char)) {
   return out;
 }
 
-data object_of(const std::map<std::string, std::string>& values) {
+// Mustache reads "db.host" as the field "host" of the object "db", so names with dots are nested.
+// If there is also a value "db", that one counts.
+data object_of(const std::map<std::string, std::string>& values, int depth_left = 16) {
   data object;
-  for (const auto& [name, value] : values) object.set(name, value);
+  std::map<std::string, std::map<std::string, std::string>> nested;
+  for (const auto& [name, value] : values) {
+    const std::size_t dot = name.find('.');
+    if (dot == std::string::npos || depth_left == 0) {
+      object.set(name, value);
+    } else {
+      nested[name.substr(0, dot)][name.substr(dot + 1)] = value;
+    }
+  }
+  for (const auto& [name, fields] : nested) {
+    if (!values.contains(name)) object.set(name, object_of(fields, depth_left - 1));
+  }
   return object;
 }
 

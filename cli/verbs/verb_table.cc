@@ -31,11 +31,13 @@ constexpr Flag kHashFlags[] = {
 constexpr Flag kPeerUrlFlags[] = {
     {.name = "peer-urls",
      .kind = FlagKind::text,
-     .help = "addresses at which the other members reach it, separated by commas"}};
+     .help = "addresses at which the other members reach it, separated by commas",
+     .is_list = true}};
 constexpr Flag kMemberAddFlags[] = {
     {.name = "peer-urls",
      .kind = FlagKind::text,
-     .help = "addresses at which the other members reach it, separated by commas"},
+     .help = "addresses at which the other members reach it, separated by commas",
+     .is_list = true},
     {.name = "learner", .help = "it has no vote until conclave member promote"}};
 constexpr Flag kMemberListFlags[] = {
     {.name = "consistency",

@@ -280,6 +280,17 @@ TEST_F(RegistryCommandTest, ATemplateIsNotOverwritten) {
   EXPECT_EQ(contents("template"), "{{set.a}}");
 }
 
+TEST_F(RegistryCommandTest, RepeatedFlagsAndNamesWithDotsReachTheTemplate) {
+  serve("a", {"--meta", "tier=1", "--meta", "git.commit=2"});
+  ASSERT_TRUE(comes_to("10.0.0.1:80\n"));
+  std::ofstream(file("template"))
+      << "{{#services}}{{#available}}{{metadata.tier}}{{metadata.git.commit}}{{/available}}"
+         "{{/services}}{{set.db.host}}{{set.db.port}}";
+  run({"render", file("template"), file("out"), "--once", "--service", name_, "--set", "db.host=3",
+       "--set", "db.port=4"});
+  EXPECT_EQ(contents("out"), "1234");
+}
+
 TEST_F(RegistryCommandTest, AConfigurationFollowsKeys) {
   std::ofstream(file("template")) << "{{#keys}}{{name}}={{value}};{{/keys}}";
   EXPECT_EQ(run({"put", name_ + "/limit", "7"}).status, 0);
