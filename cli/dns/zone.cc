@@ -263,7 +263,12 @@ void DnsZone::show(const std::shared_ptr<const DirectoryView>& view) {
   view_ = view;
   services_.clear();
   for (const auto& [name, service] : view->services()) {
-    Names& names = services_[label_of(name)];
+    // "my_app" and "my-app" have one label, but must not get each other's requests.
+    const std::string label = label_of(name);
+    Names& names = services_[label];
+    const auto rank = [&label](const std::string& each) { return std::pair(each != label, each); };
+    if (!names.service.empty() && rank(names.service) < rank(name)) continue;
+    names = {name, {}, {}};
     for (const InstancePointer& known : service->available()) {
       names.all.push_back(known);
       names.by_id[registry::instance_label(known->instance.id)].push_back(known);

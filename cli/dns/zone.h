@@ -51,6 +51,7 @@ class DnsZone {
 
  private:
   struct Names {
+    std::string service;
     std::vector<InstancePointer> all;  // instances that get requests
     std::map<std::string, std::vector<InstancePointer>, std::less<>> by_id;
   };

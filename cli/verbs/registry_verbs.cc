@@ -196,7 +196,10 @@ constexpr std::string_view kDnsDetails =
     "10-0-0-7-8080.web.conclave.internal. An instance whose address is a host name appears only\n"
     "in SRV records. Let your resolver forward the queries for this domain; the server answers\n"
     "no others. While the store is unreachable, it keeps giving the last answers, and a line on\n"
-    "stderr says how old they are.";
+    "stderr says how old they are.\n"
+    "\n"
+    "If several services get the same name (my-app, my_app), only one is served: the one that is\n"
+    "spelled so, or else the first in byte order.";
 
 constexpr Flag kMirrorFlags[] = {
     {.name = "to",

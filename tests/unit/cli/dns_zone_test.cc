@@ -38,6 +38,11 @@ std::shared_ptr<const DirectoryView> some_services() {
   services["one-host"] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{
       known({.service = "one-host", .id = "a", .address = "10.0.0.1:80"}),
       known({.service = "one-host", .id = "b", .address = "10.0.0.1:81"})});
+  // These have the labels of the two above, and must appear in no answer.
+  for (const char* name : {"One.Host", "one_host", "web_api"}) {
+    services[name] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{
+        known({.service = name, .id = "z", .address = "10.9.9.9:80"})});
+  }
   services["many"] = std::make_shared<const ServiceView>(std::move(many));
   return std::make_shared<const DirectoryView>(9, std::move(services), std::vector<std::string>());
 }
