@@ -129,6 +129,8 @@ class PermitVerb {
       return outcome;
     }
     std::string failure = failure_of(run.end);
+    // A command that handles the signal of a shutdown may exit with 0 in the middle of its work.
+    if (failure.empty() && run.signal != 0 && permit.durable()) failure = "interrupted";
     int signal = 0;
     if (!failure.empty()) {
       signal = ended_by(run, signals);

@@ -132,6 +132,17 @@ TEST_F(SemaphoreTest, ADurablePermitOutlivesItsProcessWithItsCheckpoint) {
   EXPECT_FALSE(std::filesystem::exists(file("ran")));
 }
 
+TEST_F(SemaphoreTest, ADurablePermitStaysWhenItsCommandHandlesTheShutdown) {
+  Process& host = semaphore(
+      {"--limit", "1", "--id", "web-1", "--durable"},
+      {"sh", "-c", "trap 'exit 0' TERM; touch " + file("runs") + "; while :; do sleep 0.05; done"});
+  ASSERT_TRUE(wait_until([&] { return std::filesystem::exists(file("runs")); })) << host.output();
+  host.kill(SIGTERM);
+  host.wait();
+  EXPECT_THAT(host.output(), HasSubstr("stays held for web-1"));
+  EXPECT_EQ(state()["holders"].size(), 1U);
+}
+
 // The guardian ends the command while the session still has some time left. If it is renewed
 // then, the permit is not lost, but the run has not succeeded either.
 TEST_F(SemaphoreTest, ARunThatWasCutOffHasFailed) {
