@@ -107,8 +107,14 @@ bool is_away(const DirectoryStatus& status) {
 
 std::optional<std::string> StoreAbsence::look(Instant now, const DirectoryStatus& status) {
   if (!is_away(status)) {
-    if (!std::exchange(is_told_, false)) return std::nullopt;
-    return "the store answers again";
+    if (std::exchange(is_told_, false)) return "the store answers again";
+    if (std::exchange(reloads_, status.reloads) != status.reloads) {
+      return "the store was restored, replaced or compacted meanwhile; all services were read "
+             "again";
+    }
+    const bool copy_fails = status.problem && status.problem->code == Errc::io;
+    if (!std::exchange(copy_fails_, copy_fails) && copy_fails) return status.problem->message;
+    return std::nullopt;
   }
   if (is_told_ && now < next_at_) return std::nullopt;
   interval_ = is_told_ ? std::min<Duration>(interval_ * 2, kLongestInterval) : kFirstInterval;

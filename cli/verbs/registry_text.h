@@ -17,7 +17,8 @@ namespace conclave::cli {
 bool is_away(const DirectoryStatus& status);
 
 // Decides when to tell an operator that the store is unreachable: at once, then again at intervals
-// that grow from 30 s to 1 h, and when it answers again.
+// that grow from 30 s to 1 h, and when it answers again. Also reports, once each, that the
+// directory had to read everything again, and that its copy cannot be written.
 class StoreAbsence {
  public:
   // The message to print now; nullopt: none.
@@ -27,6 +28,8 @@ class StoreAbsence {
   bool is_told_ = false;
   Duration interval_{};
   Instant next_at_{};
+  std::uint64_t reloads_ = 0;
+  bool copy_fails_ = false;
 };
 
 // Every line of these texts, the last one included, ends with "\n".

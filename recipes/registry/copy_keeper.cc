@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <fstream>
 #include <utility>
-
-#include <unistd.h>
 
 #include "conclave/base/file.h"
 #include "conclave/session/await.h"
@@ -72,9 +71,10 @@ std::optional<Error> CopyKeeper::problem() const {
 Result<void> check_copy_path(const std::filesystem::path& path) {
   const Result<FilePlace> place = find_place(path);
   if (place && !place->in_place) {
-    const std::filesystem::path& file = place->path;
-    const std::filesystem::path folder = file.has_parent_path() ? file.parent_path() : ".";
-    if (::access(folder.c_str(), W_OK | X_OK) == 0) return {};
+    // Only an attempt tells: for root, access() allows folders that take no files.
+    const std::filesystem::path trial = successor_path(place->path);
+    std::error_code ignored;
+    if (std::ofstream(trial) && std::filesystem::remove(trial, ignored)) return {};
   }
   return Error{Errc::io, "cannot write a copy of the directory to " + path.string()};
 }

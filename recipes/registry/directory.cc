@@ -131,6 +131,7 @@ DirectoryStatus Directory::status() const {
   status.live = state.live;
   status.age =
       std::chrono::duration_cast<std::chrono::milliseconds>(core_->executor().now() - fresh_at);
+  status.reloads = state.reloads;
   status.problem = state.problem;
   if (!status.problem && keeper_) status.problem = keeper_->problem();
   return status;

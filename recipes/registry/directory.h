@@ -53,6 +53,9 @@ struct DirectoryStatus {
   std::chrono::milliseconds age{};
   // Why the store does not answer, or why the copy cannot be written.
   std::optional<Error> problem{};
+  // How often the directory could not resume by revision and read everything again, as after a
+  // compaction, or when the store was restored or replaced.
+  std::uint64_t reloads = 0;
 };
 
 // A copy of the store's registry in this process's memory. It shows which instances offer a

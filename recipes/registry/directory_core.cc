@@ -29,6 +29,7 @@ void DirectoryCore::report(Published published) {
 
 void DirectoryCore::after_actions() {
   const std::lock_guard lock(mutex_);
+  state_.reloads = machine_.reloads();
   state_.heard_at = machine_.heard_at();
   const bool news = state_.live != machine_.live() || state_.problem != machine_.problem();
   if (!news) return;

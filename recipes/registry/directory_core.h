@@ -31,6 +31,7 @@ class DirectoryCore final : public machine::Driver<DirectoryCore> {
   struct State {
     std::shared_ptr<const DirectoryView> view{};  // nullptr: there is none yet
     bool live = false;
+    std::uint64_t reloads = 0;
     Instant heard_at = Instant::min();
     std::optional<Error> problem{};
   };

@@ -84,6 +84,7 @@ void DirectoryMachine::follow_mirror(Instant now) {
 
 void DirectoryMachine::take(Instant now, const machine::Loaded& loaded) {
   if (!loaded.resumed) {
+    if (live_) ++reloads_;
     if (!live_ && !copy_recent_) state_ = DirectoryState(config_.keep);
     state_.load(now, loaded.revision, loaded.kvs);
     state_cluster_id_ = cluster_id_;

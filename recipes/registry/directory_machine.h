@@ -62,6 +62,7 @@ class DirectoryMachine {
   bool live() const { return live_; }
   // When the store last answered; Instant::min(): never.
   Instant heard_at() const { return heard_at_; }
+  std::uint64_t reloads() const { return reloads_; }  // see DirectoryStatus
   const std::optional<Error>& problem() const { return problem_; }
   // The present state, for the disk; its time is for the caller to fill in.
   DirectoryCopy copy() const;
@@ -85,6 +86,7 @@ class DirectoryMachine {
   machine::Mirror mirror_;
   bool live_ = false;
 
+  std::uint64_t reloads_ = 0;
   Instant heard_at_ = Instant::min();
   std::optional<Error> problem_;
   Instant restart_at_ = Instant::max();  // of a mirror that has failed

@@ -82,5 +82,15 @@ TEST(RegistryText, AnOldAnswerIsNotLive) {
   EXPECT_NE(text.find("\"live\":false"), std::string::npos) << text;
 }
 
+TEST(RegistryText, ARestoreAndAFailingCopyAreReportedOnce) {
+  StoreAbsence absence;
+  DirectoryStatus status{.live = true, .reloads = 1};
+  EXPECT_NE(absence.look({}, status).value_or("").find("restored"), std::string::npos);
+  EXPECT_EQ(absence.look({}, status), std::nullopt);
+  status.problem = Error{Errc::io, "the disk is full"};
+  EXPECT_EQ(absence.look({}, status), "the disk is full");
+  EXPECT_EQ(absence.look({}, status), std::nullopt);
+}
+
 }  // namespace
 }  // namespace conclave::cli
