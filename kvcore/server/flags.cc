@@ -125,14 +125,6 @@ class Values {
     fail_flag(name, parsed.error().message);
     return {};
   }
-  // URLs to which other machines connect.
-  std::vector<Url> told_urls(const std::string& name, ParseUrls* parse = parse_urls) {
-    std::vector<Url> told = urls(name, parse);
-    for (const Url& url : told) {
-      if (!url.is_local() && url.port == 0) fail_flag(name, "nobody can connect to port 0");
-    }
-    return told;
-  }
   template <class Choice>
   Choice one_of(const std::string& name, const std::map<std::string, Choice>& choices) {
     const auto found = choices.find(text(name));
@@ -291,7 +283,7 @@ void read_listening(Values& values, Config& config) {
   }
   read_client_tls(values, config, any_tls);
   if (values.given("advertise-client-urls")) {
-    config.node.client_urls = texts(values.told_urls("advertise-client-urls", parse_client_urls));
+    config.node.client_urls = texts(values.urls("advertise-client-urls", parse_client_urls));
   } else {
     config.advertises_listen_urls = true;
     for (const Url& url : config.front.listen_urls) {
@@ -402,7 +394,7 @@ void read_checks(Values& values, Config& config) {
 void read_cluster(Values& values, Config& config) {
   NodeOptions& node = config.node;
   const std::vector<Url> listen = values.urls("listen-peer-urls");
-  node.peer_urls = texts(values.told_urls("initial-advertise-peer-urls"));
+  node.peer_urls = texts(values.urls("initial-advertise-peer-urls"));
   node.cluster_token = values.text("initial-cluster-token");
   node.joins = values.one_of<bool>("initial-cluster-state", {{"new", false}, {"existing", true}});
   node.force_new_cluster = values.boolean("force-new-cluster");

@@ -245,8 +245,6 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{{"--listen-client-urls=http://example.org:2379"},
               "--listen-client-urls=http://example.org:2379: \"example.org\" is no IP address to "
               "listen on"},
-        Wrong{{"--advertise-client-urls=http://127.0.0.1:0"},
-              "--advertise-client-urls=http://127.0.0.1:0: nobody can connect to port 0"},
         Wrong{{"--advertise-client-urls=x"},
               "--advertise-client-urls=x: \"x\" is not of the form http://host:port"},
         Wrong{{"--listen-peer-urls=x"},
@@ -345,6 +343,7 @@ TEST(Flags, AMemberAloneListensForNoOthers) {
 }
 
 TEST(Flags, APortMayBeAnyFreeOne) {
+  EXPECT_EQ(config({"--advertise-client-urls=http://0.0.0.0:0"}).node.client_urls.size(), 1U);
   const Config free = config({"--listen-client-urls=http://127.0.0.1:0"});
   EXPECT_EQ(free.front.listen_urls[0].port, 0);
   EXPECT_TRUE(free.advertises_listen_urls) << "once the port is known";
