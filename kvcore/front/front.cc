@@ -5,6 +5,7 @@
 #include <future>
 #include <initializer_list>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "conclave/api/limits.h"
@@ -23,6 +24,13 @@ constexpr int kDescriptorsLeft = 64;
 // Sending a response takes about half of this time; the other half is left to other work.
 constexpr std::chrono::microseconds kWatchResponseCost{3};
 
+// As in etcd, one port then serves both kinds of clients. Port 0 stands for a new port each time.
+bool is_listed_with_and_without_tls(const Url& url, const std::vector<Url>& urls) {
+  return url.port != 0 && std::ranges::any_of(urls, [&url](const Url& other) {
+           return other.address() == url.address() && other.is_tls() != url.is_tls();
+         });
+}
+
 }  // namespace
 
 struct Front::Parts {
@@ -31,11 +39,12 @@ struct Front::Parts {
   struct Port {
     PortTraits traits;
     Service service;
+    std::optional<Service> plain_service;  // if a port with TLS also serves clients without
     std::unique_ptr<Acceptor> acceptor;
     std::unique_ptr<Handshakes> handshakes;  // null without TLS
   };
 
-  Result<void> bind(const Url& url, Offer offer);
+  Result<void> bind(const Url& url, Offer offer, bool also_plain);
   Service service_for(const PortTraits& port);
   void add(std::unique_ptr<Socket> socket, const Service& service);
   std::vector<Url> urls(std::initializer_list<Offer> offers) const;
@@ -49,18 +58,24 @@ struct Front::Parts {
   std::once_flag shut_down;
 };
 
-Result<void> Front::Parts::bind(const Url& url, Offer offer) {
+Result<void> Front::Parts::bind(const Url& url, Offer offer, bool also_plain) {
   Port& port = ports.emplace_back();
   port.traits = {offer, url.is_tls()};
   port.service = service_for(port.traits);
   if (url.is_tls()) {
     auto context = tls::ServerContext::make(options.tls);
     if (!context) return std::move(context).error();
+    Handshakes::Outcomes outcomes{
+        [this, &port](std::unique_ptr<Socket> socket) { add(std::move(socket), port.service); },
+        options.tls.on_refused, [this](Cut why) { calls->counts.cut(why); }};
+    if (also_plain) {
+      port.plain_service = service_for({offer, /*has_tls=*/false});
+      outcomes.on_plain = [this, &port](std::unique_ptr<Socket> socket) {
+        add(std::move(socket), *port.plain_service);
+      };
+    }
     port.handshakes = std::make_unique<Handshakes>(
-        *std::move(context), options.tls_handshake_timeout,
-        Handshakes::Outcomes{
-            [this, &port](std::unique_ptr<Socket> socket) { add(std::move(socket), port.service); },
-            options.tls.on_refused, [this](Cut why) { calls->counts.cut(why); }});
+        *std::move(context), options.tls_handshake_timeout, std::move(outcomes));
   }
   auto acceptor = Acceptor::bind(url, kDescriptorsLeft);
   if (!acceptor) return std::move(acceptor).error();
@@ -114,7 +129,10 @@ Result<std::unique_ptr<Front>> Front::open(const FrontOptions& options) {
        {std::pair(&options.listen_urls, first), std::pair(&options.http_urls, Offer::web),
         std::pair(&options.metrics_urls, Offer::pages)}) {
     for (const Url& url : *urls) {
-      if (Result<void> bound = parts->bind(url, offer); !bound) return std::move(bound).error();
+      const bool has_both = is_listed_with_and_without_tls(url, *urls);
+      if (has_both && !url.is_tls()) continue;
+      if (Result<void> bound = parts->bind(url, offer, has_both); !bound)
+        return std::move(bound).error();
     }
   }
   return std::unique_ptr<Front>(new Front(std::move(parts)));

@@ -1,9 +1,11 @@
 #include "conclave/front/handshakes.h"
 
+#include <cerrno>
 #include <utility>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "conclave/tls/tls_socket.h"
@@ -39,6 +41,17 @@ Handshakes::Handshake::~Handshake() {
 
 void Handshakes::Handshake::on_ready(std::uint32_t) {
   if (is_over_) return;
+  if (may_be_plain_) {
+    constexpr char kHandshakeRecord = 22;  // RFC 8446, section 5.1
+    char first = 0;
+    const ssize_t size = recv(fd_, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (size < 0 && errno == EAGAIN) return;
+    may_be_plain_ = false;
+    if (size == 1 && first != kHandshakeRecord) {
+      end();
+      return all_.outcomes_.on_plain(std::make_unique<Socket>(std::exchange(fd_, -1)));
+    }
+  }
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {

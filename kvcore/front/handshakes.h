@@ -26,6 +26,8 @@ class Handshakes {
     std::function<void(std::unique_ptr<Socket>)> on_connected;
     std::function<void(const std::string& why)> on_refused;  // may be empty
     std::function<void(Cut)> on_cut;
+    // Gets the clients that do not begin with TLS. If it is empty, they are refused.
+    std::function<void(std::unique_ptr<Socket>)> on_plain{};
   };
 
   // A handshake that takes longer than `time_max` is dropped.
@@ -63,6 +65,7 @@ class Handshakes {
     int fd_;  // -1 once it is handed on
     tls::Ssl ssl_;
     const Time ends_;
+    bool may_be_plain_ = all_.outcomes_.on_plain != nullptr;  // until the first byte has come
     bool is_over_ = false;
   };
 

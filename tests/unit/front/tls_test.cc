@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "tests/support/certificate.h"
+#include "tests/support/process.h"
 #include "tests/unit/front/front_fixture.h"
 
 namespace conclave::front {
@@ -61,6 +62,15 @@ TEST_F(TlsTest, ServesClientsThatTrustTheCertificate) {
   listen(options(false));
   EXPECT_TRUE(put(client(false)).ok());
   EXPECT_FALSE(put(grpc::InsecureChannelCredentials()).ok());
+}
+
+TEST_F(TlsTest, APortThatIsListedWithBothSchemesServesBoth) {
+  FrontOptions both = options(false);
+  const std::uint16_t port = test::free_port();
+  both.listen_urls = {{"http", "127.0.0.1", port}, {"https", "127.0.0.1", port}};
+  listen(both);
+  EXPECT_TRUE(put(client(false)).ok());
+  EXPECT_TRUE(put(grpc::InsecureChannelCredentials()).ok());
 }
 
 TEST_F(TlsTest, RefusesAClientWithoutTheCertificateItAsksFor) {
