@@ -62,6 +62,9 @@ void MetricsText::add(Labels labels, const DurationHistogram& histogram) {
 
 void MetricsText::begin(std::string_view name, std::string_view kind, std::string_view help) {
   name_ = name;
+  // Prometheus wants "_total" on counters and nowhere else. Some of etcd's names break that rule;
+  // without a type they pass its checks, and queries work all the same.
+  if ((kind == "counter") != name.ends_with("_total")) kind = "untyped";
   text_.append("# HELP ").append(name).append(" ").append(help).append("\n");
   text_.append("# TYPE ").append(name).append(" ").append(kind).append("\n");
 }

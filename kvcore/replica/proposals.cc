@@ -228,8 +228,10 @@ void Proposals::give_up(const google::protobuf::Message* response) {
 void Proposals::expire(Instant now) {
   const Refusal late =
       CONCLAVE_PLANTED(timeout_reported_as_refusal) ? Refusal::no_leader : Refusal::timeout;
+  const std::size_t waiting = callers();
   for (const RequestId id : pending_.take_expired(now)) core_.answer(id, late);
   for (const RequestId id : parked_.take_expired(now)) core_.answer(id, Refusal::no_leader);
+  timed_out_ += waiting - callers();
 }
 
 void Proposals::abandon(Refusal refusal) {

@@ -62,6 +62,8 @@ class Proposals {
 
   // The size of the proposals that are kept to be sent again.
   std::uint64_t bytes() const { return pending_.bytes() + parked_.bytes(); }
+  // How many writes have reached their deadline since the start.
+  std::uint64_t timed_out() const { return timed_out_; }
 
   std::size_t callers() const { return pending_.size() + parked_.size(); }
   void expire(Instant now);
@@ -91,6 +93,7 @@ class Proposals {
   std::uint64_t next_parked_ = 0;
   ForwardedOnce forwarded_once_;  // in led_term_
   raft::Term led_term_ = 0;       // the last one that this member led in
+  std::uint64_t timed_out_ = 0;
   Instant send_again_at_{};
   std::uint64_t sent_before_ = 0;  // next_sequence_ at the last send_again()
 };

@@ -35,14 +35,19 @@ void write_state(const replica::StateMachine& state, MetricsText& text) {
   text.counter("etcd_mvcc_delete_total", "Keys deleted.", static_cast<double>(totals.deletes));
   text.counter("etcd_mvcc_txn_total", "Transactions that write.",
                static_cast<double>(totals.transactions));
-  text.gauge("conclave_revision", "Revision of the store.",
+  text.gauge("etcd_debugging_mvcc_current_revision", "Revision of the store.",
              static_cast<double>(state.store().current_revision()));
-  text.gauge("conclave_keys", "Keys, including deleted ones that are not compacted.",
+  text.gauge("etcd_debugging_mvcc_keys_total",
+             "Keys, including deleted ones that are not compacted.",
              static_cast<double>(state.store().key_count()));
+  text.gauge("etcd_debugging_mvcc_compact_revision", "Oldest revision that can be read.",
+             static_cast<double>(state.store().compact_revision()));
+  text.gauge("etcd_debugging_auth_revision", "Revision of users and roles.",
+             static_cast<double>(state.accounts().revision()));
   const lease::Lessor& lessor = state.lessor();
   text.gauge("conclave_leases", "Leases; each session has one.",
              static_cast<double>(lessor.size()));
-  text.counter("conclave_leases_expired_total", "Leases that expired.",
+  text.counter("etcd_debugging_server_lease_expired_total", "Leases that expired.",
                static_cast<double>(totals.expired_leases));
   text.gauge("conclave_locks_held", "Locks and leaderships that are held.",
              static_cast<double>(lessor.locks().held()));
@@ -59,6 +64,8 @@ void write_metrics(const replica::Replica& replica, MetricsText& text) {
                static_cast<double>(replica.raft().log().committed()));
   text.counter("etcd_server_proposals_applied_total", "Index of the last entry that is applied.",
                static_cast<double>(replica.state().applied_index()));
+  text.counter("etcd_server_proposals_failed_total", "Writes that timed out.",
+               static_cast<double>(replica.timed_out_writes()));
   write_state(replica.state(), text);
   text.gauge("etcd_debugging_mvcc_watcher_total", "Watchers of all streams.",
              static_cast<double>(replica.watches().watcher_count()));

@@ -44,5 +44,14 @@ TEST(MetricsTextTest, AHistogramMayHaveLabelsAndItsOwnSteps) {
   }
 }
 
+TEST(MetricsText, ANameThatContradictsItsTypeHasNone) {
+  MetricsText text;
+  text.gauge("a_total", "A.", 1);
+  text.counter("b", "B.", 2);
+  EXPECT_EQ(text.take(),
+            "# HELP a_total A.\n# TYPE a_total untyped\na_total 1\n"
+            "# HELP b B.\n# TYPE b untyped\nb 2\n");
+}
+
 }  // namespace
 }  // namespace conclave
