@@ -369,8 +369,11 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kFirstReconnect_ms);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kSlowestReconnect_ms);
   arguments.SetInt(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, dial_timeout_ms);
-  // Only Caller decides whether a call is sent again.
-  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
+  // Without a retry policy, which no name server may supply, gRPC repeats only the calls that
+  // HTTP/2 proves the server has not taken (gRFC A6, "transparent retries"). Nothing else tells
+  // these from calls with an unknown outcome. Caller decides about all others.
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 1);
+  arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
   // Otherwise the clients of one process would share connections, and their failures.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);

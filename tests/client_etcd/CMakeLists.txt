@@ -6,3 +6,5 @@ conclave_test(client_etcd_test
   LABELS etcd
   TIMEOUT 300)
 target_compile_definitions(client_etcd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+
+conclave_test(client_goaway_test SOURCES goaway_test.cc LINKS conclave_client)
