@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/api/version.h"
+
 namespace conclave::front {
 
 void SnapshotCall::on_message(std::string_view message) {
@@ -47,6 +49,7 @@ void SnapshotCall::take(SnapshotPieces::Piece piece) {
     return end(piece ? GrpcStatus() : GrpcStatus{api::StatusCode::internal, piece.error().message});
   }
   etcdserverpb::SnapshotResponse response;
+  response.set_version(std::string(api::kStorageVersion));
   response.set_blob(**std::move(piece));
   reply(framed(response));
 }
