@@ -116,6 +116,8 @@ constexpr Flag kSecurityFlags[] = {
      "how long it takes to check a password: each step more, from 4 to 31, doubles it"},
     {"peer-cert-file", "FILE", "", "certificate shown to other members (PEM), for https peer URLs"},
     {"peer-key-file", "FILE", "", "its private key (PEM)"},
+    {"peer-client-cert-file", "FILE", "", "certificate shown when dialling; else --peer-cert-file"},
+    {"peer-client-key-file", "FILE", "", "private key of --peer-client-cert-file (PEM)"},
     {"peer-trusted-ca-file", "FILE", "", "CA that has to have signed members' certificates (PEM)"},
     {"peer-client-cert-auth", "BOOL", "false",
      "other members must show one; --peer-trusted-ca-file implies it"},
@@ -154,7 +156,7 @@ constexpr const char* kOwnStore = "it tunes etcd's own store";
 constexpr const char* kOwnLog = "the log is released as soon as the store holds what is in it";
 constexpr const char* kNoDiscovery =
     "members are not looked up here; name them with --initial-cluster";
-constexpr const char* kOneCertificate = "a member shows the same certificate in both directions";
+constexpr const char* kNoOwnClient = "a member never connects to its own client port";
 constexpr const char* kNotTraced = "requests are not traced";
 constexpr const char* kOldProxy = "it is for the proxy of etcd 2";
 constexpr const char* kOld = "etcd ignores it, too";
@@ -213,10 +215,8 @@ constexpr IdleFlag kIdleFlags[] = {
     {"discovery-user", false, kNoDiscovery, kAnything},
     {"discovery-password", false, kNoDiscovery, kAnything},
 
-    {"client-cert-file", false, kOneCertificate, kAnything},
-    {"client-key-file", false, kOneCertificate, kAnything},
-    {"peer-client-cert-file", false, kOneCertificate, kAnything},
-    {"peer-client-key-file", false, kOneCertificate, kAnything},
+    {"client-cert-file", false, kNoOwnClient, kAnything},
+    {"client-key-file", false, kNoOwnClient, kAnything},
     {"peer-skip-client-san-verification", true,
      "the names in members' client certificates are never compared", kAnything},
     {"skip-client-san-verification", true, "the names in clients' certificates are never compared",

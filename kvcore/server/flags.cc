@@ -409,6 +409,11 @@ void read_cluster(Values& values, Config& config) {
   node.error_of_beginning = values.error_of_beginning();
   const bool any_tls = std::ranges::any_of(listen, [](const Url& url) { return url.is_tls(); });
   config.peer_auto_tls = read_tls(values, kPeerTls, any_tls, node.peer_tls);
+  node.peer_tls.client_certificate = values.text("peer-client-cert-file");
+  node.peer_tls.client_private_key = values.text("peer-client-key-file");
+  if (node.peer_tls.client_certificate.empty() != node.peer_tls.client_private_key.empty()) {
+    values.fail_flag("peer-client-cert-file", "and --peer-client-key-file go together");
+  }
   node.listen_peer_urls = texts(listen);
   node.listens_only_for_others = !values.given("listen-peer-urls");
   for (const Url& url : listen) {

@@ -22,6 +22,9 @@ struct Files {
   std::string revoked{};  // a list that the CA has made (CRL), in PEM or DER form
   std::vector<std::string> allowed_names{};
   std::vector<std::string> allowed_hosts{};
+  // Shown as a client, if `certificate` is good for a server only.
+  std::string client_certificate{};
+  std::string client_private_key{};
   enum class Version { tls12, tls13 };
   Version version_min = Version::tls12;
   Version version_max = Version::tls13;

@@ -7,6 +7,8 @@
 
 #include <grpc/grpc.h>
 
+#include "conclave/tls/client_rules.h"
+
 namespace conclave::transport {
 namespace {
 
@@ -48,24 +50,64 @@ std::vector<std::pair<std::string, int>> common_arguments(const Options& options
   };
 }
 
-// For servers with self-signed certificates.
-std::shared_ptr<grpc::ChannelCredentials> trusting_credentials(const tls::Pem& pem) {
-  using grpc::experimental::IdentityKeyCertPair;
-  grpc::experimental::TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(
-      std::make_shared<grpc::experimental::StaticDataCertificateProvider>(
-          std::vector<IdentityKeyCertPair>{{pem.private_key, pem.certificate}}));
+namespace grpc_tls = grpc::experimental;
+
+// Packets go both ways on a link. So a member that is dialled has to pass the rules for those that
+// dial, besides having a certificate for its host.
+class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
+ public:
+  explicit MemberVerifier(Result<tls::ClientRules> rules) : rules_(std::move(rules)) {}
+
+  bool Verify(grpc_tls::TlsCustomVerificationCheckRequest* request,
+              std::function<void(grpc::Status)> later, grpc::Status* status) override {
+    const grpc::string_ref shown = request->peer_cert();
+    const std::string fault =
+        rules_ ? rules_->fault_of(std::string(shown.data(), shown.size())) : rules_.error().message;
+    if (fault.empty()) return host_.Verify(request, std::move(later), status);
+    *status = {grpc::StatusCode::UNAUTHENTICATED, "its certificate is refused: " + fault};
+    return true;  // decided
+  }
+  void Cancel(grpc_tls::TlsCustomVerificationCheckRequest* request) override {
+    host_.Cancel(request);
+  }
+
+ private:
+  const Result<tls::ClientRules> rules_;
+  grpc_tls::HostNameCertificateVerifier host_;
+};
+
+std::shared_ptr<grpc::ChannelCredentials> credentials_of(const tls::Files& files,
+                                                         const tls::Pem& pem) {
+  Result<tls::ClientRules> rules = tls::ClientRules::make(files, pem);
+  const bool has_rules = !rules || rules->has_any();
+  if (!has_rules && !files.trusts_any) {
+    return grpc::SslCredentials({pem.trusted_ca, pem.private_key, pem.certificate});
+  }
+  grpc_tls::TlsChannelCredentialsOptions options;
+  options.set_certificate_provider(std::make_shared<grpc_tls::StaticDataCertificateProvider>(
+      pem.trusted_ca,
+      std::vector<grpc_tls::IdentityKeyCertPair>{{pem.private_key, pem.certificate}}));
   options.watch_identity_key_cert_pairs();
-  options.set_certificate_verifier(std::make_shared<grpc::experimental::NoOpCertificateVerifier>());
-  options.set_verify_server_certs(false);
   options.set_check_call_host(false);
-  return grpc::experimental::TlsCredentials(options);
+  if (has_rules) {
+    options.watch_root_certs();
+    options.set_certificate_verifier(MemberVerifier::Create<MemberVerifier>(std::move(rules)));
+  } else {  // members with self-signed certificates
+    options.set_certificate_verifier(std::make_shared<grpc_tls::NoOpCertificateVerifier>());
+    options.set_verify_server_certs(false);
+  }
+  return grpc_tls::TlsCredentials(options);
 }
 
 }  // namespace
 
 Result<ChannelMaker> ChannelMaker::create(const Options& options) {
-  auto certificates = tls::Certificates::read(options.tls);
+  tls::Files files = options.tls;
+  if (!files.client_certificate.empty()) {
+    files.certificate = files.client_certificate;
+    files.private_key = files.client_private_key;
+  }
+  auto certificates = tls::Certificates::read(std::move(files));
   if (!certificates) return std::move(certificates).error();
 
   grpc::ChannelArguments arguments;
@@ -88,10 +130,7 @@ std::shared_ptr<grpc::ChannelCredentials> ChannelMaker::credentials() const {
   const auto pem = tls_->certificates->current();
   if (pem != tls_->pem) {
     tls_->pem = pem;
-    tls_->credentials =
-        tls_->certificates->files().trusts_any
-            ? trusting_credentials(*pem)
-            : grpc::SslCredentials({pem->trusted_ca, pem->private_key, pem->certificate});
+    tls_->credentials = credentials_of(tls_->certificates->files(), *pem);
   }
   return tls_->credentials;
 }

@@ -30,7 +30,7 @@ struct Peer {
 struct Options {
   Identity self;
   std::vector<std::string> listen_urls;  // https needs `tls`; port 0 takes a free one
-  tls::Files tls;  // a member shows its certificate both as a server and as a client
+  tls::Files tls;  // for the links that a member accepts and for those that it dials
   std::uint64_t packet_bytes_max = 16 * 1024 * 1024;  // the same for all members
   std::uint64_t control_bytes_max = 4 * 1024 * 1024;  // of waiting packets, for each peer
   std::uint64_t bulk_bytes_max = 64 * 1024 * 1024;

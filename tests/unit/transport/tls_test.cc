@@ -15,8 +15,7 @@ class TlsTest : public ::testing::Test {
     std::ofstream(directory_.path() / "peer.crt") << test::kCertificate;
     std::ofstream(directory_.path() / "peer.key") << test::kPrivateKey;
   }
-  tls::Files files(bool with_certificate = true,
-                           bool require_client_certificate = false) const {
+  tls::Files files(bool with_certificate = true, bool require_client_certificate = false) const {
     tls::Files files;
     if (with_certificate) {
       files.certificate = directory_.path() / "peer.crt";
@@ -98,6 +97,40 @@ TEST_F(TlsTest, AnUntrustedCertificateIsReportedAsTheReasonForNoLink) {
   const auto [peer, reason] = a_.events.look([&] { return a_.events.failures.front(); });
   EXPECT_EQ(peer, 2U);
   EXPECT_NE(reason.find("certificate verify failed"), std::string::npos) << reason;
+}
+
+TEST_F(TlsTest, AMemberThatIsDialledNeedsAnAllowedNameToo) {
+  start(b_, files());
+  tls::Files strict = files(true, true);
+  strict.allowed_names = {"localhost"};
+  EXPECT_TRUE(describes(b_.url(), strict));
+  strict.allowed_names = {"somebody else"};
+  a_.options.dial_timeout = std::chrono::milliseconds(300);
+  start(a_, strict);
+  a_.links->set_peers({b_.as_peer()});
+  ASSERT_TRUE(a_.events.wait_for([&] { return !a_.events.failures.empty(); }));
+  EXPECT_EQ(a_.events.look([&] { return a_.events.openings[2]; }), 0);
+}
+
+TEST_F(TlsTest, AnAllowedNameReplacesNeitherTheCaNorTheHost) {
+  tls::Files strict = files();
+  strict.allowed_names = {"localhost"};
+  a_.options.tls = files();
+  a_.options.listen_urls = {"https://127.0.0.2:0"};
+  a_.start();
+  EXPECT_FALSE(describes(a_.url(), strict));
+  start(b_, files());
+  strict.trusted_ca = directory_.path() / "other.crt";
+  std::ofstream(strict.trusted_ca) << test::kOtherCertificate;
+  EXPECT_FALSE(describes(b_.url(), strict));
+}
+
+TEST_F(TlsTest, AMemberMayDialWithAnotherCertificate) {
+  start(a_, files(true, true));
+  tls::Files dialling = files(false);
+  dialling.client_certificate = files().certificate;
+  dialling.client_private_key = files().private_key;
+  EXPECT_TRUE(describes(a_.url(), dialling));
 }
 
 TEST_F(TlsTest, PlainConnectionsAreRefused) {
