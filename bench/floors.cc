@@ -14,18 +14,18 @@ constexpr double kSixTenths = 1 / 0.6;
 constexpr Floor kFloors[] = {
     {"W1", kRate, times_better, 1.3},
     {"W1", kServerCpu, times_better, kHalf},
-    {"W2/100", kRate, times_better, 1.5},
-    {"W2/100", kServerCpu, times_better, kHalf},
+    {"W2/100", kRate, times_better, 3},
+    {"W2/100", kServerCpu, times_better, 5},
     {"W2/1000", kRate, times_better, 1.5},
     {"W2/1000", kServerCpu, times_better, kSixTenths},
     {"W3/lin", kServerCpu, times_better, kHalf},
-    {"W4/lin", kRate, times_better, 3},
-    {"W4/lin", kServerCpu, times_better, kHalf},
-    {"W5/wide", kRate, times_better, 3},
-    {"W5/wide", kServerCpu, times_better, kHalf},
-    {"W5/hot", kRate, times_better, 3},
-    {"W5/hot", kServerCpu, times_better, kHalf},
-    {"W6/flood", "events per CPU second", times_better, 3},
+    {"W4/lin", kRate, times_better, 3.5},
+    {"W4/lin", kServerCpu, times_better, 6},
+    {"W5/wide", kRate, times_better, 4},
+    {"W5/wide", kServerCpu, times_better, 5},
+    {"W5/hot", kRate, times_better, 4},
+    {"W5/hot", kServerCpu, times_better, 5},
+    {"W6/flood", "events per CPU second", times_better, 8},
     {"W8", "times slower", ours_at_most, 2},
     {"W9", kServerCpu, times_better, kHalf},
     {"W10/few", "lost", ours_at_most, 0},
@@ -39,6 +39,7 @@ constexpr Floor kFloors[] = {
     {"W19", "resident", times_better, 2},
     {"W20/1", kRate, times_better, 1.3},
     {"W20/100", kRate, times_better, 1.3},
+    {"W24", "resident", ours_at_most, 95},  // MiB, which is 100 MB
 };
 
 }  // namespace

@@ -8,8 +8,8 @@ namespace conclave::bench {
 namespace {
 
 Row put_row(double rate, double cpu_us) {
-  return {"W2/100",
-          "put, 100 clients",
+  return {"W1",
+          "put, 1 client",
           {{kRate, "/s", rate, Better::higher},
            {kServerCpu, "µs/op", cpu_us, Better::lower},
            {"others' CPU", "% of a core", 1, Better::lower, true}}};
@@ -87,7 +87,7 @@ TEST(Report, ShowsVerdictsParametersAndFailures) {
     EXPECT_NE(text.find("it fell over"), std::string::npos) << text;
     EXPECT_NE(text.find("not quiet"), std::string::npos) << text;
   }
-  EXPECT_NE(csv(preface, results).find("W2/100,rate,/s,etcd,3,101.000\n"), std::string::npos);
+  EXPECT_NE(csv(preface, results).find("W1,rate,/s,etcd,3,101.000\n"), std::string::npos);
   EXPECT_NE(json(preface, results).find("\"times_better\": {\n        \"etcd\": 2.0"),
             std::string::npos);
 }
@@ -95,7 +95,7 @@ TEST(Report, ShowsVerdictsParametersAndFailures) {
 TEST(Plot, HasABarForEachRatioAndAMarkForEachFloor) {
   const std::string svg = plot_svg(preface_of_two(), three_repetitions());
   EXPECT_TRUE(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"));
-  EXPECT_NE(svg.find("W2/100  rate"), std::string::npos);
+  EXPECT_NE(svg.find("W1  rate"), std::string::npos);
   EXPECT_EQ(svg.find("others"), std::string::npos);
   EXPECT_NE(svg.find("stroke=\"black\""), std::string::npos);
 }
