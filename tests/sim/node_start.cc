@@ -32,6 +32,12 @@ replica::Options SimNode::replica_options() {
   options.batch_age = site_.plan.batch_age;
   options.quota_bytes = site_.plan.quota_bytes;
   if (id() % 2 == 0) options.quota_bytes += options.quota_bytes / 2;
+  // With so little memory, leaders refuse writes and followers drop entries while the store lags.
+  if (site_.plan.has(Fault::little_space) && site_.plan.has(Fault::slow_disk)) {
+    options.max_uncommitted_bytes = site_.plan.quota_bytes / 16;
+    options.kept_log_bytes = options.max_uncommitted_bytes / 2;
+    options.batch_bytes = options.max_uncommitted_bytes / 4;
+  }
   options.retention.age = site_.plan.history;
   options.retention.yields_to_quota = true;
   options.progress_interval = 3s;
