@@ -29,6 +29,16 @@ void write_members(const replica::Replica& replica, MetricsText& text) {
   }
 }
 
+// The index counts whole blocks of keys, so this is quick also in a large store.
+std::int64_t existing_keys(const mvcc::Store& store) {
+  etcdserverpb::RangeRequest all;
+  all.set_key(std::string(1, '\0'));
+  all.set_range_end(all.key());
+  all.set_count_only(true);
+  const auto counted = store.range(all);
+  return counted ? counted->count() : 0;
+}
+
 void write_state(const replica::StateMachine& state, MetricsText& text) {
   const replica::StateMachine::Totals& totals = state.totals();
   text.counter("etcd_mvcc_put_total", "Keys written.", static_cast<double>(totals.puts));
@@ -37,8 +47,9 @@ void write_state(const replica::StateMachine& state, MetricsText& text) {
                static_cast<double>(totals.transactions));
   text.gauge("etcd_debugging_mvcc_current_revision", "Revision of the store.",
              static_cast<double>(state.store().current_revision()));
-  text.gauge("etcd_debugging_mvcc_keys_total",
-             "Keys, including deleted ones that are not compacted.",
+  text.gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.",
+             static_cast<double>(existing_keys(state.store())));
+  text.gauge("conclave_keys", "Keys, including deleted ones that are not compacted.",
              static_cast<double>(state.store().key_count()));
   text.gauge("etcd_debugging_mvcc_compact_revision", "Oldest revision that can be read.",
              static_cast<double>(state.store().compact_revision()));

@@ -220,9 +220,11 @@ TEST_F(HttpTest, PagesTellHowTheServerIs) {
 // The names by which etcd's dashboards and alerts ask.
 TEST_F(HttpTest, MetricsHaveEtcdsNames) {
   post("kv/put", R"({"key":"Zm9v"})");
+  post("kv/deleterange", R"({"key":"Zm9v"})");
   const std::string text = ask("/metrics");
   for (const char* line :
-       {"etcd_server_has_leader 1\n", "etcd_server_is_leader 1\n", "etcd_mvcc_put_total 1\n",
+       {"etcd_debugging_mvcc_keys_total 0\n", "conclave_keys 1\n", "etcd_server_has_leader 1\n",
+        "etcd_server_is_leader 1\n", "etcd_mvcc_put_total 1\n",
         "etcd_server_leader_changes_seen_total 1\n", "etcd_server_quota_backend_bytes ",
         "etcd_mvcc_db_total_size_in_bytes ", "etcd_mvcc_db_total_size_in_use_in_bytes ",
         "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.001\"} ",
