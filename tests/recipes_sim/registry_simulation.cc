@@ -231,6 +231,8 @@ class Simulation {
   void check_registered(const std::string& key, const AnnouncingProcess::Offer& offer) {
     const KeyValue* kv = server_.store().find(key);
     if (kv == nullptr) return checker_.fail(key + " is not announced again");
+    // An instance that has come back keeps its id against those that began earlier.
+    if (came_back(*kv) && offer.registration->announcer() < registry::announcer_of(*kv)) return;
     const auto stored = registry::decode_instance(*registry::parse_key(key), *kv);
     if (!stored || *stored != offer.wanted) {
       return checker_.fail(key + " should have " + offer.wanted.address + " " +

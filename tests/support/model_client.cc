@@ -281,7 +281,10 @@ std::unique_ptr<WatchHandle> ModelClient::watch(Watch watch,
   state->watch = std::move(watch);
   state->sink = std::move(sink);
   state->next = state->watch.start_revision;
-  if (state->watch.seen_revision > 0) state->made_by = heard_;
+  if (state->watch.seen_revision > 0) {
+    const auto broken = broken_watches_.extract({state->watch.key, state->watch.seen_revision});
+    state->made_by = broken.empty() ? heard_ : broken.mapped();
+  }
   state->on_revision = std::make_shared<std::function<void()>>([this, weak = std::weak_ptr(state)] {
     if (const auto self = weak.lock()) schedule(self);
   });
@@ -348,6 +351,11 @@ void ModelClient::deliver(const std::shared_ptr<WatchState>& state) {
     if (state->ended) return;
     heard_ = identity;
     if (notice.kind != WatchNotice::Kind::events) state->ended = true;
+    Watch& watch = state->watch;
+    if (!notice.events.empty()) watch.seen_revision = notice.events.back().kv.mod_revision;
+    if (notice.kind == WatchNotice::Kind::failed) {
+      broken_watches_.emplace(std::pair(watch.key, watch.seen_revision), identity);
+    }
     const auto sink = state->sink;
     sink(notice);
   });

@@ -2,7 +2,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "conclave/store/store.h"
@@ -120,6 +122,9 @@ class ModelClient final : public Store {
   Weather weather_;
   Instant cut_until_{};
   ModelIdentity heard_;  // who answered last
+  // By key and last revision: the store that a broken watch has read. Other requests may reach a
+  // restored store before the watch is made again.
+  std::multimap<std::pair<std::string, std::int64_t>, ModelIdentity> broken_watches_;
 };
 
 }  // namespace conclave::sim
