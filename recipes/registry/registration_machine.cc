@@ -8,6 +8,9 @@
 namespace conclave::registry {
 namespace {
 
+// How long the mirror may take to show what a transaction has answered.
+constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
+
 machine::MirrorOptions both_keys_of(const Instance& instance) {
   machine::MirrorOptions options;
   options.key = instance_prefix(instance.service, instance.id);
@@ -79,6 +82,10 @@ void RegistrationMachine::on_timer(Instant now) {
       mirror_.start(now);
     }
   }
+  if (now >= reload_at_) {
+    reload_at_ = Instant::max();
+    mirror_.reload(now);
+  }
   mirror_.on_timer(now);
   follow_mirror(now);
 }
@@ -90,6 +97,7 @@ void RegistrationMachine::follow_mirror(Instant now) {
 
 void RegistrationMachine::take(Instant, const machine::Loaded& loaded) {
   loaded_ = true;
+  reload_at_ = Instant::max();
   // A revision below the one at which this began: the store was restored from a backup.
   if (me_.began == 0 || loaded.revision < me_.began) me_.began = loaded.revision;
   const KeyValue* own = nullptr;
@@ -106,7 +114,8 @@ void RegistrationMachine::take(Instant, const machine::Advanced& advanced) {
     const KeyValue* kv = event.type == Event::Type::put ? &event.kv : nullptr;
     if (event.kv.key != key_) {
       learn_override(kv);
-    } else if (advanced.revision > own_revision_) {
+    } else if (advanced.revision >= own_revision_) {
+      reload_at_ = Instant::max();
       learn_own(kv, advanced.revision);
     }
   }
@@ -264,11 +273,11 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
   }
   backoff_.reset();
   problem_.reset();
-  learn_answer(*answer);
+  learn_answer(now, *answer);
   act(now);
 }
 
-void RegistrationMachine::learn_answer(const TxnResult& answer) {
+void RegistrationMachine::learn_answer(Instant now, const TxnResult& answer) {
   if (answer.succeeded) {
     shown_forms_ = next_forms_;
     forms_in_doubt_ = false;
@@ -280,6 +289,7 @@ void RegistrationMachine::learn_answer(const TxnResult& answer) {
   }
   // The mirror may have told something newer meanwhile.
   if (own_revision_ != asked_at_ && answer.revision < own_revision_) return;
+  if (answer.revision != own_revision_) reload_at_ = now + kConfirmationTimeout;
   if (answer.succeeded) {
     if (next_own_ && next_own_->mod_revision == 0) next_own_->mod_revision = answer.revision;
     learn_own(next_own_ ? &*next_own_ : nullptr, answer.revision);

@@ -63,7 +63,7 @@ class RegistrationMachine {
   void on_timer(Instant now);
 
   std::vector<RegistrationAction> take_actions();
-  Instant timer() const { return std::min(mirror_.timer(), retry_at_); }
+  Instant timer() const { return std::min({mirror_.timer(), retry_at_, reload_at_}); }
 
   const Announcer& announcer() const { return me_; }
   // Withdrawn for good: the key is gone, and nothing can bring it back.
@@ -86,7 +86,7 @@ class RegistrationMachine {
   Txn look();
   Txn remove_other_forms();
   void erase_other_forms(Txn& txn);
-  void learn_answer(const TxnResult& answer);
+  void learn_answer(Instant now, const TxnResult& answer);
   std::vector<OtherForm> forms_to_show() const;
   void report();
   RegistrationState state() const;
@@ -111,6 +111,9 @@ class RegistrationMachine {
   std::optional<KeyValue> own_;  // the instance's key, as of own_revision_
   std::int64_t own_revision_ = 0;
   bool own_in_doubt_ = false;  // ask the store
+  // Set while own_ is known only from the answer to a transaction. If the store goes back to a
+  // backup before the mirror has seen that revision, the mirror notices nothing.
+  Instant reload_at_ = Instant::max();
   std::optional<InstanceOverride> decided_;
 
   // The transaction under way.

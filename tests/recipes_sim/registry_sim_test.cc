@@ -45,5 +45,13 @@ TEST(RegistrySimulation, HoldsUnderFaults) {
   }
 }
 
+// In this seed the store answers an announcement, and goes back to a backup before the watch of the
+// announcing process has seen it.
+TEST(RegistrySimulation, AnAnnouncementThatARestoreUndoesIsRepeated) {
+  for (const std::string& violation : run_registry_simulation(15248).violations) {
+    ADD_FAILURE() << violation;
+  }
+}
+
 }  // namespace
 }  // namespace conclave::sim
