@@ -21,3 +21,4 @@ conclave_room(cli
   LIBRARIES Boost::program_options PkgConfig::LDNS OpenSSL::Crypto)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)
+conclave_optimize_lightly(conclave_cli conclave)

@@ -52,6 +52,23 @@ function(conclave_program name)
   target_link_libraries(${name} PRIVATE conclave_warnings ${PROGRAM_LINKS})
 endfunction()
 
+# conclave_optimize_lightly(target …): for code that waits more than it computes. -O1 takes a quarter less time to
+# compile than -O2. Without -ftree-vrp, gcc warns of fewer wrong indexes.
+function(conclave_optimize_lightly)
+  foreach(target IN LISTS ARGN)
+    target_compile_options(${target} PRIVATE "$<$<NOT:$<CONFIG:Debug>>:-O1;$<$<CXX_COMPILER_ID:GNU>:-ftree-vrp>>")
+  endforeach()
+endfunction()
+
+# conclave_test_library(NAME SOURCES a.cc … LINKS target …): code that several test programs share.
+function(conclave_test_library name)
+  cmake_parse_arguments(LIBRARY "" "" "SOURCES;LINKS" ${ARGN})
+  conclave_batch(sources ${name} ${LIBRARY_SOURCES})
+  add_library(${name} STATIC ${sources})
+  target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR})
+  target_link_libraries(${name} PRIVATE conclave_warnings PUBLIC ${LIBRARY_LINKS})
+endfunction()
+
 # conclave_test(NAME SOURCES a_test.cc … LINKS target … [LABELS label …] [TIMEOUT seconds])
 # Label core: rooms without gRPC, which also run under ASan and UBSan in every change, under TSan in check-long.
 # One ctest entry a program: GoogleTest's own cases run in one process, which keeps ctest quick.
@@ -61,9 +78,8 @@ function(conclave_test name)
   add_executable(${name} ${sources})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE conclave_warnings ${TEST_LINKS} GTest::gmock GTest::gtest_main)
-  # Optimizing the assertions would take longer than running them. Without -ftree-vrp, gcc warns of fewer wrong indexes.
   if(NOT sim IN_LIST TEST_LABELS)
-    target_compile_options(${name} PRIVATE "$<$<NOT:$<CONFIG:Debug>>:-O1;-ftree-vrp>")
+    conclave_optimize_lightly(${name})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   add_test(NAME ${name} COMMAND ${name})

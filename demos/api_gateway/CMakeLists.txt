@@ -6,3 +6,4 @@ conclave_room(api_gateway
 conclave_program(api_gateway
   SOURCES main.cc backend.cc director.cc gateway.cc http.cc load.cc
   LINKS conclave_api_gateway conclave_play conclave_registry conclave_client conclave_base)
+conclave_optimize_lightly(conclave_api_gateway api_gateway)

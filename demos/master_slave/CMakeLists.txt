@@ -7,3 +7,4 @@ conclave_program(master_slave
   SOURCES main.cc director.cc director_shows.cc master.cc resource.cc slave.cc
   LINKS conclave_master_slave conclave_play conclave_election conclave_session conclave_client
         conclave_base)
+conclave_optimize_lightly(conclave_master_slave master_slave)

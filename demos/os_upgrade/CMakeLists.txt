@@ -7,3 +7,4 @@ conclave_program(os_upgrade
   SOURCES main.cc director.cc host.cc rogue.cc witness.cc
   LINKS conclave_os_upgrade conclave_play conclave_semaphore conclave_session conclave_client
         conclave_base)
+conclave_optimize_lightly(conclave_os_upgrade os_upgrade)

@@ -27,5 +27,8 @@ conclave_room(api
   LIBRARIES protobuf::libprotobuf)
 target_include_directories(conclave_api SYSTEM PUBLIC $<BUILD_INTERFACE:${API_OUT}>)
 
+# These two files declare no service.
+list(FILTER API_STUB_SOURCES EXCLUDE REGEX "/(kv|permission)\\.grpc")
 add_library(conclave_api_grpc STATIC EXCLUDE_FROM_ALL ${API_STUB_SOURCES})
 target_link_libraries(conclave_api_grpc PUBLIC conclave_api gRPC::grpc++)
+conclave_optimize_lightly(conclave_api_grpc)

@@ -11,6 +11,7 @@ conclave_room(server_flags
   DEPENDS base client front proxy tls transport
   LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_server_flags PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")
+conclave_optimize_lightly(conclave_server_flags)
 
 conclave_program(conclaved SOURCES main.cc LINKS conclave_server_flags conclave_server
                  absl::synchronization)

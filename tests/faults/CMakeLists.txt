@@ -7,11 +7,9 @@ conclave_test(power_cut_test
 
 # Faults of a cluster of real processes. Each program runs twice: shortly, and as long as a night has
 # time for.
-conclave_batch(sources conclave_faults_support
-  load.cc ../support/namespace_network.cc ../support/peer_network.cc)
-add_library(conclave_faults_support STATIC ${sources})
-target_link_libraries(conclave_faults_support
-  PRIVATE conclave_warnings PUBLIC conclave_client conclave_test_linearizability)
+conclave_test_library(conclave_faults_support
+  SOURCES load.cc ../support/namespace_network.cc ../support/peer_network.cc
+  LINKS conclave_client conclave_test_linearizability)
 
 function(conclave_faults name)
   conclave_test(cluster_${name}_test

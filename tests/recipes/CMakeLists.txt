@@ -28,8 +28,8 @@ add_executable(permit_holder permit_holder.cc)
 target_link_libraries(permit_holder PRIVATE conclave_warnings conclave_client conclave_semaphore)
 set_target_properties(permit_holder PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 conclave_test(recipes_semaphore_test
-  SOURCES semaphore_test.cc ../support/semaphore_checker.cc ../support/sim_world.cc
-  LINKS conclave_client conclave_embedded conclave_semaphore
+  SOURCES semaphore_test.cc ../support/semaphore_checker.cc
+  LINKS conclave_client conclave_embedded conclave_semaphore conclave_test_model
   LABELS etcd)
 target_compile_definitions(recipes_semaphore_test PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" PERMIT_HOLDER="$<TARGET_FILE:permit_holder>")

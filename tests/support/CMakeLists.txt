@@ -1,8 +1,6 @@
-conclave_batch(sources conclave_test_support disk_model.cc memory_storage.cc simulated_disk.cc)
-add_library(conclave_test_support STATIC ${sources})
-target_include_directories(conclave_test_support PUBLIC ${CMAKE_SOURCE_DIR})
-target_link_libraries(conclave_test_support PRIVATE conclave_warnings PUBLIC conclave_wal
-                      conclave_lmdb)
+conclave_test_library(conclave_test_support
+  SOURCES disk_model.cc memory_storage.cc simulated_disk.cc
+  LINKS conclave_wal conclave_lmdb)
 
 # Takes the place of the C library's write and sync calls: only for programs that link it by name.
 add_library(conclave_disk_recorder OBJECT disk_recorder.cc)
@@ -12,13 +10,14 @@ target_link_libraries(conclave_disk_recorder PRIVATE conclave_warnings PUBLIC co
 target_link_options(conclave_disk_recorder INTERFACE -rdynamic)
 
 # A whole member on the above.
-add_library(conclave_test_member STATIC simulated_member.cc)
-target_link_libraries(conclave_test_member PRIVATE conclave_warnings
-                      PUBLIC conclave_replica conclave_test_support)
+conclave_test_library(conclave_test_member SOURCES simulated_member.cc LINKS conclave_replica conclave_test_support)
 
 # Decides histories; knows nothing of the rooms but base.
-conclave_batch(sources conclave_test_linearizability
-  linearizability.cc timeline.cc register_models.cc etcd_key_model.cc etcd_revisions.cc)
-add_library(conclave_test_linearizability STATIC ${sources})
-target_include_directories(conclave_test_linearizability PUBLIC ${CMAKE_SOURCE_DIR})
-target_link_libraries(conclave_test_linearizability PRIVATE conclave_warnings PUBLIC conclave_base)
+conclave_test_library(conclave_test_linearizability
+  SOURCES linearizability.cc timeline.cc register_models.cc etcd_key_model.cc etcd_revisions.cc
+  LINKS conclave_base)
+
+# A store, its client and a clock in memory, on which the recipes are tested. The client's templates capture a type of
+# its anonymous namespace, which gcc lets pass only in a source compiled by itself.
+set_source_files_properties(model_client.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+conclave_test_library(conclave_test_model SOURCES model_client.cc model_store.cc sim_world.cc LINKS conclave_store)

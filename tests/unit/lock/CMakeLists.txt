@@ -1,4 +1,4 @@
 conclave_test(lock_test
-  SOURCES mutex_test.cc ../../support/model_store.cc
-  LINKS conclave_lock conclave_client
+  SOURCES mutex_test.cc
+  LINKS conclave_lock conclave_client conclave_test_model
   LABELS core)

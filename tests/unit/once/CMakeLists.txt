@@ -1,4 +1,4 @@
 conclave_test(once_test
-  SOURCES once_test.cc tick_test.cc ../../support/model_store.cc
-  LINKS conclave_once conclave_client
+  SOURCES once_test.cc tick_test.cc
+  LINKS conclave_once conclave_client conclave_test_model
   LABELS core)

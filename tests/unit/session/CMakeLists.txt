@@ -2,6 +2,5 @@
 set_source_files_properties(session_machine_test.cc turn_machine_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_test(session_test
   SOURCES key_removal_test.cc queue_test.cc session_machine_test.cc session_test.cc turn_machine_test.cc
-          ../../support/model_store.cc
-  LINKS conclave_session conclave_client
+  LINKS conclave_session conclave_client conclave_test_model
   LABELS core)
