@@ -18,8 +18,8 @@
 namespace conclave::cli {
 namespace {
 
-Error cannot_write(const std::string& path, const std::string& what) {
-  return {Errc::io, "cannot write " + path + ": " + what + std::generic_category().message(errno)};
+Error cannot_write(const std::string& path) {
+  return {Errc::io, "cannot write " + path + ": " + std::generic_category().message(errno)};
 }
 
 Result<void> run(GuardedCommand& line, const char* flag, const std::string& file,
@@ -50,10 +50,10 @@ Result<void> write_in_place(const std::string& path, std::string_view text,
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     file = open_now();
   }
-  if (!file.valid() || ::fcntl(file.get(), F_SETFL, O_APPEND) != 0) return cannot_write(path, "");
+  if (!file.valid() || ::fcntl(file.get(), F_SETFL, O_APPEND) != 0) return cannot_write(path);
   while (!text.empty()) {
     const ssize_t size = ::write(file.get(), text.data(), text.size());
-    if (size < 0 && errno != EINTR) return cannot_write(path, "");
+    if (size < 0 && errno != EINTR) return cannot_write(path);
     if (size > 0) text.remove_prefix(static_cast<std::size_t>(size));
   }
   return {};
@@ -72,9 +72,10 @@ Result<RenderedFile> RenderedFile::prepare(const Invocation& invocation, std::st
                  "--check needs a file that can be replaced, and " + path + " is none"};
   }
   // Refuses a path that cannot be written to at the start; later failures are retried.
-  const std::filesystem::path target = place->in_place ? place->path : place->path.parent_path();
-  if (::access(target.c_str(), place->in_place ? W_OK : W_OK | X_OK) != 0) {
-    return cannot_write(path, target.string() + ": ");
+  if (!place->in_place) {
+    if (Result<void> good = check_replaceable(place->path); !good) return good.error();
+  } else if (::access(place->path.c_str(), W_OK) != 0) {
+    return cannot_write(path);
   }
   RenderedFile file(unknown ? std::move(path) : whole.string());
   file.timeout_ = invocation.arguments.duration("exec-timeout");

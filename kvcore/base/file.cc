@@ -122,6 +122,19 @@ fs::path successor_path(const fs::path& old) {
   return old.parent_path() / ("." + old.filename().string() + ".conclave-" + number);
 }
 
+Result<void> check_replaceable(const fs::path& old) {
+  const fs::path trial = successor_path(old);
+  const int file = ::open(trial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (file < 0) {
+    const std::string why = std::generic_category().message(errno);
+    return cannot_write(old,
+                        (old.has_parent_path() ? old.parent_path().string() : ".") + ": " + why);
+  }
+  ::close(file);
+  ::unlink(trial.c_str());
+  return {};
+}
+
 Result<void> write_successor(const fs::path& fresh, const fs::path& old, std::string_view bytes) {
   struct stat before {};
   const bool replaces = ::stat(old.c_str(), &before) == 0;

@@ -32,6 +32,10 @@ Result<FilePlace> find_place(const std::filesystem::path& path);
 // can rename a file that another one is still writing or checking.
 std::filesystem::path successor_path(const std::filesystem::path& old);
 
+// Checks that a successor can be made beside `old`, by making and removing one: for root, access()
+// also allows directories that take no files. Errors: io, with `old` and its directory.
+Result<void> check_replaceable(const std::filesystem::path& old);
+
 // Makes the file `fresh`, which is to replace `old`, and syncs it. `fresh` gets the owner, group
 // and permissions of `old`; if there is no `old`, the umask decides. If this process may not set
 // owner and group, `fresh` is not writable for its group. Errors: io, with the path; also if the

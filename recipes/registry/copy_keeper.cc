@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
-#include <fstream>
 #include <utility>
 
 #include "conclave/base/file.h"
@@ -70,12 +69,7 @@ std::optional<Error> CopyKeeper::problem() const {
 
 Result<void> check_copy_path(const std::filesystem::path& path) {
   const Result<FilePlace> place = find_place(path);
-  if (place && !place->in_place) {
-    // Only an attempt tells: for root, access() allows folders that take no files.
-    const std::filesystem::path trial = successor_path(place->path);
-    std::error_code ignored;
-    if (std::ofstream(trial) && std::filesystem::remove(trial, ignored)) return {};
-  }
+  if (place && !place->in_place) return check_replaceable(place->path);
   return Error{Errc::io, "cannot write a copy of the directory to " + path.string()};
 }
 

@@ -319,6 +319,7 @@ TEST_F(RegistryCommandTest, WrongInputIsOneClearError) {
       {{"discover", "web", "--copy", file("wrong")}, file("wrong") + " is something else"},
       {{"render", file("wrong"), file("out")}, file("wrong") + ": "},
       {{"render", "/nowhere", file("out")}, "cannot read the template /nowhere"},
+      {{"render", "nginx", "/sys/out"}, "cannot write /sys/out"},
       {{"render", "nginx", "/nowhere/out"}, "cannot write /nowhere/out"},
       {{"render", "nginx", directory_.path()}, "cannot write " + directory_.path().string()},
       {{"render", directory_.path(), file("out")}, "cannot read the template"},
