@@ -1,5 +1,6 @@
 #include "conclave/cli/dns/server.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -22,6 +23,8 @@ constexpr auto kDescriptorPause = std::chrono::seconds(1);
 constexpr std::size_t kMessageMax = 65'535;
 // How many datagrams are answered before TCP connections get their turn.
 constexpr int kDatagramsInARow = 100;
+// Far below kConnectionsMax, so that the server reads a new connection before newer ones evict it.
+constexpr int kAcceptsInARow = 10;
 
 Error cannot_listen(const HostPort& at, const char* why) {
   return {Errc::io,
@@ -86,7 +89,7 @@ void DnsServer::serve(const Answer& answer, const std::stop_token& stop) {
   const StopEvent stopped(stop);
   while (!stop.stop_requested()) {
     std::vector<pollfd> sources{{stopped.fd(), POLLIN, 0}, {udp_.get(), POLLIN, 0}};
-    const bool accepts = connections_.size() < kConnectionsMax && BootClock::now() >= accepts_from_;
+    const bool accepts = BootClock::now() >= accepts_from_;
     sources.push_back({accepts ? tcp_.get() : -1, POLLIN, 0});
     for (const Connection& connection : connections_) {
       const bool sends = !connection.to_send.empty();
@@ -122,12 +125,16 @@ void DnsServer::answer_datagrams(const Answer& answer) const {
 }
 
 void DnsServer::accept_connections() {
-  while (connections_.size() < kConnectionsMax) {
+  for (int i = 0; i < kAcceptsInARow; ++i) {
     UniqueFd fd(::accept4(tcp_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!fd.valid()) {
       // The connection stays in the queue, so poll() would return at once, again and again.
       if (errno == EMFILE || errno == ENFILE) accepts_from_ = BootClock::now() + kDescriptorPause;
       return;
+    }
+    // Idle clients must not keep others out (RFC 7766, section 6.2.3).
+    if (connections_.size() == kConnectionsMax) {
+      connections_.erase(std::ranges::min_element(connections_, {}, &Connection::idle_since));
     }
     connections_.push_back({.fd = std::move(fd), .idle_since = BootClock::now()});
   }

@@ -2,10 +2,15 @@
 
 #include <csignal>
 #include <string>
+#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <ldns/ldns.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#include "conclave/cli/guardian/unique_fd.h"
 
 #include "tests/cli/command_fixture.h"
 
@@ -25,6 +30,7 @@ class DnsCommandTest : public CommandTest {
     ldns_rdf* server = ldns_rdf_new_frm_str(LDNS_RDF_TYPE_A, "127.0.0.1");
     ldns_resolver_push_nameserver(resolver, server);
     ldns_resolver_set_port(resolver, port);
+    ldns_resolver_set_retry(resolver, 1);
     ldns_resolver_set_usevc(resolver, over_tcp);
     ldns_rdf* domain = ldns_dname_new_frm_str(name.c_str());
     ldns_pkt* reply =
@@ -55,6 +61,27 @@ TEST_F(DnsCommandTest, AnswersWithThoseThatGetRequests) {
   EXPECT_TRUE(wait_until([&] { return addresses(port, "web.test.internal", false) == 1; }));
   dns.kill(SIGTERM);
   EXPECT_EQ(status_of(dns), 128 + SIGTERM);
+}
+
+TEST_F(DnsCommandTest, IdleConnectionsKeepNobodyOut) {
+  ASSERT_EQ(run({"put", "+svc/web/a/instance", "address=10.0.0.1:80"}).status, 0);
+  Process& dns = conclave({"dns", "--listen", "127.0.0.1:0", "--domain", "test.internal"});
+  ASSERT_TRUE(wait_until([&] { return dns.output().ends_with("\n"); }));
+  const std::string line = dns.output();
+  const auto port = static_cast<std::uint16_t>(std::stoi(line.substr(line.rfind(':') + 1)));
+  ASSERT_TRUE(wait_until([&] { return addresses(port, "web.test.internal", true) == 1; }));
+
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  std::vector<cli::UniqueFd> idle;
+  for (int i = 0; i < 500; ++i) {
+    idle.emplace_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    ASSERT_EQ(::connect(idle.back().get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)),
+              0);
+  }
+  EXPECT_EQ(addresses(port, "web.test.internal", true), 1U);
 }
 
 TEST_F(DnsCommandTest, WrongInputIsOneClearError) {
