@@ -215,8 +215,8 @@ Result<std::vector<Row>> run_watch_catch_up(Rig& rig) {
 }
 
 Result<std::vector<Row>> run_idle_watches(Rig& rig) {
-  constexpr std::int64_t kAtOnce =
-      100;  // more could overflow the server's queue of new connections
+  // More could overflow the server's queue of new connections.
+  constexpr std::int64_t kAtOnce = 100;
   const std::int64_t count = rig.parameter("w24-connections");
   Watchers watchers(rig);
   const HangUp closes_first(rig);

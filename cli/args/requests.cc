@@ -124,8 +124,9 @@ Result<KeyRange> key_range(const Arguments& arguments) {
   const std::string everything(1, '\0');
   if (prefix) range.range_end = prefix_end(range.key);
   if (from_key) range.range_end = everything;
-  if ((prefix || from_key) && range.key.empty())
+  if ((prefix || from_key) && range.key.empty()) {
     range = {.key = everything, .range_end = everything};
+  }
   return range;
 }
 
@@ -168,8 +169,9 @@ Result<etcdserverpb::PutRequest> put_request(
     return invalid("--lease and --ignore-lease exclude each other");
   }
   if (request.ignore_value()) {
-    if (arguments.operands.size() > 1)
+    if (arguments.operands.size() > 1) {
       return invalid("VALUE and --ignore-value exclude each other");
+    }
   } else if (arguments.operands.size() > 1) {
     request.set_value(arguments.operands[1]);
   } else {

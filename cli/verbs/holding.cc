@@ -27,8 +27,9 @@ constexpr std::chrono::hours kLongestTtl(8760);
 
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments) {
   const auto ttl = std::chrono::ceil<std::chrono::seconds>(arguments.duration("ttl"));
-  if (arguments.duration("ttl") < std::chrono::seconds(1))
+  if (arguments.duration("ttl") < std::chrono::seconds(1)) {
     return Error{Errc::invalid_argument, "--ttl is at least 1 s"};
+  }
   if (ttl > kLongestTtl) return Error{Errc::invalid_argument, "--ttl is at most 8760h (a year)"};
   return ttl;
 }

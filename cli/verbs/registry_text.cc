@@ -138,8 +138,9 @@ Result<std::string> instances_text(const std::string& format, const std::string&
   }
   if (format != "json") return no_format(format, "simple, table, json or addr");
   std::vector<std::string> instances;
-  for (const InstancePointer& known : shown->instances())
+  for (const InstancePointer& known : shown->instances()) {
     instances.push_back(instance_json(*known));
+  }
   return json_head(view, status) + ",\"service\":" + json_quoted(service) + ",\"instances\":[" +
          joined(instances, ",") + "]}\n";
 }

@@ -87,8 +87,9 @@ Result<void> SnapshotFile::commit() {
     file_.reset();
     return {};
   }
-  if (std::rename(part_.c_str(), path_.c_str()) != 0)
+  if (std::rename(part_.c_str(), path_.c_str()) != 0) {
     return failed("rename " + part_ + " to", path_);
+  }
   file_.reset();
   // The new name is durable only once the directory has been synced.
   std::string folder = std::filesystem::path(path_).parent_path().string();

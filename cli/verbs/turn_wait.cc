@@ -97,8 +97,9 @@ Error TurnWait::lost_at_once() {
 
 bool TurnWait::starts_over(const Error& error) {
   if (error.code != Errc::session_lost || only_once() || over()) return false;
-  if (!quiet_)
+  if (!quiet_) {
     say("lost the place in the queue for " + what_ + " (" + error.message + "); queueing again");
+  }
   std::this_thread::sleep_for(kPause);
   return true;
 }

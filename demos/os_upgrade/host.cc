@@ -88,8 +88,9 @@ class Upgrade {
 
   Result<void> roll_back() {
     if (Result<void> in = write_record(kOldRelease); !in) return in;
-    if (Result<void> told = permit_.fail(release_ + " does not pass its checks"); !told)
+    if (Result<void> told = permit_.fail(release_ + " does not pass its checks"); !told) {
       return told;
+    }
     report("failed", release_);
     return permit_.release();
   }

@@ -49,8 +49,8 @@ struct PlantedBugs {
   bool forward_appended_twice = false;       // appends a write twice if the network doubles it
   bool resent_at_election = false;           // proposes a write again that may still commit
   bool timeout_reported_as_refusal = false;  // reports an unknown outcome as "not carried out"
-  bool entry_before_restart_answers =
-      false;                             // an entry proposed before a restart answers a new call
+  // an entry proposed before a restart answers a new call
+  bool entry_before_restart_answers = false;
   bool wiped_member_heard = false;       // accepts messages from a member that lost its data
   bool progress_goes_back = false;       // tells a watcher a lower progress than another member did
   bool vote_back_too_early = false;      // a damaged member votes before it has caught up
@@ -73,8 +73,8 @@ struct PlantedBugs {
   bool keys_lose_lease_at_start = false;    // after a restart, keys outlive their lease
   bool detach_forgotten = false;            // a key is still deleted with its former lease
   bool quota_ignores_under_way = false;     // the quota ignores writes that are not applied yet
-  bool quota_alarm_needs_a_request =
-      false;                         // a full member that receives no writes raises no alarm
+  // a full member that receives no writes raises no alarm
+  bool quota_alarm_needs_a_request = false;
   bool turn_taken_unseen = false;    // a lock is granted without a check for older waiters
   bool turn_kept_by_nobody = false;  // a client that stops waiting for a lock stays in the queue
   bool turn_taken_back = false;      // a cancelled call removes the key of a later one

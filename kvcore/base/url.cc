@@ -67,8 +67,9 @@ Result<Url> parse_url(std::string_view text) {
   if (host.starts_with('[') && host.ends_with(']')) {
     host = host.substr(1, host.size() - 2);
     in6_addr address{};
-    if (inet_pton(AF_INET6, std::string(host).c_str(), &address) != 1)
+    if (inet_pton(AF_INET6, std::string(host).c_str(), &address) != 1) {
       return malformed(text, kForm);
+    }
   } else if (host.find_first_of(":[]") != std::string_view::npos) {
     return malformed(text, kForm);
   }

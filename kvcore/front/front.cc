@@ -110,8 +110,9 @@ void Front::Parts::add(std::unique_ptr<Socket> socket, const Service& service) {
 std::vector<Url> Front::Parts::urls(std::initializer_list<Offer> offers) const {
   std::vector<Url> urls;
   for (const Port& port : ports) {
-    if (std::ranges::find(offers, port.traits.offer) != offers.end())
+    if (std::ranges::find(offers, port.traits.offer) != offers.end()) {
       urls.push_back(port.acceptor->url());
+    }
   }
   return urls;
 }
@@ -131,8 +132,9 @@ Result<std::unique_ptr<Front>> Front::open(const FrontOptions& options) {
     for (const Url& url : *urls) {
       const bool has_both = is_listed_with_and_without_tls(url, *urls);
       if (has_both && !url.is_tls()) continue;
-      if (Result<void> bound = parts->bind(url, offer, has_both); !bound)
+      if (Result<void> bound = parts->bind(url, offer, has_both); !bound) {
         return std::move(bound).error();
+      }
     }
   }
   return std::unique_ptr<Front>(new Front(std::move(parts)));

@@ -27,8 +27,9 @@ class UnaryCall final : public GrpcCall {
       : GrpcCall(std::move(calls), head, Kind::answered_once), arena_(options(block_)) {
     request_ = google::protobuf::Arena::CreateMessage<typename ApiCall::Request>(&arena_);
     response_ = google::protobuf::Arena::CreateMessage<typename ApiCall::Response>(&arena_);
-    if (this->calls().handler.needs_credentials())
+    if (this->calls().handler.needs_credentials()) {
       credentials_ = credentials_of(this->calls(), head);
+    }
   }
 
   void give_up(api::Refusal reason) override {

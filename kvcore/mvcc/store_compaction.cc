@@ -50,8 +50,9 @@ Result<void> Store::load_revisions() {
 std::vector<Write> Store::writes_for_new_store(std::int64_t revision, std::int64_t compact_revision,
                                                std::string compaction_hashes) {
   std::vector<Write> writes{revision_write(kFirstRevisionKey, revision)};
-  if (compact_revision >= 0)
+  if (compact_revision >= 0) {
     writes.push_back(revision_write(kCompactRevisionKey, compact_revision));
+  }
   writes.push_back({Table::meta, std::string(kHashesKey), std::move(compaction_hashes)});
   return writes;
 }

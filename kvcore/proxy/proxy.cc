@@ -166,8 +166,9 @@ void Proxy::stop() {
     if (parts.core != nullptr) parts.core->stop();
     parts.snapshots.clear();
     parts.core.reset();
-    for (const auto& [id, sink] : std::exchange(parts.sinks, {}))
+    for (const auto& [id, sink] : std::exchange(parts.sinks, {})) {
       sink->close(api::Refusal::stopped);
+    }
     ended->set({});
   });
   static_cast<void>(ended->wait({}, Errc::cancelled));

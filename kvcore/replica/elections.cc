@@ -64,8 +64,9 @@ void Elections::replace_leader(Instant now) {
 
 void Elections::give_way(const raft::Message& message, Instant now) {
   if (!campaign_at_) return;
-  if (message.kind != raft::MessageKind::vote && message.kind != raft::MessageKind::pre_vote)
+  if (message.kind != raft::MessageKind::vote && message.kind != raft::MessageKind::pre_vote) {
     return;
+  }
   if (!core_.raft.log().up_to_date({message.log_term, message.log_index})) return;
   campaign_at_ = std::max(*campaign_at_, now + campaign_wait());
 }

@@ -88,8 +88,9 @@ void HashChecks::begin_hash(const View& view, Instant now, Work& work) {
 HashChecks::Groups HashChecks::groups(raft::NodeId self) const {
   Groups groups;
   const auto own = round_->answers.find(self);
-  if (own == round_->answers.end() || own->second.compact_revision == HashAnswer::kNoHash)
+  if (own == round_->answers.end() || own->second.compact_revision == HashAnswer::kNoHash) {
     return groups;
+  }
   for (const auto& [member, answer] : round_->answers) {
     if (answer.compact_revision != own->second.compact_revision) continue;
     groups[answer.hash].push_back(member);

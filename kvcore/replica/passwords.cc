@@ -15,8 +15,9 @@ std::optional<std::string> decode_password_hash(const std::string& text) {
   if (!hash || hash->empty()) return hash;
   const bool is_printable =
       std::ranges::all_of(*hash, [](char each) { return each > ' ' && each <= '~'; });
-  if (!is_printable || hash->size() != kBcryptBytes || !hash->starts_with("$2"))
+  if (!is_printable || hash->size() != kBcryptBytes || !hash->starts_with("$2")) {
     return std::nullopt;
+  }
   return hash;
 }
 

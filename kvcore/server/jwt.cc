@@ -233,8 +233,9 @@ class Jwt final : public auth::SignedTokens {
 Result<std::string> read_key_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::string bytes{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
-  if (!file || bytes.empty())
+  if (!file || bytes.empty()) {
     return invalid_flag("the file " + path + " cannot be read, or is empty");
+  }
   return bytes;
 }
 

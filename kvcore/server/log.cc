@@ -184,8 +184,9 @@ std::string format_log_line(LogFormat format, std::string_view timestamp, LogLev
   if (format == LogFormat::json) {
     std::string line = R"({"level":)" + json_string(name_of(level)) + R"(,"ts":)" +
                        json_string(timestamp) + R"(,"msg":)" + json_string(message);
-    for (const LogField& field : fields)
+    for (const LogField& field : fields) {
       line += "," + json_string(field.key) + ":" + json_string(field.value);
+    }
     return line + "}";
   }
   return fmt::format("{} {:<5} {}", timestamp, name_of(level), console_text(message, fields));

@@ -127,8 +127,9 @@ std::size_t members_of(const Config& config) {
 std::string peer_urls_of(const Config& config) {
   if (config.node.listens_only_for_others && members_of(config) == 1) return "none";
   std::string text;
-  for (const std::string& url : config.node.listen_peer_urls)
+  for (const std::string& url : config.node.listen_peer_urls) {
     text += (text.empty() ? "" : ",") + url;
+  }
   return text;
 }
 
@@ -237,8 +238,9 @@ int serve(Config config, int signal_fd) {
   if (!front) return complain(front.error(), kCannotServe);
   if (config.advertises_listen_urls) {
     options.client_urls.clear();
-    for (const Url& url : (*front)->urls())
+    for (const Url& url : (*front)->urls()) {
       options.client_urls.push_back(advertised_url(url).text());
+    }
   }
   Result<std::unique_ptr<Node>> started =
       Node::start(std::move(options), [&failure](const Error& error) { failure.post(error); });

@@ -10,8 +10,9 @@
 namespace conclave::transport {
 
 std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files& files) {
-  if (files.revoked.empty() && files.allowed_names.empty() && files.allowed_hosts.empty())
+  if (files.revoked.empty() && files.allowed_names.empty() && files.allowed_hosts.empty()) {
     return "";
+  }
   const Result<tls::Pem> pem = tls::read_pem(files);
   if (!pem) return pem.error().message;
   const Result<tls::ClientRules> rules = tls::ClientRules::make(files, *pem);

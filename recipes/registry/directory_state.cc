@@ -163,8 +163,10 @@ Instant DirectoryState::next_expiry() const {
 }
 
 bool DirectoryState::keeps_missing(const Service& service) const {
-  if (service.missing < std::max<std::int64_t>(rule_.min, 1) || CONCLAVE_PLANTED(believe_emptiness))
+  if (service.missing < std::max<std::int64_t>(rule_.min, 1) ||
+      CONCLAVE_PLANTED(believe_emptiness)) {
     return false;
+  }
   std::int64_t of = 0;
   for (const auto& [id, entry] : service.entries) {
     if (entry.missing) of = std::max(of, entry.missing->of);

@@ -133,8 +133,9 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
   }
   answered_ = true;
   backoff_.reset();
-  if (asked_for_permit() && answer->succeeded)
+  if (asked_for_permit() && answer->succeeded) {
     return grant(moment, answer->revision, answer->revision);
+  }
   const TxnResult* seen = asked_ == Asked::look ? &*answer : look_within(*answer);
   if (seen == nullptr) return leave(kMalformed);
   const Result<Reading> reading = requests_.read(level_, *seen, answer->revision);

@@ -93,8 +93,9 @@ void SessionCore::remove_key(RemoveKey what, std::function<void(bool found)> rem
   const std::uint64_t id = ++last_remover_;
   const auto remover = std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed),
                                                     [weak = weak_from_this(), id] {
-                                                      if (const auto self = weak.lock())
+                                                      if (const auto self = weak.lock()) {
                                                         self->removers_.erase(id);
+                                                      }
                                                     });
   removers_.emplace(id, remover);
   remover->start();

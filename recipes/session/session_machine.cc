@@ -152,8 +152,9 @@ void SessionMachine::fail_opening(Error error, bool maybe_granted) {
   phase_ = Phase::closed;
   next_send_ = Instant::max();
   valid_until_ = Instant::min();
-  if (maybe_granted)
+  if (maybe_granted) {
     actions_.emplace_back(SendRevoke{lease_, open_deadline_ + config_.close_timeout});
+  }
   actions_.emplace_back(FailedToOpen{std::move(error)});
 }
 

@@ -162,8 +162,9 @@ std::string Renderer::operator()(const pb::LeaseTimeToLiveResponse& response) co
   // etcd lists the keys in no particular order.
   std::vector<std::string> keys(response.keys().begin(), response.keys().end());
   std::sort(keys.begin(), keys.end());
-  if (!keys.empty())
+  if (!keys.empty()) {
     text += " " + list(keys, [](const std::string& key) { return printable(key); });
+  }
   return text;
 }
 

@@ -178,8 +178,9 @@ TEST_F(RegistryStoresTest, ACompactionBehindItsBackAndAnAbsentStore) {
 TEST_F(RegistryStoresTest, ReadersAndBalancersRunBesideChanges) {
   Registry registry = Registry::open(*client_).value();
   std::vector<Registration> web_servers;
-  for (const char* id : {"a", "b", "c"})
+  for (const char* id : {"a", "b", "c"}) {
     web_servers.push_back(registry.announce(instance(id)).value());
+  }
   const Directory directory = Directory::open(*client_, {.publish_interval = 0ms}).value();
   ASSERT_TRUE(comes_to(directory, "a b c "));
   std::vector<std::jthread> threads;

@@ -61,8 +61,9 @@ void Checker::changed(const std::vector<Event>& events) {
         fail("a guarded write under fence " + event.kv.value + ", which is not the holder's of " +
              name);
       }
-      if (fence < last_fence_[name])
+      if (fence < last_fence_[name]) {
         fail("the fence of " + name + " went back to " + event.kv.value);
+      }
       last_fence_[name] = fence;
     }
   }

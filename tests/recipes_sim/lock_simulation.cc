@@ -137,8 +137,9 @@ class Run {
   void check_nothing_left() {
     if (!checker_.violations().empty()) return;
     for (const auto& [key, kv] : server_.store().keys()) {
-      if (key.starts_with(session::queue_prefix(names_[0])))
+      if (key.starts_with(session::queue_prefix(names_[0]))) {
         checker_.fail(key + " was left behind");
+      }
     }
     for (const auto& process : processes_) {
       if (!process->idle()) checker_.fail("somebody still waits in an empty queue");

@@ -104,8 +104,9 @@ TEST_F(ProxyTest, ServesFromEtcdWhoseLeaderIsKilled) {
   if (etcd.empty()) GTEST_SKIP() << "there is no etcd in " CONCLAVE_PEERS_DIR;
   EtcdCluster cluster(etcd, 3);
   std::string endpoints;
-  for (const std::string& each : cluster.endpoints())
+  for (const std::string& each : cluster.endpoints()) {
     endpoints += (endpoints.empty() ? "" : ",") + each;
+  }
   start_proxy(endpoints);
   Client client = behind();
   std::vector<Watcher> watchers;

@@ -39,8 +39,9 @@ struct SimChannels::Answer {
                             status = std::move(status), reply = std::move(reply)] {
                              channels->executor_.post([alive, done, status, reply] {
                                if (!*alive) return;
-                               if (const auto call = std::exchange(*done, nullptr))
+                               if (const auto call = std::exchange(*done, nullptr)) {
                                  call(status, reply);
+                               }
                              });
                            });
   }
@@ -67,8 +68,9 @@ class SimChannels::MemberChannel final : public Channel {
     channels_.world().after(
         channels_.delay(),
         [this, alive = alive_, shared, method = std::string(method), request = std::move(request)] {
-          if (*alive)
+          if (*alive) {
             arrive(method, request, {std::make_shared<Answer>(channels_, alive_, shared)});
+          }
         });
   }
 

@@ -52,10 +52,12 @@ void KvClient::call(Request request, std::optional<Write> write, Check check) {
           if (write && !write->args.value.empty()) knowledge_.last_write = began.at;
         } else {
           ++knowledge_.unknown;
-          if (write && reply.surely_not_done && !write->args.value.empty())
+          if (write && reply.surely_not_done && !write->args.value.empty()) {
             knowledge_.refused.insert(write->args.value);
-          if (write && !reply.surely_not_done)
+          }
+          if (write && !reply.surely_not_done) {
             record(began, write->key, write->kind, write->args, std::nullopt);
+          }
           if (cluster_.world().chance(1, 2)) node_ = nullptr;
         }
         go_on();

@@ -79,8 +79,10 @@ void WatchClient::on_response(const etcdserverpb::WatchResponse& response) {
   const auto& history = cluster_.ledger().events();
   for (auto at = history.lower_bound(next_);
        at != history.end() && at->first <= response.header().revision(); ++at) {
-    if (std::ranges::none_of(at->second->events, [&](const auto& event) { return matches(event); }))
+    if (std::ranges::none_of(at->second->events,
+                             [&](const auto& event) { return matches(event); })) {
       continue;
+    }
     return trace.violation("a watch was told of progress to ", response.header().revision(),
                            ", and not of revision ", at->first);
   }

@@ -83,8 +83,9 @@ auto recorded(Call call, Note note) {
 
 std::string joined(std::span<const iovec> parts, std::size_t size) {
   std::string bytes;
-  for (const iovec& part : parts)
+  for (const iovec& part : parts) {
     bytes.append(static_cast<const char*>(part.iov_base), part.iov_len);
+  }
   bytes.resize(size);
   return bytes;
 }

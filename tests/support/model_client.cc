@@ -98,8 +98,9 @@ void ModelClient::mutate(Instant deadline, std::function<Result<T>()> at_server,
   const std::uint64_t sent_to = server_.identity().incarnation;
   if (unlucky(weather_.stray)) {
     world().after(world().between(0ms, 6s), [this, sent_to, at_server = std::move(at_server)] {
-      if (!server_.away() && server_.identity().incarnation == sent_to)
+      if (!server_.away() && server_.identity().incarnation == sent_to) {
         static_cast<void>(at_server());
+      }
     });
     return give_later(delay(), unknown);
   }

@@ -61,8 +61,9 @@ const KeyValue* ModelStore::find(const std::string& key) const {
 }
 
 Result<GetResult> ModelStore::get(const Get& get) const {
-  if (get.revision > revision_)
+  if (get.revision > revision_) {
     return Error{Errc::refused, "required revision is a future revision"};
+  }
   if (get.revision != 0 && get.revision < compact_revision_) {
     return Error{Errc::compacted, "required revision has been compacted"};
   }

@@ -86,8 +86,9 @@ void SemaphoreChecker::check_count(const StoredLimit& before,
       const bool overdue = holder.deadline_ms != 0 && holder.deadline_ms <= now_ms + kClockError_ms;
       return holder.run == run.id && !overdue;
     });
-    if (at_work && run.state == semaphore::Run::State::running)
+    if (at_work && run.state == semaphore::Run::State::running) {
       fail(run.id + " counts as failed and holds");
+    }
   }
   if (counted != limit_.failures - before.failures) fail("a failure was not counted once");
   tally.failures += static_cast<int>(counted);

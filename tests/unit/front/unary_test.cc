@@ -281,8 +281,9 @@ TEST_F(UnaryTest, RepliesThatComeOutOfOrderFindTheirCalls) {
   }
   ASSERT_TRUE(handler_.wait_for_held(8));
   for (int i = 7; i >= 0; --i) handler_.answer(static_cast<std::size_t>(i));
-  for (int i = 0; i < 8; ++i)
+  for (int i = 0; i < 8; ++i) {
     EXPECT_EQ(calls[static_cast<std::size_t>(i)].get(), "key" + std::to_string(i));
+  }
 }
 
 TEST_F(UnaryTest, AnAnswerAfterTheClientLeftIsHarmless) {

@@ -249,8 +249,9 @@ class BranchPage {
     }
   }
   void copy(std::size_t from, std::size_t to) {
-    for (std::size_t i = 0; i < kChildBytes; ++i)
+    for (std::size_t i = 0; i < kChildBytes; ++i) {
       (*file_)[child(to) + i] = (*file_)[child(from) + i];
+    }
   }
   void drop_last() {
     (*file_)[begin_ + kEndOfNodesAt] = static_cast<char>((*file_)[begin_ + kEndOfNodesAt] - 2);

@@ -193,8 +193,9 @@ TEST(Replication, WindowBoundsAppendsUnderWay) {
   std::size_t with_entries = 0;
   for (int i = 0; i < 5; ++i) {
     ASSERT_TRUE(group[1].propose({"x"}));
-    for (const Message& message : run_once(group[1]))
+    for (const Message& message : run_once(group[1])) {
       with_entries += message.entries.empty() ? 0 : 1;
+    }
   }
   EXPECT_EQ(with_entries, 2U);
   EXPECT_TRUE(group[1].progress().at(2).paused);

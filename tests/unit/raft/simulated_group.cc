@@ -211,8 +211,9 @@ void SimulatedGroup::compact(Member& member) {
   const Index index = std::min(member.applied, member.node->log().applied());
   if (index <= member.disk.base.index || index > member.disk.last()) return;
   // Do not compact while a snapshot is about to replace the log on disk.
-  if (std::ranges::any_of(member.writes, [](const Write& w) { return w.snapshot.has_value(); }))
+  if (std::ranges::any_of(member.writes, [](const Write& w) { return w.snapshot.has_value(); })) {
     return;
+  }
   auto& entries = member.disk.entries;
   const auto end = entries.begin() + static_cast<std::ptrdiff_t>(index - member.disk.base.index);
   member.disk.base = {index, std::prev(end)->term, config_at(index)};
