@@ -19,9 +19,8 @@ namespace conclave::auth {
 
 // Users, roles, and the rights of each role, as replicated state: every change is a log entry.
 //
-// A request is checked against the rights at the time at which it is carried out, not at which its
-// client logged in. A user who was deleted or got another password since the login must log in
-// again.
+// A request is checked against the user's permissions when it executes, not those at login.
+// Deleting a user or changing the password invalidates earlier logins.
 //
 // Refusals have etcd's codes and texts. Passwords arrive hashed; this class never sees one.
 //

@@ -8,8 +8,8 @@
 
 namespace conclave::auth {
 
-// A set of keys, stored as spans that neither overlap nor touch. So a range that only several
-// permissions together cover lies within one span.
+// A set of keys, stored as spans. Overlapping and adjacent spans are merged, so one lookup finds a
+// range even if it takes several permissions to cover it.
 //
 // Ranges are written as on the wire: an empty range_end stands for the one key, "\0" for all keys
 // from `key` on.

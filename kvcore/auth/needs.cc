@@ -16,8 +16,8 @@ class Walk {
  public:
   void add(const RangeRequest& request) { keys(Kind::read, request.key(), request.range_end()); }
 
-  // The end of a lease deletes its keys. So only a user who may write all of them may attach
-  // another key to the lease.
+  // Revoking or expiring a lease deletes its keys, so attaching another key requires write
+  // permission for all of them.
   void add(const PutRequest& request) {
     keys(Kind::write, request.key());
     if (request.lease() != 0) keys_of_lease(Kind::write_lease, request.lease());

@@ -34,7 +34,7 @@ using Needs = std::vector<Need>;
 // operations, also for those that are not carried out. If the result is empty, the client need not
 // log in.
 //
-// A call for whose request needs.cc has no function does not compile.
+// Every request type needs an overload in needs.cc; a missing one is a compile error.
 //
 // Lifetime: the result refers to the bytes of the request.
 Needs needs_of(const api::AnyCall& call);

@@ -10,9 +10,9 @@
 
 namespace conclave::auth {
 
-// The tokens that clients received when they logged in with passwords, as one member knows them. A
-// token ends when this member has not seen it for `time_to_live`, when this member's process ends,
-// and when its user is deleted or gets another password. The client then logs in again.
+// One member's table of the tokens issued for password logins. A token expires when this member has
+// not seen it for `time_to_live`, when the process exits, or when its user is deleted or gets a new
+// password. The client then logs in again.
 //
 // The last part of a token is the index of the log entry that announced it, such as 17 in
 // "kTcjmWUeXbhCOGLa.17". If a member does not know a token, the index says whether the member has

@@ -24,7 +24,7 @@ class OpenCall : public boost::intrusive::list_base_hook<
                      boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
  public:
   struct Terms {
-    bool is_endless = false;      // a stream that does not end by itself
+    bool is_endless = false;      // a stream that runs until it is cancelled
     bool wants_leader = false;    // the client asked to be refused when there is no leader
     Time deadline = Time::max();  // when the client stops waiting
   };

@@ -12,11 +12,11 @@ namespace {
 constexpr std::size_t kReadBytes = 64 << 10;
 constexpr std::size_t kWriteBytes = 64 << 10;
 constexpr std::chrono::seconds kClosePatience{1};
-// A client that has finished sending is most often gone; only few still wait for an answer.
+// How long a half-closed connection waits for its response. Most such clients are already gone.
 constexpr std::chrono::seconds kAnswerPatience{5};
 constexpr double kResetBurst_s = 10;
-// 20 looks are ten seconds. Clients that renew leases mostly send something within that time, so
-// their sessions keep their buffers.
+// A session frees its buffers after 20 idle checks (ten seconds). Clients that renew leases usually
+// send more often, so their sessions keep the buffers.
 constexpr int kLooksUntilRest = 20;
 // Connections with HTTP/2 begin with these bytes; no request of HTTP/1.1 does.
 constexpr std::string_view kHttp2Begins = "PRI ";

@@ -81,11 +81,11 @@ class Connection final : public Pollable,
   FrontCounts& counts_;
   Liveness liveness_;
   RateLimit resets_;
-  Time head_began_at_;                 // about; Time::max(): no head is being received
+  Time head_began_at_;                 // approximate; Time::max(): no head is being received
   std::string held_;                   // output that the socket has not taken yet
   bool is_unread_ = false;             // reading is paused until output is sent
   bool is_sent_away_ = false;          // asked to use another member
-  bool has_hung_up_ = false;           // the client; input may still be left to read
+  bool has_hung_up_ = false;           // the client hung up; unread input may remain
   Time input_ended_at_ = Time::max();  // when the client finished sending; it may still read
   bool is_to_be_flushed_ = false;
   Time finished_at_ = Time::max();  // when the server finished sending; the client has to close

@@ -26,7 +26,7 @@ class Connections {
   void add(std::unique_ptr<Socket> socket, const Service& service);
 
   struct Closed {
-    std::function<void()> to_clients;  // they have moved; calls are refused from now on
+    std::function<void()> to_clients;  // called after clients moved; new calls are refused
     std::function<void()> entirely;
   };
   // Ends all calls and connections as Front::shutdown() describes. No more may be added.
@@ -51,7 +51,7 @@ class Connections {
   std::chrono::milliseconds patience_{};
   Time step_ends_{};
   std::uint64_t calls_received_ = 0;
-  Time last_call_at_{};  // when a call last came, about
+  Time last_call_at_{};  // approximate arrival time of the last call
 };
 
 }  // namespace conclave::front

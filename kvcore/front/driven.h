@@ -5,9 +5,8 @@
 
 namespace conclave::front {
 
-// A handler that also has work to do between requests, and can do it on a front's thread. Without a
-// front it uses a thread of its own. A front that attaches spares each request the way to that
-// thread and back.
+// A handler whose background work can run on a front's thread. The handler uses its own thread
+// until a front attaches. Attaching saves two thread handoffs per request.
 class Driven {
  public:
   virtual ~Driven() = default;
@@ -15,10 +14,10 @@ class Driven {
   struct Host {
     // Asks the host to call drive(). Called on any thread; must neither block nor call back.
     std::function<void()> wake;
-    // Tells the host that its driving thread waits for a disk that hangs: another thread must
-    // attach and drive in its place. Called on any thread; must not block, and does nothing if
-    // drive() has returned meanwhile. One such call may still come while detach() returns, so the
-    // host must outlive the last drive().
+    // Tells the host that the driving thread is blocked on a stalled disk, so another thread must
+    // attach and take over. Called on any thread; must not block, and does nothing if drive() has
+    // returned meanwhile. One call may race with detach(), so the host must outlive the last
+    // drive().
     std::function<void()> replace;
   };
 

@@ -19,8 +19,8 @@ struct HeaderField {
   std::string_view value;
 };
 
-// One request and its answer, in any version of HTTP. The carrier calls the on_…() functions. The
-// derived class, which answers, calls the others at any time, also from inside on_…().
+// One HTTP request and its response, in any HTTP version. The carrier calls the on_…() functions.
+// The derived class responds by calling the others at any time, even from inside on_…().
 //
 // Not thread-safe.
 class Exchange {
@@ -45,7 +45,7 @@ class Exchange {
   Exchange& operator=(const Exchange&) = delete;
 
   virtual void on_begin() = 0;  // from now on the exchange may answer
-  // Call consume() for these bytes once they are processed; the client may then send as many more.
+  // Call consume() after processing these bytes, to reopen the client's flow-control window.
   virtual void on_body(std::string_view bytes) = 0;
   virtual void on_end() = 0;  // the request is complete
   // The carrier has written out everything that was given to send().

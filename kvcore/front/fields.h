@@ -14,8 +14,8 @@ namespace conclave::front {
 // Lifetime: the views that it returns are valid until the next change.
 class Fields {
  public:
-  // `bytes_max`: of all names and values. Fields beyond that are dropped, and is_too_long() is
-  // true.
+  // `bytes_max` limits the total size of names and values. Fields past the limit are dropped, and
+  // is_too_long() then returns true.
   explicit Fields(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   void clear() {

@@ -21,7 +21,7 @@ namespace {
 // them fails, and its clients would then exhaust the next member's.
 constexpr int kDescriptorsLeft = 64;
 
-// Sending a response takes about half of this time; the other half is left to other work.
+// The time budget per watch response. Sending takes about half; the rest is for other work.
 constexpr std::chrono::microseconds kWatchResponseCost{3};
 
 // As in etcd, one port then serves both kinds of clients. Port 0 stands for a new port each time.
@@ -187,7 +187,7 @@ std::vector<Url> Front::metrics_urls() const {
 void Front::shutdown(std::chrono::milliseconds patience, std::function<void()> on_refusing) {
   std::call_once(parts_->shut_down, [&] {
     Parts& parts = *parts_;
-    // Clients that are sent away would come back.
+    // Close the ports first, or clients that are asked to leave would reconnect here.
     for (const Parts::Port& port : parts.ports) {
       port.acceptor->stop();
       if (port.handshakes != nullptr) port.handshakes->stop();

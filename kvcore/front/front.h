@@ -81,13 +81,13 @@ class Front {
   std::vector<Url> http_urls() const;
   std::vector<Url> metrics_urls() const;
 
-  // Ends in an orderly way. First it closes the ports, asks clients to go elsewhere and serves them
-  // until they have, for half a second at most: many clients do not repeat a refused write. Then,
-  // after `on_refusing` has run on the front's thread, it refuses new calls (streams with
-  // Refusal::stopped, unary ones with Refusal::no_leader, which says that nothing was done); ends
-  // watch and keep-alive streams once their pending responses are sent; waits for unary calls to be
-  // answered. After `patience` it cancels the rest, also towards clients that do not read. Blocks
-  // for little longer than `patience`, whatever handler and clients do. A second call does nothing.
+  // Shuts down gracefully. The front first closes its ports and asks clients to move to another
+  // member. It serves them for up to half a second more, because many clients do not retry a
+  // refused write. It then runs `on_refusing` on its own thread and refuses new calls: streams with
+  // Refusal::stopped, unary calls with Refusal::no_leader, which is safe to retry. It ends watch
+  // and keep-alive streams once their pending responses are sent, and waits for unary calls to
+  // finish. After `patience` it cancels the rest, even if clients are not reading, so it never
+  // blocks much longer than that. A second call does nothing.
   void shutdown(std::chrono::milliseconds patience, std::function<void()> on_refusing = {});
 
  private:

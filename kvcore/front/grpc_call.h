@@ -63,8 +63,7 @@ class GrpcCall : public Exchange, public OpenCall, public std::enable_shared_fro
 
   Calls& calls() const { return *calls_; }
 
-  // Takes no further message from the client until read_on(). The client can then soon send no
-  // more, since its flow-control window is full.
+  // Pauses reading until read_on(). Flow control then stops the client once its window is full.
   void hold_back() { is_held_back_ = true; }
   void read_on();
   bool is_held_back() const { return is_held_back_; }

@@ -111,7 +111,7 @@ GrpcRoutes::GrpcRoutes() {
   for (auto& [path, route] : routes_) route.type = type_of(name_of(path));
 }
 
-// Clients choose the names, so their number and length are limited.
+// Clients supply the version names, so cap their number and length to keep the metrics bounded.
 GrpcRoutes::Version& GrpcRoutes::version_of(const Fields& head) {
   constexpr std::size_t kVersionsMax = 20;
   constexpr std::size_t kNameMax = 20;

@@ -73,12 +73,12 @@ class JsonCall final : public WebAnswer,
 
   JsonValues requests_;
   std::size_t unconsumed_text_bytes_ = 0;
-  std::size_t requests_bytes_ = 0;  // that are being translated, or that the call has not consumed
+  std::size_t requests_bytes_ = 0;  // bytes being translated or not yet consumed by the call
 
   Deframer responses_{SIZE_MAX};
   int translated_responses_ = 0;  // being translated now
   std::string response_;          // if the call has only one
-  bool has_begun_ = false;        // to answer the client
+  bool has_begun_ = false;        // the response to the client has started
   bool is_ended_ = false;         // the status is known
 };
 

@@ -101,8 +101,8 @@ void Loop::replace_thread() {
   const std::lock_guard lock(mutex_);
   std::uint64_t handling = handling_.load();
   if (ending_.load() || handling == 0 || !handling_.compare_exchange_strong(handling, 0)) return;
-  // Only one thread at a time can be in the sync of the log, so the thread that was replaced before
-  // has left it.
+  // The previously replaced thread cannot still be stuck in a sync, because only one thread syncs
+  // the log at a time.
   if (replaced_.joinable()) replaced_.join();
   replaced_ = std::move(thread_);
   thread_ = std::thread([this, next = handling + 1] { run(next); });

@@ -7,12 +7,12 @@
 
 namespace conclave::front {
 
-// Decides when each watch stream may be given more.
+// Limits the total rate of responses on all watch streams.
 //
-// A response costs much more than the events in it. When all streams together would send more
-// responses than `response_cost` allows, each waits a little for its next round. A watcher then
-// gets several revisions in one response: more events in less time, and time is left for writes.
-// Below that load no stream waits.
+// Sending a response costs much more than adding an event to one. When the streams together exceed
+// one response per `response_cost`, the pacer delays their next rounds. Each response then batches
+// several revisions, which raises event throughput and leaves time for writes. Below that rate no
+// stream waits.
 class Pacer {
  public:
   using Work = std::function<void()>;
@@ -27,7 +27,7 @@ class Pacer {
   void sent(int responses, Work next);
 
  private:
-  // After a quiet time, responses worth this much time may be sent at once.
+  // The burst allowance: an idle pacer saves up at most this much time.
   static constexpr std::chrono::milliseconds kCredit{10};
 
   void pay(int responses);
@@ -37,7 +37,7 @@ class Pacer {
   const Clock::duration response_cost_;
   std::vector<Work> waiting_;
   int waiting_responses_ = 0;
-  Time paid_at_{};  // when the time is used up that the responses sent so far may take
+  Time paid_at_{};  // streams wait until then; each response adds response_cost_
 };
 
 }  // namespace conclave::front

@@ -10,9 +10,9 @@
 
 namespace conclave::front {
 
-// Sends the handler a call of the front's own, which needs no user. `then` gets the refusal, if
-// there is one, and the response. It runs on the loop's thread, or not at all if that thread has
-// ended.
+// Submits an internal request from the front to the handler, without a user. `then` gets the
+// refusal, if any, and the response. It runs on the loop's thread, or never if that thread has
+// exited.
 template <class ApiCall, class Then>
 void ask(const std::shared_ptr<Calls>& calls, typename ApiCall::Request request, Then then) {
   static const api::Credentials kMember{.is_member = true};

@@ -88,7 +88,8 @@ void RangeStreamCall::take_part(std::optional<api::Refusal> refusal) {
   if (is_last_) end({});
 }
 
-// The next keys are expected to be as large as the last ones, but not all of them to be tiny.
+// Sizes the next part from the average key-value size of the last one. Growth is capped, since
+// large values may follow a run of tiny ones.
 void RangeStreamCall::adapt(std::uint64_t part_bytes) {
   constexpr std::int64_t kGrowthMax = 8;
   const auto wanted = static_cast<std::int64_t>(

@@ -7,7 +7,7 @@
 
 namespace conclave::front {
 
-// Allows something so many times a second and, after a quiet time, up to `burst` times at once.
+// A token bucket that refills at `per_second` and holds up to `burst` tokens.
 class RateLimit {
  public:
   RateLimit(double per_second, double burst, Time now)

@@ -41,9 +41,8 @@ class WatchStream {
  public:
   virtual ~WatchStream() = default;
 
-  // WatchBatch::requests_taken reports how many of the next three requests the node has taken. The
-  // caller limits the requests that are not taken yet, so that a client cannot fill the memory with
-  // requests.
+  // The next three functions queue a request, and WatchBatch::requests_taken reports how many the
+  // node has dequeued. The caller must limit the backlog, so that a client cannot exhaust memory.
   virtual void create(etcdserverpb::WatchCreateRequest request) = 0;
   virtual void cancel(std::int64_t watch_id) = 0;
   virtual void request_progress() = 0;
@@ -71,8 +70,8 @@ class SnapshotPieces {
 // drives the node: it must not block and must not destroy the handler. Request and response must
 // stay alive and untouched until then.
 //
-// Errors: `done` gets the outcome as the client is told. A request that was proposed ends with
-// Refusal::timeout or leader_changed if this node can no longer know its outcome.
+// Errors: `done` gets the outcome to send to the client. A proposed request fails with
+// Refusal::timeout or leader_changed if this node can no longer learn its outcome.
 class RequestHandler {
  public:
   using Done = std::function<void(api::Outcome)>;

@@ -11,8 +11,8 @@
 
 namespace conclave::front {
 
-// The server's side of HTTP on one connection: makes requests of the bytes that the client sends,
-// and bytes of the answers. Pure: it has no socket, thread or clock.
+// The server side of HTTP on one connection: parses requests and serializes responses. Pure: it has
+// no socket, thread or clock.
 //
 // Not thread-safe. Exchanges may answer at any time, also from inside the calls that the session
 // makes.

@@ -15,8 +15,8 @@
 
 namespace conclave::front {
 
-// One unary call of the API. The object contains the first memory of its messages, so that a small
-// call needs one allocation.
+// One unary call of the API. The object embeds the first block of its protobuf arena, so that a
+// small call needs only one allocation.
 //
 // Lifetime: the handler may answer on any thread, and after the client has left. Until then the
 // call holds a pointer to itself.

@@ -24,8 +24,8 @@ class WatchCall final : public GrpcCall {
  private:
   // The most requests that may be on their way to the core at a time.
   static constexpr int kRequestsMax = 64;
-  // A safeguard for the memory. The core delivers one round at a time, so there are never as many
-  // unsent responses. If there are, the stream ends, and the client resumes it.
+  // Bounds the memory of unsent responses. The core delivers one round at a time, so a stream
+  // should never reach this limit. If it does, the server ends it and the client resumes.
   static constexpr int kUnacknowledgedMax = 4096;
 
   friend class CallSink<WatchCall>;

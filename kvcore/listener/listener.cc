@@ -16,8 +16,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kCloseTime{500};
 
-// Server credentials that read the certificate files again when they change. gRPC's own C++
-// credentials read them only once.
+// Server credentials that reload the certificate files when they change, so that rotation needs no
+// restart. gRPC's own C++ credentials load them only once.
 class TlsCredentials final : public grpc::ServerCredentials {
  public:
   explicit TlsCredentials(std::unique_ptr<tls::Certificates> certificates)
@@ -51,7 +51,8 @@ class TlsCredentials final : public grpc::ServerCredentials {
     if (pem == given_) return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
     given_ = std::move(pem);
     const grpc_ssl_pem_key_cert_pair pair{given_->private_key.c_str(), given_->certificate.c_str()};
-    // gRPC requires a CA even if clients need not show a certificate.
+    // gRPC requires a CA even without client authentication, so the server's own certificate stands
+    // in if no CA is configured.
     const std::string& trusted =
         given_->trusted_ca.empty() ? given_->certificate : given_->trusted_ca;
     *config = grpc_ssl_server_certificate_config_create(trusted.c_str(), &pair, 1);
@@ -125,7 +126,8 @@ void Listener::stop() {
 void Listener::shut_down(grpc::Server& server, std::chrono::milliseconds grace) {
   stop();
   std::promise<void> closed;
-  // Shutdown() may wait beyond its deadline for connections to close, so this thread cuts them.
+  // Shutdown() can block past its deadline on a slow reader. This thread unblocks it by forcing the
+  // remaining connections closed.
   std::thread cutter([this, grace, all_closed = closed.get_future()] {
     if (all_closed.wait_for(grace + kCloseTime) == std::future_status::timeout) accepted_.cut_all();
   });

@@ -14,9 +14,8 @@
 
 namespace conclave::listener {
 
-// The ports of one gRPC server. gRPC serves the connections but does not accept them itself: it
-// would stop accepting for good when descriptors run out, and it does not report why it cannot
-// listen.
+// Accepts connections and hands them to a gRPC server. gRPC's own listener stops accepting
+// permanently when file descriptors run out, and does not report why it cannot listen.
 //
 // Threads: one at a time. Lifetime: build the server before start(), and shut it down with
 // shut_down().
@@ -36,10 +35,10 @@ class Listener {
                                                 grpc::ServerBuilder& builder,
                                                 int reserved_descriptors = 0);
 
-  // The URLs it listens on; where port 0 was asked for, with the port that the system chose.
+  // The listening URLs, with port 0 replaced by the port that the system chose.
   std::vector<Url> urls() const;
 
-  // The error to return when gRPC has built no server; gRPC gives no reason.
+  // The error to return if BuildAndStart() fails, since gRPC gives no reason.
   Error build_error() const;
 
   // Errors: Errc::io, if another process listens on one of the ports by now.

@@ -46,7 +46,7 @@ bool answers_health(const Error& error, Response& response) {
   return true;
 }
 
-// Removes answers from the cache that are older than what the client is told now.
+// Evicts cached responses that are older than the response the client is about to get.
 template <class Request>
 void note_told(const Request& request, std::int64_t revision, ReadCache& reads) {
   using namespace etcdserverpb;  // NOLINT: a list of this package's requests
@@ -153,7 +153,7 @@ void Core::abandon(const google::protobuf::Message* response) {
   const client::Caller::CallId sent = pending_.at(id).sent;
   // The store may still answer; that answer is ignored.
   finish(id, Refusal::timeout);
-  // A write that still waits to be sent could overwrite a newer one.
+  // Drop the request if it is still queued: a write sent late could overwrite a newer one.
   bearer->caller.give_up(sent);
   snapshots_.erase(id);
 }
@@ -367,8 +367,8 @@ void Core::tick() {
   tick_timer_ = lines_.executor.run_at(now + 1s, [this] { tick(); });
   std::erase_if(bearers_, [now](const auto& entry) {
     const std::shared_ptr<Bearer>& bearer = entry.second;
-    // Even without a pending call, clients may wait for an answer that they share with one that has
-    // left.
+    // Check the caller too: other clients may still wait for a shared request after the client that
+    // started it has left.
     const bool is_idle = bearer.use_count() == 1 && bearer->caller.is_idle();
     return is_idle && now - bearer->last_used > kBearerIdleMax;
   });

@@ -21,8 +21,8 @@ namespace conclave::proxy {
 
 struct CoreOptions {
   std::vector<std::string> endpoints{};
-  std::uint64_t seed = 0;   // makes pauses between attempts differ
-  std::string secret{};     // of the process; used to hash known passwords
+  std::uint64_t seed = 0;   // for backoff jitter
+  std::string secret{};     // per-process key for hashing cached passwords
   Duration read_age_max{};  // of answers to serializable reads; 0: no cache
   SharedLimits shared{};
   StreamLimits streams{};
@@ -39,7 +39,7 @@ class Core {
  public:
   using Done = std::function<void(api::Outcome)>;
 
-  // Errors: invalid_argument: the endpoint that it names is malformed.
+  // Errors: invalid_argument if an endpoint is malformed; the message says which.
   static Result<std::unique_ptr<Core>> open(Executor& executor, ChannelFactory& factory,
                                             const CoreOptions& options,
                                             WatchStreams::Clients& clients);

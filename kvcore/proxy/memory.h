@@ -9,7 +9,7 @@
 
 namespace conclave::proxy {
 
-// What a proxy remembers of the store's answers. Not thread-safe.
+// The proxy's caches of responses from the store. Not thread-safe.
 class Memory {
  public:
   Memory(Duration read_age_max, std::string secret)
@@ -20,7 +20,8 @@ class Memory {
     if (header.revision() == 0 || (is_same_store && header.revision() < header_.revision())) return;
     header_ = header;
   }
-  // For answers that the proxy gives without asking: the store has surely reached this revision.
+  // The header with the highest revision seen from the store. The proxy puts it in responses that
+  // it generates itself.
   const etcdserverpb::ResponseHeader& header() const { return header_; }
 
   ReadCache reads;

@@ -16,37 +16,38 @@
 namespace conclave::proxy {
 
 struct ProxyOptions {
-  std::vector<std::string> endpoints{};  // of the store, in the form that a client takes
-  TlsOptions tls{};                      // towards the store
-  // How old an answer to a serializable read may be (read_cache.h). 0: the store answers every
-  // read.
+  std::vector<std::string> endpoints{};  // the upstream store's, in the client's format
+  TlsOptions tls{};                      // for connections to the store
+  // The maximum age of a cached response to a serializable read (read_cache.h). 0 disables the
+  // cache.
   std::chrono::milliseconds read_age_max{std::chrono::seconds(1)};
   std::uint64_t watchers_per_stream_max = 100'000;
 };
 
-// Serves the etcd v3 API from the store of another cluster, of Conclave or etcd. A front connects
-// clients to it. Thousands of clients then cost the store one connection, one watch for each range
-// that any of them watches, and one stream of renewals.
+// Serves the etcd v3 API by forwarding requests to an upstream Conclave or etcd cluster, called
+// "the store". Clients connect through a Front. The proxy coalesces their traffic, so thousands of
+// clients cost the store one connection and, per auth token, one watch for each watched range and
+// one lease keep-alive stream.
 //
-// Caveats: the store sees the proxy's connection, not the client's certificate. So a client whose
-// certificate names its user has to log in with a password, and the proxy's own certificate must
-// not name a user. Clients that look up the members' URLs connect to the members directly.
+// Caveats: the store never sees a client's certificate, so clients must log in with a password
+// instead. The proxy's own certificate must have no common name, or clients without a token would
+// act as that user. Clients that look up the members' URLs bypass the proxy.
 //
-// Threads: the proxy has one thread for all decisions, and one that waits for gRPC. Any thread may
-// call its functions.
+// Threads: one thread runs the proxy's logic and another polls gRPC. Any thread may call the member
+// functions.
 //
-// Lifetime: as RequestHandler describes. stop() answers the calls that are left.
+// Lifetime: see RequestHandler. stop() fails all pending calls with Refusal::stopped.
 class Proxy final : public front::RequestHandler {
  public:
-  // Returns before there is a connection. Errors: invalid_argument: the endpoint or the option that
-  // the text names is malformed, or the certificate names a user; io: a TLS file cannot be read.
+  // Does not wait for a connection to the store. Errors: invalid_argument if an endpoint or option
+  // is malformed (the message says which) or the certificate has a common name; io if a TLS file
+  // cannot be read.
   static Result<std::unique_ptr<Proxy>> start(const ProxyOptions& options);
   ~Proxy() override;
   Proxy(const Proxy&) = delete;
   Proxy& operator=(const Proxy&) = delete;
 
-  // Call it after the front has shut down. While the front runs, its clients' calls would be
-  // refused.
+  // Shut the front down first: a stopped proxy refuses every call.
   void stop();
 
   void submit(const api::AnyCall& call, Done done) override;

@@ -5,7 +5,7 @@
 namespace conclave::proxy {
 namespace {
 
-// Every write and event checks all entries, so their number is small.
+// Keep the cache small, because every write and event scans all entries.
 constexpr std::size_t kEntriesMax = 1024;
 constexpr std::size_t kResponseBytesMax = 64 << 10;
 
@@ -59,8 +59,7 @@ void ReadCache::make_room(Instant now) {
   if (entries_.size() >= kEntriesMax) entries_.clear();
 }
 
-// Also removes reads that are under way: they may return the previous state, so that no further
-// client may wait for them.
+// Also evicts reads in flight: they may return the old state, so no new client may join them.
 void ReadCache::note(std::string_view key, std::string_view range_end, std::int64_t revision) {
   std::erase_if(entries_, [&](const auto& each) {
     const Entry& entry = each.second;

@@ -18,10 +18,10 @@ namespace conclave::proxy {
 // Caches answers to serializable reads, for clients that send the same request under the same
 // token.
 //
-// How old an answer may be: the store read it at most `age_max` before the request that it answers,
-// and its header has the revision of that read. If the store's member lags behind, the answer is
-// older by that much. An answer is never older than what the proxy has since told clients about the
-// same keys, by a write, an event, or a linearizable read.
+// Staleness: the store served a cached response at most `age_max` before the client's request, and
+// the header carries the revision of that read. A lagging member adds its own lag. Once the proxy
+// has shown any client a newer state of the keys (through a write, an event or a linearizable
+// read), the cache no longer returns the older response.
 //
 // Caveat: a user who loses the right to read something may still get answers for `age_max`.
 //
@@ -37,8 +37,9 @@ class ReadCache {
 
   bool is_used() const { return age_max_ > Duration::zero(); }
 
-  // Looks for an answer. If there is none, but a read that is under way will give one, end() calls
-  // the waiter with it. Otherwise the caller has to send the read, and call end() with its outcome.
+  // Looks up a cached response. On a miss, the waiter joins a matching read in flight, and end()
+  // calls it later. If there is no such read, the caller must send one and pass its outcome to
+  // end().
   struct Found {
     Body response{};     // the answer; null if there is none
     bool waits = false;  // the waiter will be called
@@ -49,8 +50,8 @@ class ReadCache {
   void end(ReadId read, const api::Outcome& outcome, const std::string& response,
            std::int64_t revision);
 
-  // Removes answers that contain these keys and are older than this revision. Call it when a client
-  // is told something about the keys that is true at this revision.
+  // Evicts responses that cover these keys and are older than this revision. Call it whenever a
+  // client learns the state of the keys at this revision.
   void note(std::string_view key, std::string_view range_end, std::int64_t revision);
   void note(const etcdserverpb::RequestOp& operation, std::int64_t revision);
   void note(const etcdserverpb::TxnRequest& request, std::int64_t revision);

@@ -9,16 +9,16 @@
 
 namespace conclave::proxy {
 
-// What the client is told about a call that failed at the store. `error` is how the client library
-// judges the failure, `last` is the last status that arrived, if there was one.
+// Converts a failed upstream call to the outcome for the client. `error` is the client library's
+// classification of the failure; `last` is the last status received, if any.
 //
-// Refusals by the store are passed on unchanged. If the outcome of the call is unknown, the client
-// gets the code and text that etcd has for that, and at which no client sends the call again
-// (api/errors.cc). If the call was certainly not carried out, the client gets "no leader", and may
-// try another server.
+// The proxy forwards the store's refusals unchanged. For an unknown outcome it returns etcd's code
+// and message, which clients do not retry (api/errors.cc). If the call certainly had no effect, it
+// returns "no leader", so that the client may try another server.
 api::Outcome relayed(const Error& error, const CallStatus& last);
 
-// The refusal whose text this is. For errors of which only the text is left.
+// Looks up a refusal by its message, for errors that have lost their status code. An unrecognised
+// message yields an unknown outcome.
 api::Outcome refusal_with(std::string_view text);
 
 // "rpc error: code = PermissionDenied desc = etcdserver: permission denied".

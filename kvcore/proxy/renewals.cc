@@ -34,7 +34,8 @@ void Renewals::renew_alone(LeaseId lease, Done done) {
   client::Renewer& renewer = *alone_.emplace(number, make_renewer()).first->second;
   renewer.renew(lease, lines_.executor.now() + kRenewalPatience,
                 [this, number, done = std::move(done)](Result<Renewal> renewal) {
-                  // The renewer must not be destroyed during its own call, nor after the dialer.
+                  // Defer the renewer's destruction, since this is its own callback. finished_ owns
+                  // it meanwhile, so that it cannot outlive the dialer.
                   finished_.push_back(std::move(alone_.extract(number).mapped()));
                   lines_.executor.post([this, alive = std::weak_ptr(alive_)] {
                     if (!alive.expired()) finished_.clear();

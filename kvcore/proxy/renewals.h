@@ -12,11 +12,11 @@
 
 namespace conclave::proxy {
 
-// Renews all leases of the clients with one token on one shared stream to the store.
+// Sends the lease renewals of all clients that share a token over one stream to the store.
 //
-// The store ends a stream on which somebody renews a lease without the right to. So that this does
-// not affect other clients, each renewal that was under way is then repeated on a stream of its
-// own, and that outcome counts.
+// The store closes the stream if a client renews a lease without permission. To protect the other
+// clients, the proxy then retries each renewal in flight on a separate stream and returns the
+// result of the retry.
 //
 // Threads: the executor's tasks.
 class Renewals {

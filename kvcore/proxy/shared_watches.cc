@@ -73,7 +73,8 @@ SharedWatch& SharedWatches::open(WatchGroup& group, std::int64_t start_revision)
 }
 
 void SharedWatches::close(SharedWatch& shared) {
-  // The owner then sees that the watcher has moved, and asks again.
+  // Answer pending progress requests with an empty header, so that the owner retries them on the
+  // watcher's new watch.
   for (const auto* questions : {&shared.asked, &shared.to_ask}) {
     for (const std::uint64_t question : *questions) owner_.on_answer(question, {});
   }
@@ -82,8 +83,8 @@ void SharedWatches::close(SharedWatch& shared) {
   std::erase_if(shared.group.watches, [&](const auto& each) { return each.get() == &shared; });
 }
 
-// Creates all waiting watchers with one request. It starts early enough for those that no other
-// watch covers.
+// Creates all waiting watchers with one request to the store. The new watch starts at the earliest
+// revision that a watcher needs and no existing watch covers.
 void SharedWatches::ask_store(WatchGroup& group) {
   if (group.opening != nullptr || group.waiting.empty()) return;
   group.asked = std::exchange(group.waiting, {});
@@ -266,7 +267,7 @@ void SharedWatches::ended(SharedWatch& shared, StoreWatch::End end, const WatchR
   }
   close(shared);
   for (Watcher* watcher : watchers) {
-    // The compaction may have left all revisions that the watcher needs.
+    // A watcher survives the compaction if the store still has every revision that it needs.
     if (end == StoreWatch::End::compacted &&
         watcher->next_revision >= response.compact_revision()) {
       place(*watcher);
@@ -292,7 +293,8 @@ bool SharedWatches::ask_progress(Watcher& watcher, std::uint64_t question) {
     if (!questions->empty() && questions->back() == question) return false;
   }
   if (!shared.asked.empty()) {
-    // Questions gather only if the store never answers. Clients repeat theirs.
+    // Progress requests pile up only if the store never responds. Dropping them is safe, because
+    // clients retry.
     constexpr std::size_t kQuestionsMax = 1024;
     if (shared.to_ask.size() >= kQuestionsMax) shared.to_ask.clear();
     shared.to_ask.push_back(question);
@@ -306,8 +308,9 @@ bool SharedWatches::ask_progress(Watcher& watcher, std::uint64_t question) {
 void SharedWatches::tick() {
   for (const auto& [scope, group] : groups_) {
     for (const auto& each : group->watches) {
-      // The store may have dropped a request, so repeat it. A watch without events may have caught
-      // up unnoticed: the answer tells, and the group can then merge its watches.
+      // Repeat pending progress requests, since the store may have dropped them. Also poll watches
+      // that are catching up: without events, only a progress response shows that they are current
+      // and can be merged.
       const bool is_in_doubt = !each->is_current && group->watches.size() > 1;
       if (is_in_doubt || !each->asked.empty()) each->watch->request_progress();
     }

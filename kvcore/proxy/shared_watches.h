@@ -37,8 +37,7 @@ struct SharedLimits {
   std::uint64_t log_bytes_max = 1 << 20;   // the log of a shared watch may grow to this, and
   std::uint64_t log_bytes_min = 16 << 10;  // to this if all logs together are near their limit
   std::uint64_t bytes_of_all_logs = 256 << 20;
-  // How many revisions a shared watch may be behind a watcher's start for the watcher to wait for
-  // it.
+  // A watcher waits for a shared watch that is at most this many revisions behind its start.
   std::int64_t revisions_near = 10'000;
 };
 
@@ -74,7 +73,7 @@ class SharedWatches {
                         const etcdserverpb::WatchResponse& response) = 0;
     // The answer to ask_progress().
     virtual void on_answer(std::uint64_t question, const etcdserverpb::ResponseHeader& header) = 0;
-    // All calls for one message from the store are made.
+    // Called after the last callback for one message from the store.
     virtual void on_settled() = 0;
   };
   using CallerOf = std::function<std::shared_ptr<client::Caller>(const std::string& token)>;
@@ -95,8 +94,8 @@ class SharedWatches {
   };
   Next next(Watcher& watcher);
 
-  // Asks the store up to which revision the watch that serves this watcher has received everything.
-  // False: the watch has this question already, or the watcher is not created yet.
+  // Requests a progress notification on the shared watch that serves this watcher. Returns false if
+  // the watch has already queued this question, or the watcher is not created yet.
   bool ask_progress(Watcher& watcher, std::uint64_t question);
   // Whether next() has returned all events for the watcher up to this revision.
   bool has_all(const Watcher& watcher, std::int64_t revision) const;

@@ -181,8 +181,8 @@ void StoreWatch::canceled(const WatchResponse& response) {
   owner_.on_end(lost ? End::token_lost : End::refused, response);
 }
 
-// Sends a linearizable read. A quorum answers it, so its revision tells a member that lags behind
-// from a store that was restored. A client that may watch the keys may also read them.
+// Sends a linearizable read to distinguish a lagging member from a restored store: a quorum
+// confirms the read's revision. Permission to watch the keys implies permission to read them.
 void StoreWatch::check_doubt() {
   if (std::exchange(is_checking_, true)) return;
   etcdserverpb::RangeRequest request;
@@ -199,8 +199,8 @@ void StoreWatch::check_doubt() {
                });
 }
 
-// Compares with the revision from before the question, since events that are newer than the answer
-// may have arrived first.
+// Compares with the revision seen before the read was sent, since newer events may overtake the
+// response.
 void StoreWatch::checked(const Result<std::string>& reply, std::int64_t seen_before) {
   is_checking_ = false;
   if (!reply) {

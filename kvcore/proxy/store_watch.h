@@ -47,7 +47,7 @@ class StoreWatch {
     virtual ~Owner() = default;
     // Called first, and once, unless the store refuses the watch.
     virtual void on_created(const etcdserverpb::ResponseHeader& header) = 0;
-    // Brings whole revisions, each once and in order, without a watch id.
+    // Delivers whole revisions, once each and in order, without a watch id.
     virtual void on_events(const etcdserverpb::WatchResponse& response) = 0;
     // All events up to this revision have arrived. For an answer to request_progress(), that is
     // certain only with newer stores: some old releases of etcd send it ahead of events.
@@ -92,7 +92,7 @@ class StoreWatch {
   std::int64_t watch_id_ = 0;   // given by the store
   bool is_created_ = false;
   std::uint64_t cluster_id_ = 0;
-  std::int64_t seen_revision_ = 0;  // the highest that the store has named
+  std::int64_t seen_revision_ = 0;  // the highest revision the store has reported
   bool is_checking_ = false;        // a request checks whether the store was restored
 
   std::unique_ptr<Stream> stream_;

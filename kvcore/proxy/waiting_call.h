@@ -12,8 +12,8 @@
 
 namespace conclave::proxy {
 
-// A unary call that waits at the store until it is its client's turn, such as Lock. Destroying the
-// object cancels the call at the store, which then removes the client from the queue.
+// A unary call, such as Lock, that blocks at the store until the client's turn comes. The
+// destructor cancels the call, and the store then removes the client from the queue.
 //
 // Threads: the executor's tasks.
 class WaitingCall {

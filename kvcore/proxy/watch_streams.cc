@@ -144,8 +144,8 @@ void WatchStreams::on_end(Watcher& watcher, StoreWatch::End end, const WatchResp
   if (response.created() && !ended.is_announced) {
     ended.created = response;
   } else {
-    // The store may have refused a later watch that replaced the first one. The client was told
-    // only of one creation.
+    // The store may have refused to create a replacement watch. Report that as a plain
+    // cancellation, since the client expects only one `created` response.
     ended.canceled = response;
     ended.canceled->clear_created();
     if (ended.is_announced) tell_end(ended);  // may destroy the watcher
@@ -256,8 +256,8 @@ void WatchStreams::tell_end(ClientWatcher& watcher) {
   const bool is_compacted = watcher.canceled->compact_revision() > 0;
   answer(stream, watcher.watch_id, std::move(*watcher.canceled));
   watcher.canceled.reset();
-  // As in etcd, the watch id stays in use until the client cancels the watcher, too. That is
-  // confirmed.
+  // As in etcd, a compacted watcher keeps its watch id until the client cancels it, and the client
+  // gets a response to that cancellation.
   if (!is_compacted) forget(watcher);
 }
 
@@ -288,8 +288,8 @@ void WatchStreams::answer_progress(Stream& stream, api::WatchBatch& batch) {
     // after a watcher was cancelled by a compaction.
     if (watcher->start_revision > stream.revision && stream.revision > 0) return;
     if (watches_.has_all(*watcher, stream.revision)) continue;
-    // The watcher still waits for events, or has received events that are newer than the answer. So
-    // ask again. In the second case stop if the answers do not advance: their member is stuck.
+    // The watcher is behind the reported revision or ahead of it, so request progress again. Give
+    // up if it is ahead and the revision has stopped advancing: the store's member is stuck.
     const bool is_stuck = stream.revision <= std::exchange(stream.former_revision, stream.revision);
     const bool waits_for_more = watcher->next_revision <= stream.revision + 1;
     const bool asks_again = watcher->shared != nullptr && (waits_for_more || !is_stuck);

@@ -8,7 +8,7 @@ namespace {
 
 using std::chrono::steady_clock;
 
-// How long a node that stops waits for the outcomes of its proposals.
+// How long a stopping node waits for the outcomes of its proposals.
 constexpr auto kDrainTime = std::chrono::seconds(10);
 
 }  // namespace
@@ -87,14 +87,14 @@ void CoreThread::connect_later(transport::Options options) {
 void CoreThread::connect_if_due() {
   const raft::ConfigState& members = replica_->raft().config();
   if (!later_links_ || members.voters.size() + members.learners.size() < 2) return;
-  // Other threads wait for the core while a port is being opened, so it is not done here.
+  // Open the port on another thread, so that threads that wait for the core are not held up.
   const auto begun = run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
     const Result<void> connected = connect(options, {});
     notice(connected ? "there is another member: this one listens for it from now on"
                      : "this member cannot listen for the other one, and has to be restarted: " +
                            connected.error().message);
   });
-  static_cast<void>(begun);  // false: the core ends
+  static_cast<void>(begun);  // false only if the core is shutting down
 }
 
 void CoreThread::begin_stop() {
@@ -120,7 +120,7 @@ void CoreThread::stop() {
   held_responses_.close();
   answer_thread_.reset();
   password_thread_.reset();
-  // Ends the log first: it must have all entries that the store is about to commit.
+  // Stop the log thread first: the log must hold every entry that the store is about to commit.
   log_thread_.reset();
   store_thread_.reset();
   replica_.reset();
@@ -219,8 +219,7 @@ void CoreThread::step() {
   taken_submissions_.clear();
   const auto steady = steady_clock::now();
   const bool tick_due = steady >= next_tick_;
-  // Missed ticks are not made up for. After a stall of this process, they would start an election
-  // at once.
+  // Skip missed ticks: replaying them after a process stall would trigger an immediate election.
   if (tick_due) next_tick_ = std::max(next_tick_ + tick_, steady);
   if (failure_) return;
   if (tick_due) {

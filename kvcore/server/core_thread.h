@@ -48,7 +48,7 @@ class CoreThread final : public Node {
   // Makes the links to the other members. Call it once, before anything else. `others`: see
   // PeerLinks::start().
   Result<void> connect(transport::Options options, const replica::Membership& others);
-  // The same, but not before there is another member. Until then no port is open for any.
+  // Like connect(), but opens the peer port only once the cluster has a second member.
   void connect_later(transport::Options options);
 
   void begin_stop() override;
@@ -132,7 +132,7 @@ class CoreThread final : public Node {
   bool ending_ = false;          // no thread may attach any more
   bool driven_ = false;          // a thread is using the replica
   int attaching_ = 0;            // threads that wait until it is free
-  std::uint64_t sync_here_ = 0;  // number of the sync in which the driving thread is
+  std::uint64_t sync_here_ = 0;  // number of the driving thread's current sync; 0: none
   std::uint64_t syncs_here_ = 0;
   std::shared_ptr<const Host> host_;  // the front whose thread has attached
   std::thread::id attached_;          // none: the core thread drives
@@ -167,8 +167,8 @@ class CoreThread final : public Node {
   std::chrono::steady_clock::time_point next_tick_;
   std::chrono::steady_clock::time_point drain_until_;
 
-  // The links to other members, and the snapshot that has arrived on one of them. Its store becomes
-  // store_ once the log begins after the snapshot, too.
+  // The links to other members, and the snapshot received over them. The snapshot's store replaces
+  // store_ once the log has been reset to the snapshot's position.
   std::unique_ptr<PeerLinks> links_;
   std::optional<transport::Options> later_links_;
   std::shared_ptr<ArrivedSnapshot> arrived_;

@@ -102,8 +102,8 @@ void CoreThread::wait_for_work() {
   }
 }
 
-// Waits while another thread drives. If that thread is still in the same sync after 50 ms, the disk
-// hangs, and with it all reads and heartbeats, so asks the front for another thread.
+// The core thread acts as a watchdog while a front's thread drives. A sync that lasts over 50 ms
+// blocks all reads and heartbeats, so the core thread then asks the front for a replacement thread.
 void CoreThread::await_host(std::unique_lock<std::mutex>& lock) {
   constexpr std::chrono::milliseconds kLook{50};
   const std::uint64_t seen = sync_here_;

@@ -46,8 +46,8 @@ struct IdleFlag {
 const Flag* find_flag(std::string_view name);
 const IdleFlag* find_idle_flag(std::string_view name);
 
-// Returns the name under which the tables have a flag: etcd called many flags experimental-NAME
-// before they became NAME.
+// Returns the flag's canonical name in the tables. etcd renamed many flags from experimental-NAME
+// to NAME.
 std::string_view current_name(std::string_view name);
 
 // Returns the known name that `name` is probably a misspelling of.

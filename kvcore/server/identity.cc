@@ -81,8 +81,8 @@ Result<ClusterDescription> ask_others(const NodeOptions& options) {
                  "this member has to get its data from the others, so --initial-cluster has to "
                  "name them"};
   }
-  // A member that waits for its first snapshot knows no members, and one that is behind may not
-  // know this one yet. So asks on until an answer names this member.
+  // Wait for a response that lists this member. A peer may omit it because the peer lags behind or
+  // has not received its first snapshot.
   Result<ClusterDescription> best = Error{Errc::unavailable, "no description"};
   const auto is_enough = [&](const std::string& answer) {
     Result<ClusterDescription> told = decode_description(answer);

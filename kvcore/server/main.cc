@@ -104,7 +104,7 @@ std::string joined(const std::vector<Url>& urls) {
   return text;
 }
 
-// Logs whether the certificate files can be used. New connections read them by themselves.
+// Logs whether the certificate files are usable. It reloads nothing: new connections do that.
 void tell_of_certificates(const Config& config, Log& log) {
   for (const auto& [port, files] :
        {std::pair("clients", &config.front.tls), std::pair("members", &config.node.peer_tls)}) {
@@ -263,7 +263,7 @@ int serve(Config config, int signal_fd) {
   } else {
     log.error("the node failed", {{"error", failure.error()->message}});
   }
-  // A leader hands over its leadership while its proposals are still answered.
+  // Start the leadership transfer while the front can still respond to pending proposals.
   if (signal) {
     (*front)->shutdown(kDrainPatience, [&node] { node->begin_stop(); });
   } else {

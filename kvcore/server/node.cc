@@ -111,9 +111,9 @@ Result<void> open_both(const NodeOptions& options, const DataDirectory& director
   found.store = *std::move(store);
   const Result<raft::Index> applied = replica::StateMachine::stored_index(*found.store);
   if (!applied) return applied.error();
-  // All members of a new cluster begin with the same state, as if from a snapshot before the first
-  // entry; members that join later receive one. The log gets that beginning before the store's
-  // first commit.
+  // Founding members all start from the same state, as if from a snapshot before the first entry;
+  // members that join later receive a real snapshot. A founder writes that start position to the
+  // log before the store's first commit.
   const bool is_founder_without_store = *applied == 0 && !found.identity.joined && !*installed;
   const bool known = !*installed && !is_founder_without_store;
   const auto applied_index = known ? std::optional(*applied) : std::nullopt;
@@ -222,8 +222,8 @@ Result<void> open_all(const NodeOptions& options, const DataDirectory& directory
   return make_replica(options, random, found);
 }
 
-// Whether the cluster has other members. Prefers the store's answer to that of the flags, which may
-// describe the cluster's beginning.
+// Whether the cluster has other members. Prefers the stored membership, since the flags may still
+// describe the initial cluster.
 bool has_others(const NodeOptions& options, const Found& found) {
   if (found.store != nullptr) {
     const auto membership = replica::StateMachine::stored_membership(*found.store);

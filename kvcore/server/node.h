@@ -42,7 +42,7 @@ struct NodeOptions {
   // Later starts with the same option ignore it, since members may have been added meanwhile.
   bool force_new_cluster = false;
   std::vector<std::string> listen_peer_urls;
-  bool listens_only_for_others = false;  // not before there is another member
+  bool listens_only_for_others = false;  // open the peer port only once there is a second member
   tls::Files peer_tls;
   bool pre_vote = true;
   bool strict_reconfig_check = true;

@@ -5,7 +5,8 @@
 namespace conclave::server {
 namespace {
 
-// If syncs take longer than this, the time for handing one to another thread does not matter.
+// Callers sync inline only while syncs are faster than this. For slower syncs, the cost of a thread
+// handoff is negligible.
 constexpr std::chrono::microseconds kShortSync{1000};
 
 }  // namespace
@@ -57,7 +58,7 @@ std::optional<std::uint64_t> LogThread::write_here(
   return writes.back().ready_number;
 }
 
-// Ends the use of the log: other threads may use it, unless it has failed.
+// Releases the log to other threads, or marks it as failed.
 void LogThread::finish_use(const Result<void>& outcome) {
   if (!outcome) callbacks_.failed(outcome.error());
   const std::lock_guard guard(mutex_);
@@ -87,7 +88,7 @@ void LogThread::run() {
     }
     Result<void> outcome = write_and_sync(writes);
     if (outcome && !writes.empty()) callbacks_.persisted(writes.back().ready_number);
-    // Recycles segments only after the report, since callers wait for that.
+    // Recycle segments after calling `persisted`, so that recycling does not delay responses.
     if (outcome) outcome = recycle_segments(release);
     finish_use(outcome);
   }

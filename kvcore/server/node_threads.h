@@ -37,10 +37,10 @@ class LogThread {
 
   const DurationHistogram& sync_times() const { return sync_times_; }
 
-  // Lets a thread that would otherwise wait for the log write it itself. Returns true if the log
-  // has nothing to do and syncs quickly. The caller must then call write_here() once. That blocks
-  // for the sync, and returns the last ready number instead of calling `persisted`, or nothing if
-  // it failed.
+  // Lets the caller write the log on its own thread instead of waiting for this one. Returns true
+  // if the log is idle and recent syncs were fast. The caller must then call write_here() once,
+  // which blocks for the sync. It returns the last ready number instead of calling `persisted`, or
+  // nothing on failure.
   bool try_begin_here();
   std::optional<std::uint64_t> write_here(const std::vector<replica::Output::LogWrite>& writes);
 

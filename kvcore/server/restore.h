@@ -27,11 +27,11 @@ Result<SnapshotSummary> inspect_snapshot(const std::string& file);
 // the file. Leases keep the time that they had left. Call it for every member with the same file
 // and the member's own name, and then start all with the same flags.
 //
-// The revisions of the new cluster begin `revision_bump` above the saved ones, and all older ones
-// count as compacted. So fences go on growing, and a watcher that continues from the saved cluster
-// gets an error. With 0, revisions and history stay as they were, and the new cluster uses
-// revisions again that the saved cluster has reached since the snapshot. Members that were restored
-// from different files, or with different bumps, do not join each other.
+// The new cluster starts `revision_bump` above the snapshot's revision and treats all older
+// revisions as compacted. Fencing tokens therefore keep increasing, and a watcher that resumes from
+// the old cluster gets an error. A bump of 0 preserves revisions and history, so the new cluster
+// reuses revisions that the old one issued after the snapshot. Members restored from different
+// files, or with different bumps, do not join each other.
 //
 // Uses these options: name, data_dir, peer_urls, initial_cluster, cluster_token. The directory must
 // be absent or empty, and is so again after an error. Errors: as of inspect_snapshot();

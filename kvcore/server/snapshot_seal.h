@@ -9,8 +9,8 @@
 
 namespace conclave::server {
 
-// Makes the end of a snapshot that `etcdctl snapshot save` expects: zeros up to a multiple of 512
-// bytes, as in a file of etcd, then the SHA-256 of everything before.
+// Builds the snapshot trailer that `etcdctl snapshot save` expects: zero padding to a multiple of
+// 512 bytes, as in etcd's files, then the SHA-256 of all preceding bytes.
 class SnapshotSeal {
  public:
   void add(std::string_view bytes) {

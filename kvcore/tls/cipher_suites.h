@@ -7,10 +7,11 @@
 
 namespace conclave::tls {
 
-// OpenSSL's form of a list of cipher suites, which are given by the names that Go and the standard
-// have. Those of TLS 1.3 are left out: they cannot be chosen.
+// Converts cipher suite names from their Go or IANA form to an OpenSSL cipher list. Skips TLS 1.3
+// suites, which are not configurable.
 //
-// Errors: Errc::invalid_argument, naming a suite that does not exist, or if none is one of TLS 1.2.
+// Errors: Errc::invalid_argument if a suite is unknown (the message says which), or if the list has
+// no TLS 1.2 suite.
 Result<std::string> cipher_list(const std::vector<std::string>& names);
 
 }  // namespace conclave::tls

@@ -14,8 +14,8 @@ namespace conclave::tls {
 
 // Decides which clients may connect, among those whose certificate a trusted CA has signed.
 //
-// Caveat: only a list of its issuer can revoke a certificate. The list's own signature and age are
-// not looked at, since it comes from the operator's disk.
+// Caveat: a revocation list (CRL) applies only to certificates from the same issuer. Its signature
+// and expiry are not checked, since the operator supplies the file.
 //
 // Thread-safe.
 class ClientRules {
@@ -23,10 +23,9 @@ class ClientRules {
   // Errors: Errc::io, naming the file, if it holds no list of revoked certificates.
   static Result<ClientRules> make(const Files& files, const Pem& pem);
 
-  // The fault of the certificate, as OpenSSL's error number (X509_V_ERR_…); X509_V_OK if it has
-  // none.
+  // Returns OpenSSL's reason for rejecting the certificate (X509_V_ERR_…), or X509_V_OK.
   int fault_of(x509_st* certificate) const;
-  // The same for a certificate in PEM form, as a text; empty if it has no fault.
+  // The same for a PEM certificate; returns an error message, or "" if it is accepted.
   std::string fault_of(const std::string& certificate) const;
 
   bool has_any() const { return revoked_ != nullptr || !names_.empty() || !hosts_.empty(); }

@@ -17,12 +17,12 @@ struct Files {
   bool require_client_certificate = false;  // and refuse clients without one
   bool trusts_any =
       false;  // as a client: accept any certificate, so the server's identity is not proven
-  // Further rules for clients' certificates. If there are names, one has to be the common name; if
-  // there are hosts, the certificate has to be for one of them.
+  // Extra rules for client certificates. If names are listed, the common name must be one of them.
+  // If hosts are listed, the certificate must be valid for one of them.
   std::string revoked{};  // a list that the CA has made (CRL), in PEM or DER form
   std::vector<std::string> allowed_names{};
   std::vector<std::string> allowed_hosts{};
-  // Shown as a client, if `certificate` is good for a server only.
+  // Presented on outgoing connections, for when `certificate` allows only server authentication.
   std::string client_certificate{};
   std::string client_private_key{};
   enum class Version { tls12, tls13 };

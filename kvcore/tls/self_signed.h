@@ -13,9 +13,9 @@ struct SelfSigned {
   std::string private_key;
 };
 
-// Makes a certificate for these host names and IP addresses, signed by nobody else, in the
-// directory, which is made with mode 0700 if absent. One that is there already is used again until
-// it expires.
+// Creates a self-signed certificate for these host names and IP addresses in the directory,
+// creating that with mode 0700 if needed. Reuses an existing certificate unless it expires within a
+// day.
 //
 // Caveat: such a certificate allows encryption, but does not prove who holds it.
 //

@@ -28,7 +28,7 @@ std::vector<OwnedX509> certificates_in(const std::string& pem) {
   BIO* text = BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()));
   while (X509* next = PEM_read_bio_X509(text, nullptr, nullptr, nullptr)) found.emplace_back(next);
   BIO_free(text);
-  ERR_clear_error();  // the end of the text is one
+  ERR_clear_error();  // OpenSSL reports the end of the input as an error
   return found;
 }
 
@@ -78,7 +78,7 @@ bool require_client_certificates(SSL_CTX* context, const Pem& pem, const ClientR
   return SSL_CTX_set_ex_data(context, rules_slot(), new ClientRules(rules)) == 1;
 }
 
-// A client that names protocols must know one of ours.
+// A client that uses ALPN must offer a protocol that this server supports.
 int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* size,
                     const unsigned char* offered, unsigned int offered_size, void*) {
   unsigned char* found = nullptr;
@@ -110,7 +110,7 @@ Result<ServerContext::Context> ServerContext::context_of(const Files& files, con
   SSL_CTX_set_min_proto_version(context, version(files.version_min));
   SSL_CTX_set_max_proto_version(context, version(files.version_max));
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
-  // Without the last one each idle connection would keep two buffers of 16 KiB.
+  // Without SSL_MODE_RELEASE_BUFFERS, each idle connection would keep two 16 KiB buffers.
   SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                                 SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr);

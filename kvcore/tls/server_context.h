@@ -16,8 +16,8 @@ struct FreeSsl {
 };
 using Ssl = std::unique_ptr<ssl_st, FreeSsl>;
 
-// How a server speaks TLS: version 1.2 or later, HTTP/2 or HTTP/1.1 on top of it, and the
-// certificate that the files hold when a connection comes.
+// A server's TLS configuration: TLS 1.2 or later, carrying HTTP/2 or HTTP/1.1. Each new connection
+// uses the current contents of the certificate files.
 //
 // Not thread-safe.
 class ServerContext {
@@ -43,7 +43,7 @@ class ServerContext {
   static Result<Context> context_of(const Files& files, const Pem& pem);
 
   const std::unique_ptr<Certificates> certificates_;
-  std::shared_ptr<const Pem> used_;  // the last that was tried
+  std::shared_ptr<const Pem> used_;  // the PEM data last tried, even if it failed to load
   Context context_;
 };
 

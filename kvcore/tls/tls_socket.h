@@ -8,7 +8,7 @@ namespace conclave::tls {
 // A socket with TLS on it, after the handshake.
 class TlsSocket final : public Socket {
  public:
-  // Takes the descriptor; `ssl` speaks on it.
+  // Takes ownership of the descriptor, to which `ssl` must be attached.
   TlsSocket(int fd, Ssl ssl) : Socket(fd), ssl_(std::move(ssl)) {}
 
   Received receive(std::span<char> into) override;

@@ -14,8 +14,8 @@ namespace {
 
 // How much longer than its largest packet a message may be; see LinkWriter.
 constexpr std::uint64_t kMessageOverheadBytes = 2 * 1024 * 1024;
-// How much may be sent ahead to a reader on each stream. gRPC would need pings beside the packets
-// to measure a window.
+// The flow-control window of each stream. It is fixed, because gRPC would send extra pings to size
+// it dynamically.
 constexpr int kWindowBytes = 4 * 1024 * 1024;
 constexpr int kFrameBytesMax = 256 * 1024;
 
@@ -52,8 +52,8 @@ std::vector<std::pair<std::string, int>> common_arguments(const Options& options
 
 namespace grpc_tls = grpc::experimental;
 
-// Packets go both ways on a link. So a member that is dialled has to pass the rules for those that
-// dial, besides having a certificate for its host.
+// Verifies the certificate of a dialled member. Links carry packets both ways, so the certificate
+// must pass the client rules as well as match the host.
 class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
  public:
   explicit MemberVerifier(Result<tls::ClientRules> rules) : rules_(std::move(rules)) {}
@@ -114,7 +114,7 @@ Result<ChannelMaker> ChannelMaker::create(const Options& options) {
   for (const auto& [key, value] : common_arguments(options)) arguments.SetInt(key, value);
   // Each lane has its own connection and its own backoff.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // gRPC uses the minimum time between two attempts also as the longest that one attempt may take.
+  // gRPC also uses the minimum reconnect backoff as the timeout of a connection attempt.
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, millis(options.dial_timeout));
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, millis(options.redial_pause_min));
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, millis(options.redial_pause_max));

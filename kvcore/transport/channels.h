@@ -22,9 +22,8 @@ class ChannelMaker {
   // Every call gives a separate connection, which is opened when it is first used.
   std::shared_ptr<grpc::Channel> connect(const Url& url) const;
 
-  // The certificate that this member shows on https, and the CA that it trusts. Returns another
-  // object once the files have changed; channels that were made before go on showing the former
-  // certificate.
+  // This member's TLS certificate and trusted CA. Returns a new object after the files change;
+  // existing channels keep the old certificate.
   std::shared_ptr<grpc::ChannelCredentials> credentials() const;
 
  private:

@@ -37,14 +37,13 @@ class Operation final : public Completion {
   std::shared_ptr<T> owner_;
 };
 
-// The single thread that does the work of the links: it handles the ends of gRPC's operations,
-// tasks and timers.
+// The thread that runs all links: it handles gRPC completions, tasks and timers.
 class EventLoop {
  public:
   using Task = std::function<void()>;
 
-  // An object to which gRPC may still report keeps a Hold, and the loop ends after the last of
-  // them. Create it on the loop's thread, or before the loop starts.
+  // Keeps the loop running. An object owns a Hold while it may still get gRPC completions. Create
+  // it on the loop's thread, or before the loop starts.
   class Hold {
    public:
     explicit Hold(EventLoop& loop) : loop_(loop) { loop_.add_holds(1); }

@@ -10,13 +10,13 @@
 
 namespace conclave::transport {
 
-// The first data that the caller of Link and of the snapshot calls sends: decimal numbers in the
-// metadata of the call.
+// The handshake request. The dialling member sends it with Link and the snapshot calls, as decimal
+// numbers in the gRPC metadata.
 struct Hello {
   Identity from;
   MemberId to = 0;
-  // Only for a link. A caller that names its lane accepts packets back on the link; callers of the
-  // first version do not.
+  // Set only for Link. By sending a lane, the dialling member declares that it also receives
+  // packets on this link. Members that run the first protocol version send none.
   std::optional<Lane> lane{};
 };
 
@@ -26,17 +26,17 @@ void write_hello(const Hello& hello, grpc::ClientContext& context);
 std::optional<Hello> read_hello(
     const std::multimap<grpc::string_ref, grpc::string_ref>& client_metadata);
 
-// The called member answers with the incarnation of its data directory. The caller can read it once
-// the first message has come; it is 0 if the called member has an earlier version.
+// The handshake response: the accepting member sends the incarnation of its data directory. Call
+// read_greeting() after the first message has arrived. It returns 0 if the peer runs an older
+// version that sends no greeting.
 void write_greeting(const Identity& self, grpc::ServerContext& context);
 std::uint64_t read_greeting(const grpc::ClientContext& context);
 
-// Checks whether `self` is the member that the caller means: returns nothing, or the reason why
-// not.
+// Returns a refusal if the hello comes from another cluster or is addressed to another member.
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self);
 
-// The status that ends a refused call, and the refusal in such a status; empty if the call was not
-// refused.
+// Convert a refusal to a gRPC status and back. refusal_in() returns nothing if the status is not a
+// refusal.
 grpc::Status refusal_status(const LinkRefusal& refusal);
 std::optional<LinkRefusal> refusal_in(const grpc::Status& status);
 

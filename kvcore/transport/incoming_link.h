@@ -14,8 +14,8 @@
 
 namespace conclave::transport {
 
-// Checks what the operator demands of a peer's certificate beyond the signature of a trusted CA.
-// Returns why the caller is refused; empty: it is not.
+// Checks the peer's certificate against the operator's rules, which apply in addition to the CA's
+// signature. Returns the reason for refusing the peer, or an empty string.
 std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files& files);
 
 // Checks whether to accept the caller: returns nothing, or the status that ends its call. Fills

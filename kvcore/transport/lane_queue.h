@@ -48,7 +48,7 @@ class LaneQueue {
   bool empty() const { return packets_.empty(); }
 
  private:
-  // Small packets cost more memory than their bytes.
+  // Each packet has a memory overhead, which matters when packets are small.
   static constexpr std::uint64_t kPacketOverheadBytes = 64;
   static std::uint64_t cost_of(const std::string& packet) {
     return packet.size() + kPacketOverheadBytes;

@@ -14,15 +14,15 @@ namespace conclave::transport {
 // The writing end of an established link, whichever side dialled it. There is one write at a time,
 // and packets that come meanwhile go together in the next.
 //
-// Threads: send(), offer_snapshot() and ask() from any thread. The calling thread itself does the
-// first write after a silence, because handing it to the loop's thread would cost more than the
-// write. Everything else on the loop's thread.
+// Threads: any thread may call send(), offer_snapshot() and ask(). If the link is idle, the calling
+// thread starts the write itself, because a handoff to the loop's thread would cost more than the
+// write. Everything else runs on the loop's thread.
 class LinkWriter {
  public:
   struct Batch {
     std::vector<std::string> packets;
     std::uint64_t offered_snapshot = 0;  // 0: none
-    std::uint64_t asked_at = 0;          // a time that the peer sends back; 0: none
+    std::uint64_t asked_at = 0;          // a timestamp for the peer to echo; 0: none
   };
   // Begins a write; call written() when it ends.
   using Write = std::function<void(Batch)>;
@@ -30,7 +30,7 @@ class LinkWriter {
   LinkWriter(std::uint64_t waiting_bytes_max, Write write)
       : write_(std::move(write)), queue_(waiting_bytes_max) {}
 
-  // Returns false if the link is closed or too much waits; the packet then stays unchanged.
+  // Returns false, leaving the packet unchanged, if the link is closed or the queue is full.
   bool send(std::string& packet) {
     std::unique_lock lock(mutex_);
     if (is_closed_ || !queue_.push(packet)) return false;
@@ -45,7 +45,7 @@ class LinkWriter {
     if (!is_writing_) write_batch(std::move(lock));
   }
 
-  // Sends a time that the peer is to send back, or sends back the peer's.
+  // Sends a timestamp for the peer to echo, or echoes the peer's.
   void ask(std::uint64_t asked_at) {
     std::unique_lock lock(mutex_);
     if (is_closed_) return;

@@ -37,16 +37,16 @@ struct Options {
 
   // The timeout of one attempt to open a link.
   std::chrono::milliseconds dial_timeout{2000};
-  // The pause between refused connections. gRPC makes it at least 100 ms, and varies it by a fifth.
+  // The backoff after a refused connection. gRPC raises it to at least 100 ms and adds 20% jitter.
   std::chrono::milliseconds redial_pause_min{100};
   std::chrono::milliseconds redial_pause_max{200};
-  // The pause after the peer has refused this member.
+  // The backoff after the peer has refused this member.
   std::chrono::milliseconds refused_pause{1000};
   // A connection without traffic for this long is pinged, and closed if no answer comes in time.
   std::chrono::milliseconds ping_interval{2000};
   std::chrono::milliseconds ping_timeout{2000};
-  // A peer that takes nothing of a snapshot for this long, or does not have it ready after ten
-  // times as long, gets no more of it.
+  // The sender cancels a snapshot if the peer accepts no chunk for this long, or has not finished
+  // loading it after ten times as long.
   std::chrono::milliseconds snapshot_patience{60000};
 
   std::uint64_t waiting_bytes_max(Lane lane) const {

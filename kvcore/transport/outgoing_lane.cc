@@ -55,7 +55,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   }
   void on_finished(bool) { lane_->call_ended(status_, address()); }
 
-  // Sends the time, which the peer sends back: that measures the round trip.
+  // Sends a timestamp that the peer echoes, to measure the round-trip time.
   void ask() {
     if (is_ending_) return;
     writer_.ask(static_cast<std::uint64_t>(steady_clock::now().time_since_epoch().count()));
@@ -126,7 +126,7 @@ void OutgoingLane::dial() {
     credentials_ = credentials;
     channel_ = maker_.connect(url_);
   } else {
-    // Without this, gRPC would try a host name that does not resolve only every two minutes.
+    // Otherwise gRPC backs off for up to two minutes when a host name does not resolve.
     grpc::experimental::ChannelResetConnectionBackoff(channel_.get());
   }
   call_ = std::make_shared<Call>(shared_from_this());

@@ -49,15 +49,15 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
 
   // Sets the peer's URLs, at least one, and dials. An established link stays, whatever its address.
   void advertise(const std::vector<Url>& urls);
-  // The peer seems to be there: dials now instead of waiting for the end of a pause.
+  // Skips the rest of the backoff and dials now. Call it when the peer appears to be up.
   void dial_now();
   void close();
 
  private:
   class Call;
 
-  // After this many timeouts in a row, the next tries, one for each address, do not wait for a
-  // connection: such a call fails with the reason why there is none.
+  // After this many consecutive timeouts, the lane tries each address once in fail-fast mode,
+  // because only a fail-fast call reports why it could not connect.
   static constexpr std::size_t kTimeoutsUntilFailFast = 3;
 
   void dial();

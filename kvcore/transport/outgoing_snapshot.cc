@@ -25,7 +25,8 @@ void OutgoingSnapshot::cancel() {
   context_.TryCancel();
 }
 
-// A peer whose disk hangs answers pings, and would keep the store from removing history for ever.
+// Pings do not detect a peer whose disk hangs. Without this check its snapshot would stay open, and
+// the store could never remove history.
 void OutgoingSnapshot::cancel_if_stuck() {
   constexpr int kTimesAtEnd = 10;  // the peer loads the whole store before it answers
   const int chunks = chunks_;

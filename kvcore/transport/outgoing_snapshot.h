@@ -43,9 +43,9 @@ class OutgoingSnapshot {
   Done done_;
   grpc::ClientContext context_;
   std::atomic<bool> is_cancelled_{false};
-  std::atomic<int> chunks_{0};  // that the peer has taken
+  std::atomic<int> chunks_{0};  // chunks that the peer has accepted
   std::atomic<bool> is_sent_{false};
-  int chunks_seen_ = -1;  // by the last cancel_if_stuck(), which has seen them this often
+  int chunks_seen_ = -1;  // chunks_ at the last cancel_if_stuck()
   int times_seen_ = 0;
   std::atomic<bool> has_ended_{false};
   std::thread thread_;

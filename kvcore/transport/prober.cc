@@ -17,9 +17,9 @@ namespace conclave::transport {
 namespace {
 
 constexpr std::chrono::milliseconds kConnectTime{1000};
-// How long to wait whether the other end closes an accepted connection. A dying process closes one
-// descriptor after the other, and on a loaded machine it may have to wait for a processor in
-// between. A living server sends its first bytes before that.
+// How long the prober waits for the peer to close an accepted connection. A dying process closes
+// its descriptors one by one and may be descheduled in between. A live server sends its first bytes
+// within this time.
 constexpr std::chrono::milliseconds kHangUpTime{3000};
 constexpr int kTries = 3;
 

@@ -5,8 +5,8 @@
 
 namespace conclave::transport {
 
-// The backoff of a lane. A link that lived long enough is dialled again at once; one that breaks
-// again and again, after doubling pauses; one that was refused, after a long pause.
+// The reconnect backoff of a lane. The lane redials at once when a stable link breaks, backs off
+// exponentially after repeated failures, and waits a long, fixed time after a refusal.
 class Redial {
  public:
   using Milliseconds = std::chrono::milliseconds;
@@ -33,7 +33,7 @@ class Redial {
 
  private:
   static constexpr Milliseconds kStableLife{1000};
-  static constexpr int kFailuresMax = 16;  // more than any doubling needs
+  static constexpr int kFailuresMax = 16;  // caps the exponent of the backoff
 
   Milliseconds pause_of(int failures) const {
     return std::min(pauses_.max, pauses_.min * (1 << (failures - 1)));

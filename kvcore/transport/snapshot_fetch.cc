@@ -36,8 +36,8 @@ void SnapshotFetch::ask(const SnapshotRequest& request) {
   reader_->Finish(&chunk_, &status_, answered_.begin(shared_from_this()));
 }
 
-// Reports the end to the sender, which waits for it as long as there are links. So this call waits
-// until there is a connection.
+// Reports the result to the sender. The call waits for a connection instead of failing fast,
+// because the sender waits for this report for as long as a link is open.
 void SnapshotFetch::tell_end(SnapshotEnd end, const std::string& reason) {
   end_.set_end(end);
   end_.set_reason(reason);

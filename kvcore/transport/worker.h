@@ -8,8 +8,7 @@
 
 namespace conclave::transport {
 
-// A thread for tasks that may block. It runs one after the other, and starts with the first.
-// Thread-safe.
+// Runs blocking tasks in order, on a thread that starts when the first task is posted. Thread-safe.
 class Worker {
  public:
   using Task = std::function<void()>;
