@@ -9,14 +9,14 @@
 
 namespace conclave::client {
 
-// The pauses between attempts: 50 ms, doubled up to `longest`. Half of each is random, so that the
-// clients of a server that comes back do not all return at the same moment.
+// Exponential backoff: 50 ms, doubled up to `longest`. Half of each delay is random jitter, so that
+// clients do not all retry at the same moment when a server comes back.
 class Backoff {
  public:
-  // For requests, each of which is work for the server.
+  // The cap for requests is higher, because each retry loads the server.
   static constexpr Duration kLongest = std::chrono::milliseconds(1000);
-  // For connecting: attempts cost an absent server nothing, and one should succeed soon after it is
-  // back.
+  // The cap for connecting is lower: attempts cost nothing while the server is down, and the client
+  // should reconnect soon after it is back.
   static constexpr Duration kLongestToConnect = std::chrono::milliseconds(250);
 
   explicit Backoff(Duration longest = kLongest) : longest_(longest) {}

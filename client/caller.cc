@@ -16,8 +16,8 @@ namespace {
 // there, too. The time doubles with each endpoint that is silent.
 constexpr Duration kPatience = milliseconds(500);
 
-// If no answer came within this time, the server is taken for frozen. A shorter wait proves only
-// that the caller's deadline was short.
+// The Caller treats a server as frozen after this long without a response. An earlier timeout shows
+// only that the deadline was short.
 constexpr Duration kStallTime = milliseconds(1000);
 
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
@@ -154,7 +154,7 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
               describe(status, endpoints_->name(attempt.endpoint), call.request.method)};
   switch (verdict.fate) {
     case Fate::succeeded:
-      // The streams leave endpoints that were asked long before and have not answered.
+      // Move the streams off any endpoint that has left its attempt unanswered for kStallTime.
       for (const Attempt& other : std::exchange(call.under_way, {})) {
         if (is_stall(other)) endpoints_->stalled(other.endpoint);
       }
@@ -188,7 +188,7 @@ void Caller::retry_or_fail(CallId id, Endpoints::Index failed, Error error) {
   endpoints_->failed(failed);
   if (call.request.endpoint) return finish(id, std::move(error));
   call.last_error = error;
-  // There is a pause only after all endpoints have failed once.
+  // Back off only after every endpoint has failed once.
   const bool tried_all = call.attempts % endpoints_->size() == 0;
   const Instant again =
       executor_->now() + (tried_all ? call.backoff.next(*random_) : Duration::zero());

@@ -26,8 +26,8 @@ struct Credentials {
   std::string token{};  // obtained elsewhere; without a user it is never replaced
 };
 
-// Makes unary calls, and is the one place that decides whether a request is sent again. The table
-// in this room's README says when.
+// Makes unary calls, and is the only place that decides whether to retry a request. The table in
+// this directory's README gives the rules.
 //
 // Threads: the executor's tasks. Each callback is a task of its own and runs once, kDeadlineGrace
 // after the deadline at the latest. Destroying a Caller ends its calls without a callback.
@@ -56,15 +56,14 @@ class Caller {
     Instant deadline;
     // If set, the request is sent to this endpoint only, and once.
     std::optional<Endpoints::Index> endpoint{};
-    // If set, a request that was not sent by then fails, and none is sent again later.
+    // If set, the Caller neither sends nor retries after this time; a request still unsent fails.
     std::optional<Instant> send_until{};
     // If set, it gets the status of each answer before `done` is called: for a caller that passes
     // the status on to its own client.
     std::shared_ptr<CallStatus> last_status{};
   };
   CallId call(Request request, Done done);
-  // Never sends the write again. If it is not under way, calls its callback at once, before
-  // returning.
+  // Stops retrying the write. If no attempt is in flight, calls its callback before returning.
   void give_up(CallId id);
   bool is_idle() const { return calls_.empty(); }
 
@@ -76,8 +75,8 @@ class Caller {
   bool has_credentials() const { return !credentials_.user.empty(); }
 
  private:
-  // One sending of a request. A read without an answer is sent to another endpoint, too, so that it
-  // can have several attempts under way.
+  // One attempt to send a request. The Caller also sends a slow read to another endpoint, so a read
+  // can have several attempts in flight.
   struct Attempt {
     std::size_t number = 0;
     Endpoints::Index endpoint = 0;
@@ -127,7 +126,7 @@ class Caller {
   bool authentication_off_ = false;  // the cluster has authentication switched off
   bool authenticating_ = false;
   std::vector<TokenDone> token_waiters_;
-  // The endpoints may live longer, and deliver answers that are late.
+  // Guards the callbacks: the endpoints may outlive the Caller and deliver late responses.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

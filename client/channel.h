@@ -25,8 +25,8 @@ class Stream {
  public:
   virtual ~Stream() = default;
   virtual void send(std::string request) = 0;
-  // Tells the server that no more requests will come. Methods that answer one request with many
-  // replies begin only then.
+  // Half-closes the stream: tells the server that no more requests will come. A server-streaming
+  // method starts to respond only after this call.
   virtual void finish_sending() {}
   // Stops fetching replies until resume(), so that the server has to wait; some that are under way
   // may still come. A stream that cannot stop goes on delivering.

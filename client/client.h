@@ -60,8 +60,9 @@ struct CallOptions {
 // Errors: store/store.h says what each means for a mutation. A call that is ended by `stop` returns
 // Errc::cancelled; but a mutation that may have been sent returns Errc::unknown_outcome.
 //
-// Lifetime: the client must outlive every Watcher, Session and blocking call. They stay with it
-// when it is moved. A TxnBuilder or a RawClient does not: it points at the Client object.
+// Lifetime: the client must outlive every Watcher, Session and blocking call. Moving the client
+// keeps those valid, but invalidates a TxnBuilder or a RawClient, which points at the Client
+// object.
 //
 //   Result<Client> client = Client::connect({.endpoints = {"10.0.0.1:2379", "10.0.0.2:2379"}});
 //   if (!client) return client.error();
@@ -109,8 +110,8 @@ class Client {
   // Does not block. The watcher's first notice says whether the store has accepted the watch.
   Watcher watch(Watch watch);
 
-  // The same client, asynchronously. Recipes run on it and take the client itself for it, as in
-  // Session::open(client). It lives as long as the client.
+  // Returns the asynchronous interface on which recipes run; it lives as long as the client. You
+  // can also pass the client itself as a Store, as in Session::open(client).
   Store& store();
   operator Store&() & { return store(); }
   const ClientOptions& options() const;

@@ -20,11 +20,11 @@ struct CoreOptions {
   std::vector<std::string> endpoints{};
   Duration dial_timeout = std::chrono::seconds(2);
   Credentials credentials{};
-  std::uint64_t seed = 0;  // for the random part of pauses
+  std::uint64_t seed = 0;  // seeds the backoff jitter
 };
 
-// The client's Store: all that a client decides. It has no thread, clock or socket of its own, but
-// runs on an Executor and on channels.
+// Implements Store, and holds all of the client's logic. It has no thread, clock or socket of its
+// own, but runs on an Executor and on channels.
 //
 // Threads: the executor's tasks; they also construct and destroy it. Destroying it ends its calls
 // without a callback.

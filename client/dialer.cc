@@ -8,7 +8,7 @@ namespace conclave::client {
 
 namespace {
 
-// Any status from a server shows that it answers. The client itself makes these two.
+// Any status from a server shows that it is reachable. The client can produce these three locally.
 bool is_answer(const CallStatus& status) {
   using enum api::StatusCode;
   const auto code = static_cast<api::StatusCode>(status.code);

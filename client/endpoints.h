@@ -25,7 +25,7 @@ class Endpoints {
                                                  const std::vector<std::string>& names);
 
   Index current() const { return current_; }
-  // The number of endpoints that take turns, which are those of the client's options.
+  // The number of endpoints in the failover rotation: those from the client's options.
   std::size_t size() const { return rotation_; }
   Channel& channel(Index index) { return *entries_[index].channel; }
   const std::string& name(Index index) const { return entries_[index].name; }
@@ -67,7 +67,7 @@ class Endpoints {
   ChannelFactory* factory_;
   std::vector<Entry> entries_;
   std::vector<Listener> listeners_;
-  std::size_t listeners_max_ = 16;  // then those that are gone are removed
+  std::size_t listeners_max_ = 16;  // expired listeners are pruned at this size
   std::size_t rotation_ = 0;
   Index current_ = 0;
   std::uint64_t cluster_id_ = 0;

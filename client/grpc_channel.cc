@@ -303,7 +303,7 @@ class GrpcChannel final : public Channel {
     streams_.push_back(call);
     renew_if_lost();
     add_token(call->context(), auth_token);
-    // It makes a member that has lost its leader end these streams instead of going silent.
+    // With this header a member that loses its leader closes the stream instead of going silent.
     if (method.starts_with("/etcdserverpb.Watch/") || method.ends_with("/LeaseKeepAlive")) {
       call->context().AddMetadata("hasleader", "true");
     }
@@ -312,8 +312,8 @@ class GrpcChannel final : public Channel {
   }
 
  private:
-  // A new channel, because an old one would resolve the name again only after 30 s, and would wait
-  // between attempts.
+  // Replaces the gRPC channel. The old one would back off between attempts, and would not resolve
+  // the name again for 30 s.
   void renew() {
     channel_ = make_();
     stub_ = grpc::GenericStub(channel_);
@@ -364,14 +364,14 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kPingTimeout_ms);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   arguments.SetInt(GRPC_ARG_HTTP2_MIN_SENT_PING_INTERVAL_WITHOUT_DATA_MS, kPingInterval_ms);
-  // gRPC gives one attempt as much time as it leaves between two.
+  // gRPC also uses the minimum reconnect backoff as the timeout of a connection attempt.
   arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, dial_timeout_ms);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kFirstReconnect_ms);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kSlowestReconnect_ms);
   arguments.SetInt(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, dial_timeout_ms);
-  // Without a retry policy, which no name server may supply, gRPC repeats only the calls that
-  // HTTP/2 proves the server has not taken (gRFC A6, "transparent retries"). Nothing else tells
-  // these from calls with an unknown outcome. Caller decides about all others.
+  // With service configs disabled there is no retry policy, so gRPC retries only calls that HTTP/2
+  // proves the server did not process (gRFC A6, "transparent retries"). Only gRPC can tell those
+  // from calls with an unknown outcome. Caller decides about all other retries.
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 1);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
   // Otherwise the clients of one process would share connections, and their failures.

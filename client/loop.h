@@ -34,8 +34,8 @@ class LoopExecutor final : public Executor {
   static bool any_runs_here();
 
   bool on_loop_thread() const { return std::this_thread::get_id() == thread_.get_id(); }
-  // Stops and joins the thread, as the destructor does. For owners that destroy other parts, which
-  // may still post, before the loop.
+  // Stops and joins the thread, as the destructor does. Call it before destroying objects that may
+  // still post tasks, and destroy the loop after them.
   void stop();
 
  private:

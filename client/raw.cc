@@ -13,8 +13,8 @@ using client::Endpoints;
 
 namespace {
 
-// Replies that wait for next(): above the first limit the server has to wait, below the second it
-// goes on.
+// Flow control: the stream pauses when the responses buffered for next() exceed the high mark, and
+// resumes at the low mark.
 constexpr std::size_t kWaitingBytesHigh = std::size_t{4} << 20;
 constexpr std::size_t kWaitingBytesLow = std::size_t{1} << 20;
 

@@ -27,8 +27,8 @@ class RawStream {
 
   // Does not block. It does nothing once the stream has ended; next() says why it has.
   void send(std::string request);
-  // Tells the server that no more requests will come. Calls that answer one request with many
-  // replies begin only then.
+  // Half-closes the stream: tells the server that no more requests will come. A server-streaming
+  // method starts to respond only after this call.
   void finish_sending();
 
   // Blocks for the next reply; nullopt: the server has ended the stream without an error. Errors:

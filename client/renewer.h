@@ -19,14 +19,13 @@ namespace conclave::client {
 
 // Sends the renewals of all leases of a client on one stream.
 //
-// Replies name only the lease, but a server answers the renewals of one lease in their order. So
-// the oldest request without a reply is the one that is answered. A request that was given up keeps
-// its place in that order until its reply comes or the stream ends. Otherwise its reply would be
-// taken for that of a later request, and the lease would be trusted for longer than it lives.
+// A response names only the lease, but a server answers the renewals of one lease in order. So the
+// renewer matches each response to that lease's oldest unanswered request. An abandoned request
+// keeps its place until its response arrives or the stream ends. Otherwise the renewer would match
+// that response to a later request, and overestimate the lease's lifetime.
 //
-// Repeating a renewal does no harm, so requests without a reply are sent again when the stream is
-// lost. Replies of the old stream cannot come any more, so a reply then belongs to the new sending,
-// and the lease is trusted from there.
+// Renewals are safe to repeat, so the renewer resends unanswered requests when the stream breaks.
+// The old stream delivers no more responses, so the lease's validity counts from the resend.
 //
 // Threads: the executor's tasks.
 class Renewer {
@@ -46,7 +45,7 @@ class Renewer {
   struct Request {
     LeaseId lease = 0;
     Instant sent_at;
-    Duration patience{};  // how long a server may take to answer before the stream leaves it
+    Duration patience{};  // how long to wait for a response before switching servers
     Done done;            // empty: given up
     Executor::TimerId deadline_timer = 0;
     Executor::TimerId silence_timer = 0;
@@ -84,7 +83,7 @@ class Renewer {
   std::string stream_token_;
   bool opening_ = false;  // waiting for a token, a connection or the end of a pause
   Dialer::WaiterId connecting_ = 0;
-  Backoff backoff_{Backoff::kLongestToConnect};  // leases expire meanwhile
+  Backoff backoff_{Backoff::kLongestToConnect};  // short, because leases can expire during it
   std::size_t failures_ = 0;                     // in a row
   std::string last_failure_;
   Executor::TimerId reopen_timer_ = 0;

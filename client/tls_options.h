@@ -4,8 +4,8 @@
 
 namespace conclave {
 
-// Files in PEM form. They count for endpoints that begin with "https://" and, if any file is named
-// here, also for those that begin with neither "http://" nor "https://".
+// PEM files. The client uses them for "https://" endpoints and, if any file is set, also for
+// endpoints that begin with neither "http://" nor "https://".
 struct TlsOptions {
   std::string ca_file{};    // the authorities to trust; empty: those of the system
   std::string cert_file{};  // this client's certificate; give the key, too, or neither

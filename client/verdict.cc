@@ -14,7 +14,7 @@ struct KnownText {
   Verdict verdict;
 };
 
-// The ends of etcd's texts. They leave out "etcdserver: ", which not every release puts in front.
+// Suffixes of etcd's error messages. Not every release adds the "etcdserver:" prefix.
 constexpr std::array kKnownTexts{
     // The server answers these before it proposes anything.
     KnownText{"too many requests", {Fate::not_carried_out, Errc::unavailable}},
@@ -97,7 +97,7 @@ Verdict judge_code(const CallStatus& status) {
     case deadline_exceeded:
       return {Fate::unknown, Errc::timed_out};
     case unknown:
-      // etcd uses this code for inner errors. With any other text it proves nothing.
+      // etcd uses this code for internal errors. It proves a refusal only if the message is etcd's.
       if (is_etcd_text(status.message)) return {Fate::refused, Errc::refused};
       break;
     case cancelled:

@@ -23,13 +23,13 @@ enum class Fate : std::uint8_t {
 
 struct Verdict {
   Fate fate = Fate::succeeded;
-  // The error for the caller if the request is not sent again. If the fate is unknown, this is for
-  // a read; a mutation ends with Errc::unknown_outcome.
+  // The error to return if the request is not retried. With Fate::unknown it applies only to reads;
+  // a mutation fails with Errc::unknown_outcome.
   Errc code = Errc::unavailable;
 };
 
-// Goes by the text first, since etcd's inner errors arrive with several codes, and then by the
-// code.
+// Classifies a status by its message first and its code second, because etcd sends its internal
+// errors with varying codes.
 Verdict judge(const CallStatus& status);
 
 // For a refusal that has no code but only a text, like a watch's cancel_reason. The text may be

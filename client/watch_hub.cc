@@ -250,9 +250,8 @@ void WatchHub::on_created(WatchId id, const etcdserverpb::WatchResponse& reply) 
           {.kind = WatchNotice::Kind::created, .revision = header.revision, .header = header});
 }
 
-// Finds out whether only the member is late or the whole store has gone back, by a linearizable
-// read, which a quorum answers. It reads the key of a watch, since every user may read what it may
-// watch.
+// Uses a linearizable read, which needs a quorum, to tell a lagging member from a restored store.
+// It reads a watched key, because a user who may watch a key may also read it.
 void WatchHub::check_doubted() {
   std::erase_if(doubted_, [this](const auto& doubt) { return !entries_.contains(doubt.first); });
   if (checking_ || doubted_.empty()) return;

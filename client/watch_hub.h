@@ -25,9 +25,9 @@ namespace conclave::client {
 // that a watch has seen. A watch that went on there would miss events without notice, so the hub
 // ends it as if its revisions had been compacted.
 //
-// The revision from which a watch goes on follows from the events that it has delivered and from
-// its own progress notices. Answers to progress requests do not count, since some releases of etcd
-// send them ahead of events.
+// The hub computes a watch's resume revision from its delivered events and its own progress
+// notices. It ignores responses to progress requests, because some etcd releases send them ahead of
+// events.
 //
 // Threads: the executor's tasks. Handles must not outlive the hub.
 class WatchHub {
@@ -110,8 +110,8 @@ class WatchHub {
   std::size_t failures_ = 0;  // in a row
   Executor::TimerId reopen_timer_ = 0;
   Executor::TimerId silence_timer_ = 0;
-  // Watches that were created by a member whose store is behind them, with the revisions that they
-  // have seen. Either the member is late, or the store was replaced.
+  // Watches that have seen a newer revision than the member that accepted them, each with that
+  // revision. Either the member lags, or the store was replaced.
   std::map<WatchId, std::int64_t> doubted_;
   bool checking_ = false;
 

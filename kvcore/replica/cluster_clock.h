@@ -19,7 +19,7 @@ namespace conclave::replica {
 // Time that a deposed leader counted after that timestamp is lost: the next leader may not have
 // known it, and may have renewed leases from an earlier time.
 //
-// Caveat: the clock is late by the time in which there was no leader. It is never early.
+// Caveat: the clock lags by the time spent without a leader. It never runs ahead.
 class ClusterClock {
  public:
   explicit ClusterClock(Duration stall_limit) : stall_limit_(stall_limit) {}

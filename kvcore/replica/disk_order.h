@@ -9,9 +9,9 @@
 
 namespace conclave::replica {
 
-// Decides which writes to the log and the store may run next. Log and store have a thread each, and
-// end their jobs out of step with each other; whoever drives a replica, the server or a simulation,
-// asks here what to give to them.
+// Decides which writes to the log and the store may run next. The log and the store each have a
+// thread, and finish their jobs independently. The replica's driver (the server or a simulation)
+// asks this class which job to give them.
 //
 // A write that must be synced goes to the log at once. One that nobody waits for, such as a new
 // commit index alone, goes along with the next that must be synced: so the log thread wakes half as

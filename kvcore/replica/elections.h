@@ -17,7 +17,7 @@ class Elections {
   // Whether this member has known no leader for three election timeouts, as in etcd. Its state may
   // then be old, and its clients should ask another member.
   bool is_cut_off(Instant now) const;
-  // Whether it has known no leader since its start, which is not long ago.
+  // Whether this member started recently and has not seen a leader yet.
   bool awaits_first_leader(Instant now) const { return !has_known_leader_ && !is_cut_off(now); }
 
   // Returned if the leader or its term has changed since the last call.
@@ -33,8 +33,8 @@ class Elections {
   void replace_leader(Instant now);
   // Postpones this member's campaign in favour of another one that asks for votes and can win.
   void give_way(const raft::Message& message, Instant now);
-  // Members that are about to end get no leadership: where several stop at the same time they would
-  // pass it to and fro.
+  // Records that a member is shutting down, so that it is not chosen as successor. Otherwise
+  // members that stop together would pass the leadership back and forth.
   void note_leaving(const raft::Message& message);
   // When replace_leader() asks for votes next.
   std::optional<Instant> next_campaign() const;

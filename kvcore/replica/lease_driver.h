@@ -26,7 +26,7 @@ class LeaseDriver {
   // When the waiting renewals are to be proposed.
   std::optional<Instant> next_deadline() const;
 
-  // Puts renewals whose entry may be lost into the next one.
+  // Queues renewals for the next entry if the leader change may have lost theirs.
   void leader_changed();
   void begin_to_lead(Instant now);
   void store_replaced() { keeper_.restart(); }
@@ -55,7 +55,7 @@ class LeaseDriver {
   Proposals& proposals_;
   LeaseKeeper keeper_;
   LeaderTime leader_time_;
-  std::int64_t logged_ms_ = 0;  // by the last entry that was proposed for its timestamp alone
+  std::int64_t logged_ms_ = 0;  // the time in the last timestamp-only proposal
 };
 
 }  // namespace conclave::replica

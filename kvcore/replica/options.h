@@ -24,8 +24,8 @@ struct Options {
   std::vector<Member> initial_members;
   // This member joins an existing cluster: it has no state until a leader sends it one.
   bool joins = false;
-  // The data of this member were damaged and are put aside. It has no vote until it has caught up
-  // with the others; see recovery.h.
+  // This member's data was damaged and has been moved aside. The member does not vote until it has
+  // caught up with the others; see recovery.h.
   bool repairs = false;
   std::uint64_t incarnation = 0;  // of this run of the process; drawn by the driver
   bool pre_vote = true;
@@ -50,7 +50,7 @@ struct Options {
   // Bounds the entries that are not committed, and what waits for the store. The log in memory may
   // take twice as much.
   std::uint64_t max_uncommitted_bytes = 64 << 20;
-  // The part of the log that is kept for members that are behind, though the store has it.
+  // How much of the log the member keeps for lagging followers after the store has persisted it.
   std::uint64_t kept_log_bytes = 32 << 20;
   std::uint64_t kept_log_entries = 20000;
   ReadWalks::Limits walks;

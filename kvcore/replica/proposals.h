@@ -11,8 +11,8 @@
 
 namespace conclave::replica {
 
-// Writes on their way into the log of the leader, be it this member or another one, and the callers
-// that wait for them. A write that is surely lost is sent again; none is ever carried out twice.
+// Tracks writes on their way to the leader's log, local or remote, and the callers that wait for
+// them. It resends a write that is known to be lost; no write is ever applied twice.
 class Proposals {
  public:
   Proposals(Core& core, MemberChanges& members) : core_(core), members_(members) {}
@@ -41,7 +41,7 @@ class Proposals {
   // Sends the writes that waited for a leader.
   void send_parked(Instant now);
   bool has_parked() const { return !parked_.empty(); }
-  // Forwards the writes once more that the leader should have appended by now.
+  // Resends forwarded writes that the leader should have appended by now.
   void send_again(Instant now);
 
   void receive(raft::NodeId from, Forward forward, Instant now);
@@ -68,7 +68,7 @@ class Proposals {
   std::size_t callers() const { return pending_.size() + parked_.size(); }
   void expire(Instant now);
   void abandon(api::Refusal refusal);
-  // Only the callers whose write may be in a log.
+  // Refuses only the callers whose write may be in a log.
   void abandon_sent(api::Refusal refusal);
 
  private:

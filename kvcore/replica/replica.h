@@ -77,8 +77,8 @@ class Replica {
   // To be called when the process of `peer` has certainly ended: if it led, another member takes
   // over at once.
   void peer_gone(raft::NodeId peer, Instant now);
-  // `peer` says that this member has no place in the cluster any more. Once more than half of the
-  // other voters say so, process() fails with `reason`.
+  // Records that `peer` no longer accepts this member as part of the cluster. Once more than half
+  // of the other voters reject it, process() fails with `reason`.
   void dismiss(raft::NodeId peer, std::string reason) {
     departure_.dismissed(peer, std::move(reason));
   }
@@ -104,7 +104,7 @@ class Replica {
   bool idle() const;
   // Whether everything applied is in the store, and everything appended is in the log on disk.
   bool settled() const;
-  // Answers everything that still waits; the outcome of what was proposed is unknown to the caller.
+  // Refuses all pending requests. Their callers cannot know whether a proposed write will apply.
   void abandon(api::Refusal refusal);
 
   void log_persisted(std::uint64_t ready_number);
@@ -116,10 +116,9 @@ class Replica {
   void defragmented(bool done, std::uint64_t size_bytes, std::uint64_t size_in_use_bytes) {
     checkpoints_.defragmented(done, size_bytes, size_in_use_bytes);
   }
-  // To be called when the caller that waits for this response has gone. A long read ends. A write
-  // that is in no log, because there was no leader or because it was lost, is not proposed any
-  // more: it could undo a later write of the same client. A client that waits for a lock leaves the
-  // queue.
+  // Call this when the client that waits for `response` has gone. The replica cancels a long read,
+  // and removes a lock waiter from its queue. It stops proposing a write that is in no log (there
+  // was no leader, or the proposal was lost), since that could undo the client's later writes.
   void give_up(const google::protobuf::Message* response);
   // To be called when the message that an Answer held has been freed.
   void response_sent(std::uint64_t held_bytes) { reads_.response_sent(held_bytes); }
@@ -128,7 +127,7 @@ class Replica {
   void password_done(std::uint64_t number, std::optional<std::string> text, Instant now) {
     passwords_.done(number, std::move(text), now);
   }
-  // Asks for a batch with everything applied so far, however small and young it is.
+  // Requests a batch with everything applied so far, regardless of its size and age.
   void flush() { checkpoints_.flush(); }
 
   // Creates a watcher, if the client may read what it wants to watch. A watcher is cancelled when
@@ -160,9 +159,9 @@ class Replica {
   // Whether authentication is on: then clients have to show who they are.
   bool needs_credentials() const { return core_.state.accounts().enabled(); }
   bool has_leader() const { return core_.has_leader(); }
-  // Whether this member accepts calls that require a leader. It also does just after its start:
-  // clients may reconnect to a restarted cluster before the first election, and would take a
-  // refusal for the end of their watches.
+  // Whether this member accepts calls that require a leader. It also accepts them just after
+  // startup: clients may reconnect to a restarted cluster before the first election, and a refusal
+  // would make them end their watches.
   bool leader_is_near(Instant now) const {
     return has_leader() || elections_.awaits_first_leader(now);
   }

@@ -29,14 +29,14 @@ namespace conclave::replica {
 // next older key of the queue, once applied, makes the contender look around with a linearizable
 // read; the deletion of its own key ends the wait.
 //
-// A client that stops waiting takes its key out of the queue. But another call with the same lease
-// may have entered with the same key meanwhile, through another member after a broken connection
-// say. So each call that enters writes the key, and only the last writer removes it; and if the key
-// was there before, only while somebody is ahead of it, since that other call may have got the
-// turn. A key that stays for this reason is removed with its lease.
+// When a client stops waiting, this member removes its key from the queue. But another call with
+// the same lease may share that key, for example after the client reconnected to another member. So
+// every call writes the key when it enters, and only the last writer removes it. If the key existed
+// before, that writer removes it only while another contender is ahead, since the other call may
+// have got the turn. A key that stays for this reason expires with its lease.
 //
-// Clients are identified when they come, since a wait may be longer than the life of a token. Each
-// step asks for the rights that the user has by then.
+// The member authenticates a client once, on arrival, since a wait may outlast its token. Each
+// later step checks the user's current permissions.
 //
 // A member that ends leaves the keys where they are: clients keep their place in the queue when
 // they call another member with the same lease.
@@ -53,7 +53,7 @@ class Turns {
   // The events of a revision that was applied.
   void notify(const mvcc::RevisionEvents& events);
   void store_replaced();
-  // Lets the contenders look again whose predecessor has gone.
+  // Makes each contender whose predecessor has gone reread its queue.
   void proceed(Instant now);
   bool has_more() const { return !due_.empty(); }
   // The caller that has this response no longer waits.

@@ -25,9 +25,9 @@ namespace session {
 struct TurnConfig;
 }
 
-// A term of office. session/holding.h has its fence(), valid(), lost(), guard() and txn(), and says
-// what they cannot do: a former leader that was paused does not know that it is one. Writes that it
-// must never make go through txn(), or carry fence() to a resource that refuses lower ones.
+// One term as leader. session/holding.h documents fence(), valid(), lost(), guard() and txn(), and
+// their limit: a paused leader may not know that it was replaced. To keep it from writing, use
+// txn(), or send fence() to a resource that refuses lower fences.
 class [[nodiscard]] Leadership : public Holding {
  public:
   // Replaces the value that others see, if we still lead. Errors: not_held: we no longer lead, and
@@ -56,7 +56,7 @@ struct Leader {
   friend bool operator==(const Leader&, const Leader&) = default;
 };
 
-// From `revision` on this leader led, or nobody did.
+// The leader, if any, from `revision` on.
 struct LeaderChange {
   std::optional<Leader> leader;  // nullopt: nobody
   std::int64_t revision = 0;
@@ -133,8 +133,8 @@ class Election {
   // Leader and candidates in line, from one read at one revision.
   static Result<QueueState> list(Store& store, const std::string& name);
 
-  // `after`: the revision of the last LeaderChange that you know, to go on from there; 0: begin
-  // with the present leader. Errors come from the observer's next().
+  // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with
+  // the current leader. The observer's next() reports any error.
   static Observer observe(Store& store, const std::string& name, std::int64_t after = 0);
 
  private:

@@ -22,7 +22,7 @@ using machine::StopWatch;
 struct Changed {
   LeaderChange change;
 };
-// The store refuses what the observer needs; it has ended.
+// The observer has stopped because the store refused its read or watch.
 struct ObserverFailed {
   Error error;
 };

@@ -42,20 +42,20 @@ class [[nodiscard]] Lock : public Holding {
 };
 
 struct MutexOptions {
-  // Says what the lock is held for. Waiters are told it, and list() shows it.
+  // Describes why the lock is held. Waiters see the label, and list() shows it.
   std::string label{};
 };
 
 // A fair lock that all machines share: the first to ask is the first to get it.
 //
-// Promises: two handles of one name are never both valid(), if clock rates differ by less than the
-// session's margin and no operator breaks in. No write of a former holder gets through txn() or a
-// resource that checks fences, without any such condition. An acquire that fails, is cancelled or
-// times out leaves nothing behind: its key is removed at once, or by the session as soon as the
-// store can be reached, or with the lease. A release wakes one waiter: each watches only the one
-// before it and its own key. etcdctl's lock, Go's concurrency.Mutex and v3lock queue together with
-// this one under the same name. Locks `a` and `a/b` have nothing to do with each other here; to
-// etcdctl they do, since it takes any key below `a/` for a waiter.
+// Promises: two handles of one name are never both valid(), provided that clocks drift by less than
+// the session's margin and no operator intervenes. Even without those conditions, txn() and
+// resources that check fences reject a former holder's writes. An acquire that fails, is cancelled
+// or times out leaves nothing behind: the session removes its key as soon as the store is
+// reachable, or the key expires with the lease. A release wakes one waiter, since each watches only
+// its predecessor's key and its own. etcdctl's lock, Go's concurrency.Mutex and v3lock share the
+// queue of a Mutex with the same name. This library treats locks `a` and `a/b` as independent;
+// etcdctl does not, since it counts any key below `a/` as a waiter.
 //
 // Keep no data below the lock's name. Under the lock `deploy`, clients of this library pass over a
 // key `deploy/state` without a lease. But etcdctl and Go's concurrency wait for it for ever, and
@@ -80,18 +80,18 @@ class Mutex {
 
   const std::string& name() const { return name_; }
 
-  // Blocks until it is our turn. Errors, after each of which nothing is held and no key is left:
-  // cancelled: `stop` was requested. session_lost: the session ended first. not_held: an operator
-  // deleted our key while we waited. timed_out: the deadline passed; unavailable: it passed and the
-  // store did not answer. permission_denied, resource_exhausted, refused: by the store, in its
-  // words. A store that is away is waited for, for as long as the session lives.
+  // Blocks until we hold the lock. During a store outage it keeps waiting for as long as the
+  // session lives. After an error nothing is held and no key is left. Errors: cancelled: `stop` was
+  // requested. session_lost: the session ended first. not_held: an operator deleted our key while
+  // we waited. timed_out: the deadline passed. unavailable: it passed and the store did not
+  // respond. permission_denied, resource_exhausted, refused: the store's error, with its message.
   Result<Lock> acquire(std::stop_token stop = {});
   Result<Lock> acquire(const AcquireOptions& options);
 
-  // As acquire, but would_block at once if somebody holds or waits. Costs one round trip, and no
-  // key is ever made if it is taken. Waits 5 s for an answer.
+  // Like acquire(), but returns would_block at once, without creating a key, if the lock has a
+  // holder or a waiter. Costs one round trip, and waits up to 5 s for the response.
   Result<Lock> try_acquire();
-  // As acquire with a deadline. One that has passed already makes it a try_acquire().
+  // Like acquire() with a deadline. If the deadline has already passed, it acts as try_acquire().
   Result<Lock> try_acquire_until(Instant deadline, std::stop_token stop = {});
   Result<Lock> try_acquire_for(Duration timeout, std::stop_token stop = {});
 
@@ -141,8 +141,8 @@ class Mutex {
   MutexOptions options_;
 
   mutable std::mutex mutex_;
-  // By the thread that has called lock(). There can be two: one whose lock an operator has broken,
-  // and the next one.
+  // Keyed by the thread that called lock(). Two threads can have entries: one whose lock an
+  // operator has broken, and the next holder.
   std::map<std::thread::id, Lock> held_;  // under mutex_
 };
 

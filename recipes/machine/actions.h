@@ -11,7 +11,7 @@ namespace conclave::machine {
 
 // The actions that a machine can ask its driver for. The driver carries them out in their order.
 
-// `request` is a number of the machine's own choice, which comes back with the answer.
+// The machine chooses the `request` id, and the driver passes it back with the response.
 struct SendGet {
   std::uint64_t request = 0;
   Get get;
@@ -50,7 +50,7 @@ struct StopWatch {
   WatchId id{};
 };
 
-// A machine gives a request up after this long, and makes it again if it still needs it.
+// A request times out after this long. The machine retries if it still needs the result.
 constexpr Duration kRequestTimeout = std::chrono::seconds(3);
 
 // Whether the same request may succeed later.
@@ -59,7 +59,7 @@ inline bool is_transient(Errc code) {
          code == Errc::cancelled;
 }
 
-// The pauses between attempts: 100 ms, doubled up to 1.6 s.
+// Exponential backoff between attempts: 100 ms, doubled up to 1.6 s.
 class Backoff {
  public:
   Duration next() {

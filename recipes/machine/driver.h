@@ -35,8 +35,8 @@ namespace conclave::machine {
 //   machine()        returns the machine
 //   report(fact)     one overload for each kind of fact, which it passes on to its user
 //
-// and it may replace the functions under "hooks". It calls run() after each input of its own to the
-// machine.
+// and it may override the functions under "Hooks". The host must call run() whenever it has given
+// the machine an input directly.
 //
 //   class Watchdog final : public machine::Driver<Watchdog> {
 //    public:
@@ -82,8 +82,8 @@ class Driver : public std::enable_shared_from_this<Host> {
     host().after_actions();
   }
 
-  // Ends the watches and the timer. The machine hears nothing more, and nothing that it still
-  // decides is carried out.
+  // Cancels the watches and the timer. The driver then gives the machine no more input, and ignores
+  // its actions.
   void stop() {
     stopped_ = true;
     watches_.clear();
@@ -148,7 +148,7 @@ class Driver : public std::enable_shared_from_this<Host> {
     host().report(std::move(fact));
   }
 
-  // A callback for the store, which hands its argument to `give` and carries out what follows.
+  // Makes a store callback that passes its argument to `give` and then runs the machine's actions.
   template <class Give>
   auto to_machine(Give give) {
     return [weak = this->weak_from_this(), give = std::move(give)](const auto& heard) {

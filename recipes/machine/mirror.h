@@ -18,13 +18,12 @@ namespace conclave::machine {
 struct MirrorOptions {
   std::string key;
   std::string range_end;
-  // Go on from the state at this revision, which the owner has; 0: begin with the present state.
+  // Resume from this revision, which the owner already knows. 0: start from the current state.
   std::int64_t after = 0;
-  // Keys for one read; 0: all in one. All pages are of one revision.
+  // The number of keys per page; 0: no paging. The mirror reads all pages at the same revision.
   std::int64_t page_size = 0;
-  // With `after`: the number of keys that the owner has of that revision, if it wants only later
-  // changes. If the store counts another number there, the mirror reads the whole range and sets
-  // `gap`.
+  // An owner that needs only the changes since `after` sets this to its key count at that revision.
+  // If the store's count differs, the mirror reads the whole range and sets `gap`.
   std::optional<std::int64_t> known_keys{};
   std::uint64_t cluster_id = 0;  // of the cluster that `after` is from; 0: not known
 };
@@ -54,27 +53,26 @@ using MirrorAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanc
 // range at one revision, watches it from the next one on, and reads it again when the store no
 // longer has the revisions that the watch needs. The owner keeps as much of the range as it wants.
 //
-// It is a machine, so a host can run it alone (driver.h). A machine may also embed it: it then
-// hands on the answers to SendGet, the notices of WatchId{} and on_timer(), and leaves that watch
-// and SendGet to the mirror.
+// A host can run a mirror directly (driver.h), or another machine can embed it. That machine must
+// forward SendGet responses, notices of WatchId{} and on_timer() to the mirror, and must not use
+// SendGet or that watch id itself.
 class Mirror {
  public:
   explicit Mirror(MirrorOptions options);
 
   void start(Instant now);
-  // For owners that want to be sure: to be called before each answer and notice, with the id of the
-  // cluster that gave it (Store::cluster_id()). When another cluster takes the place of the first,
-  // the range is read again. Without it a watch that was just being made could wait for revisions
-  // of the former cluster.
+  // Optional: call this before each response and notice with Store::cluster_id(). The mirror
+  // rereads the range when the id changes. Otherwise a watch that is being created just then could
+  // wait for revisions of the old cluster.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
   void on_timer(Instant now);
-  // For an owner that cannot take more: stops the watch until resume(), which goes on where it
-  // stopped. If the store has compacted meanwhile, the range is read again, and `gap` is set.
+  // Applies backpressure: stops the watch until resume() continues it from the same revision. If
+  // the store has compacted meanwhile, the mirror rereads the range and sets `gap`.
   void pause();
   void resume();
-  // For an owner that has reason to doubt its picture: reads the range again, and sets `gap`.
+  // Rereads the range and sets `gap`. The owner calls this when it suspects that its copy is wrong.
   void reload(Instant now);
 
   std::vector<MirrorAction> take_actions();
@@ -92,11 +90,11 @@ class Mirror {
   bool paused_ = false;
   bool failed_ = false;
   bool resuming_;                 // the state at options_.after is being read
-  bool gap_ = false;              // of the next Loaded
-  std::int64_t load_revision_;    // at which the pages are read; 0: the first one decides
+  bool gap_ = false;              // the value of `gap` in the next Loaded
+  std::int64_t load_revision_;    // the revision of all pages; 0: the first page sets it
   std::vector<KeyValue> loaded_;  // the pages so far
   std::int64_t revision_ = 0;     // the owner knows every change up to this one
-  std::uint64_t request_ = 0;     // the last one made
+  std::uint64_t request_ = 0;     // the id of the latest request
   Instant retry_at_ = Instant::max();
   Backoff backoff_;
   std::vector<MirrorAction> actions_;

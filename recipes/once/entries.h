@@ -10,7 +10,7 @@
 
 namespace conclave::once {
 
-// The keys of a job, below "+once/<name>/", and what stands in them.
+// The keys of a job, below "+once/<name>/", and their values.
 //
 //   lock/<…>       the queue of the Mutex under which it runs (leases)
 //   run/<number>   a run, of which the newest 20 are kept (no lease)
@@ -30,8 +30,8 @@ struct Keys {
 };
 
 std::string encode(const JobRun& run);
-// nullopt: no run of a job, or one whose value cannot be read. A run that has not ended is
-// `running`; only its lock tells whether it has died.
+// Returns nullopt if the key is not a run's or its value is malformed. A run with no recorded end
+// decodes as `running`; check its lock to learn whether it has died.
 std::optional<JobRun> decode(const KeyValue& kv);
 
 // The newest run of a job, if it has had one, with its key.
@@ -40,8 +40,8 @@ struct Newest {
   KeyValue stored{};
 };
 
-// Makes a list of a read of all keys of one or more jobs. A run whose value cannot be read is left
-// out. `now_ms`: the wall clock.
+// Builds a JobList from all keys of one or more jobs, and skips runs with malformed values.
+// `now_ms` is the wall-clock time.
 JobList job_list(const GetResult& read, std::int64_t now_ms);
 
 }  // namespace conclave::once

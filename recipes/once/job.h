@@ -20,14 +20,14 @@ struct JobRun {
   };
   std::int64_t number = 0;   // counts the runs of the job, from 1
   std::int64_t tick_ms = 0;  // when the first machine asked at its tick, in milliseconds since 1970
-  // The tick's regular time: at least a period after that of the last. It tells ticks apart.
+  // The tick's nominal time, which identifies it: at least one period after the previous tick's.
   std::int64_t regular_ms = 0;
   std::int64_t attempt = 1;  // counts the runs at this tick
   State state = State::running;
   int status = 0;                        // as given to ActiveRun::finish()
-  std::chrono::milliseconds duration{};  // of a running one: so far, by its wall clock and ours
+  std::chrono::milliseconds duration{};  // while running: our wall clock minus its start time
   HolderInfo info{};                     // who runs it; since_ms: when it began
-  Guard lock{};                          // under which it runs
+  Guard lock{};                          // guards the lock that the run holds
 };
 
 // The state of a tick for a machine that asks whether to run the job.

@@ -80,8 +80,8 @@ Result<void> ActiveRun::finish(int status, std::chrono::milliseconds timeout) {
   run_.state = status == 0 ? JobRun::State::succeeded : JobRun::State::failed;
   run_.status = status;
   run_.duration = std::chrono::duration_cast<std::chrono::milliseconds>(executor.now() - began_);
-  // No guard of the lock: the result is true even if the lock was lost before it is recorded. The
-  // transaction may arrive twice.
+  // The transaction omits the lock's guard, because the result is valid even if the lock was lost
+  // meanwhile. The store may receive the transaction twice.
   Txn txn;
   txn.compares.push_back(created_at(stored_.key, stored_.create_revision));
   txn.success.emplace_back(Put{.key = stored_.key, .value = once::encode(run_)});
@@ -172,7 +172,7 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   std::int64_t number = 1;
   if (std::optional<JobRun>& last = newest.run) {
     if (last->lock.fence() == lock.fence()) {
-      // It has begun already, but the answer was lost.
+      // Our earlier request recorded the start of this run, but its response was lost.
       return TickAnswer{.run = ActiveRun(store, std::move(lock), *last, std::move(newest.stored))};
     }
     // Nobody but the holder of the lock can be running the job.
@@ -193,7 +193,7 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   KeyValue stored{.key = keys.run(number), .value = once::encode(run)};
   GuardedTxn txn = lock.txn();
   txn.when(absent(stored.key)).then(Put{.key = stored.key, .value = stored.value});
-  // The last run may just now record how it ended, although it has lost its lock.
+  // The previous run has lost its lock, but may still record its result concurrently.
   if (newest.run) txn.when(modified_at(newest.stored.key, newest.stored.mod_revision));
   if (number > once::kKeptRuns) {
     txn.then(Delete{.key = keys.run(0), .range_end = keys.run(number - once::kKeptRuns + 1)});

@@ -22,10 +22,10 @@ struct Newest;
 }
 
 struct OnceOptions {
-  // From one tick to the next, at least 1 s: how often the machines ask. It should be the same on
-  // all of them.
+  // The period between ticks, which is how often the machines call begin(). At least 1 s. All
+  // machines should use the same value.
   std::chrono::milliseconds every{0};
-  // How many runs one tick may have, if they fail or die.
+  // The maximum number of runs per tick, including retries of runs that failed or died.
   int attempts = 5;
   // Whether to wait while another machine runs the job, and to take over if that run fails or dies.
   bool standby = false;
@@ -37,19 +37,19 @@ struct OnceOptions {
 // A run of a job that has begun here. It holds the job's lock, so no other run begins. Destroying
 // it without finish() counts as the death of the run.
 //
-// Caveat: as with every lock, a process that is paused for longer than its session's TTL works on
-// beside the one that takes over. Write through lock().txn(), or under lock().fence().
+// Caveat: as with every lock, a process paused for longer than its session's TTL keeps working
+// after another has taken over. Write through lock().txn(), or under lock().fence().
 class [[nodiscard]] ActiveRun {
  public:
   const JobRun& record() const { return run_; }
   Lock& lock() { return lock_; }
   const Lock& lock() const { return lock_; }
 
-  // Records how the run has ended, and lets others ask. `status` 0: it has succeeded; anything else
-  // lets the next machine repeat it. Waits until the store has acknowledged, `timeout` at most. It
-  // may be called after the loss of the lock, too: if nobody has taken over yet, nobody will after
-  // a success. Errors: not_found: somebody has deleted the record. unavailable, unknown_outcome: no
-  // answer; the run may count as dead, and be repeated.
+  // Records the run's result and releases the lock. `status` 0 means success; any other value lets
+  // the next machine retry. Waits up to `timeout` for the store. You may call it after losing the
+  // lock: a recorded success prevents a takeover that has not happened yet. Errors: not_found:
+  // somebody has deleted the record. unavailable, unknown_outcome: no response; another machine may
+  // consider the run dead and repeat it.
   Result<void> finish(int status, std::chrono::milliseconds timeout = std::chrono::seconds(5));
 
  private:
@@ -67,7 +67,7 @@ class [[nodiscard]] ActiveRun {
 struct TickAnswer {
   TickState state = TickState::due;
   std::optional<ActiveRun> run{};  // if due: it has begun here
-  std::optional<JobRun> newest{};  // otherwise the run by which that was decided
+  std::optional<JobRun> newest{};  // if not due: the run that determined `state`
 };
 
 // Lets one of many machines run a job at each tick, while all of them ask at about the same time,
@@ -77,10 +77,10 @@ struct TickAnswer {
 // at once. Clocks that differ by less than half of `every` do no harm. Whoever finds a run that has
 // failed or died takes over, up to `attempts` runs a tick.
 //
-// Caveats. A run that ends while its machine dies is repeated, since nobody knows how it ended: a
-// job must bear that. A run that dies is repeated only if somebody asks again within half of
-// `every`, or stands by. If one run takes longer than `every`, the ticks meanwhile are left out; a
-// machine that stands by runs the job afterwards for the tick at which it asked.
+// Caveats. A job must tolerate being repeated: if its machine dies just as it finishes, nobody
+// learns the result. A dead run is retried only if a machine is on standby or asks again within
+// half of `every`. If a run takes longer than `every`, the ticks during it are skipped; a standby
+// machine runs the job afterwards for the tick at which it asked.
 //
 // A job has nothing to do with a lock, an election or a semaphore of the same name. Threads: any.
 // Lifetime: the Session's Client must outlive the Once; the Session should.
@@ -93,11 +93,12 @@ class Once {
  public:
   Once(Session& session, std::string name, OnceOptions options);
 
-  // Begins a run if one is due, else says why not. Waits until it is decided who runs the job; if
-  // standing by, until the run of another machine has succeeded. A store that is away is waited
-  // for, for as long as the session lives. At `wait.deadline` it returns what is known; set one of
-  // at most `every` after asking. Errors, after each of which no run has begun here: those of
-  // Mutex::acquire() but not_held and timed_out, and those of check().
+  // Begins a run if one is due, and otherwise returns the reason. Blocks until it is decided which
+  // machine runs the job; a standby machine that does not take over blocks until the other's run
+  // succeeds. During a store outage it waits for as long as the session lives. At `wait.deadline`
+  // it returns the state that it knows; set a deadline at most `every` after `asked_at`. After an
+  // error no run has begun here. Errors: those of check(), and those of Mutex::acquire() except
+  // not_held and timed_out.
   Result<TickAnswer> begin(const AcquireOptions& wait = {});
 
   // invalid_argument, with the field's name.

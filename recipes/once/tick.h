@@ -22,12 +22,12 @@ struct Decision {
   std::int64_t attempt = 1;
 };
 
-// Decides by the newest run of the job. Pure.
+// Decides from the job's newest run whether a run is due. A pure function.
 //
-// A tick's regular time is when the first machine asked for it, by that machine's clock. Whoever
-// asks less than half a period after that time, or before it, means the same tick, so clocks that
-// differ by less do no harm. Whoever asks later means the next one. A run that repeats a failed one
-// keeps the time of the tick: a late repair does not swallow the next tick.
+// A tick's regular time is when the first machine asked for it, by that machine's clock. Any
+// request earlier than that time plus half a period belongs to the same tick, so clock skew below
+// half a period is harmless. A later request belongs to the next tick. A retry keeps its tick's
+// time, so that a late retry does not suppress the next tick.
 //
 // Two rules for odd times:
 // - If machines ask early for the next tick, its regular time is still a period after the last. So

@@ -32,7 +32,7 @@ bool was_tried(const InstancePointer& known, std::span<const InstancePointer> tr
       tried, [&](const InstancePointer& one) { return one->instance.id == known->instance.id; });
 }
 
-// Those that may get a request that comes from this zone.
+// Returns the instances that may serve a request from `zone`.
 std::span<const InstancePointer> candidates_of(const ServiceView& service,
                                                const std::string& zone) {
   if (zone.empty()) return service.available();
@@ -83,7 +83,7 @@ void Balancer::prepare(const std::shared_ptr<const ServiceView>& service) {
   }
   candidates_ = std::move(candidates);
   service_ = service;
-  // Gateways that start together do not all begin with the same instance.
+  // Start at a random instance, so that gateways that start together spread their requests.
   if (turn_ == 0 && !candidates_.empty()) turn_ = random_.below(candidates_.size());
   if (options_.policy == BalancePolicy::consistent_hash) prepare_ring();
 }
@@ -130,7 +130,7 @@ std::size_t Balancer::choose() {
 
 std::size_t Balancer::choose_on_ring(std::string_view key,
                                      std::span<const InstancePointer> tried) const {
-  // With the request that is to be placed.
+  // The count includes the request that is being placed.
   const std::int64_t under_way = under_way_->load(std::memory_order_relaxed) + 1;
   const auto has_room = [&](const Candidate& one) {
     const std::int64_t load = one.load->load(std::memory_order_relaxed);

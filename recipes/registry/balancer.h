@@ -28,27 +28,27 @@ enum class BalancePolicy : std::uint8_t {
 
 struct BalancerOptions {
   BalancePolicy policy = BalancePolicy::weighted;
-  // Instances of this zone come first: others get requests only while fewer than half of the zone's
-  // own do. Empty: all zones are equal.
+  // The balancer prefers this zone. It uses other zones only while none, or fewer than half, of
+  // this zone's instances are available. Empty: no preference.
   std::string zone{};
-  // Of consistent_hash: by how much an instance may have more than its share of the requests under
-  // way, in percent.
+  // For consistent_hash: the percentage by which an instance may exceed its share of the in-flight
+  // requests.
   int overload_percent = 25;
-  std::uint64_t seed = 0;  // of its random choices; 0: drawn
+  std::uint64_t seed = 0;  // seeds the random choices; 0: use a random seed
 };
 
 // An instance that was chosen for a request. The request counts as under way until the Pick is
 // destroyed, on whatever thread.
 class [[nodiscard]] Pick {
  public:
-  Pick() = default;  // nobody
+  Pick() = default;  // no instance
   Pick(Pick&& other) noexcept = default;
   Pick& operator=(Pick&& other) noexcept;
   ~Pick() { end(); }
 
-  // False: no instance of the service gets requests.
+  // False if the service has no available instance.
   explicit operator bool() const { return known_ != nullptr; }
-  // Only if there is one.
+  // The Pick must hold an instance.
   const Instance& operator*() const { return known_->instance; }
   const Instance* operator->() const { return &known_->instance; }
   const InstancePointer& known() const { return known_; }
@@ -60,7 +60,7 @@ class [[nodiscard]] Pick {
   void end();
 
   InstancePointer known_;
-  // Requests under way: at this instance, and at all.
+  // The counts of in-flight requests: for this instance, and in total.
   std::shared_ptr<Load> load_;
   std::shared_ptr<Load> all_;
 };
@@ -79,9 +79,9 @@ class Balancer {
  public:
   explicit Balancer(BalancerOptions options = {});
 
-  // Costs O(1) or O(log n), and O(n log n) when the view has changed since the last call. `key`
-  // counts for consistent_hash alone. `tried`: instances that have failed this request already;
-  // while there are others, it does not choose one of them.
+  // Costs O(1) or O(log n), and O(n log n) when the view has changed since the last call. Only
+  // consistent_hash uses `key`. `tried` lists the instances that have already failed this request;
+  // the balancer picks one of them only if it has no other candidate.
   Pick pick(const std::shared_ptr<const ServiceView>& service, std::string_view key = {},
             std::span<const InstancePointer> tried = {});
 
@@ -89,7 +89,7 @@ class Balancer {
   struct Candidate {
     InstancePointer known;
     std::shared_ptr<Pick::Load> load;
-    std::int64_t weights_up_to = 0;  // the sum of the weights up to and with this one's
+    std::int64_t weights_up_to = 0;  // the cumulative weight, including this candidate's
   };
   struct RingPoint {
     std::uint64_t place = 0;
@@ -106,7 +106,7 @@ class Balancer {
 
   BalancerOptions options_;
   Random random_;
-  std::shared_ptr<const ServiceView> service_;  // for which the rest was made
+  std::shared_ptr<const ServiceView> service_;  // the view that the fields below were built from
   std::vector<Candidate> candidates_;
   std::vector<RingPoint> ring_;  // by place
   std::size_t turn_ = 0;

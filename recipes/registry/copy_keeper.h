@@ -12,8 +12,8 @@
 
 namespace conclave::registry {
 
-// Keeps the copy of a directory on disk up to date, on a thread of its own: every few seconds while
-// there is something new, else every minute, so that the copy tells how young it is.
+// Writes a directory's copy to disk from a background thread: every few seconds while the directory
+// changes, and otherwise every minute to refresh the copy's timestamp.
 class CopyKeeper {
  public:
   CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path);

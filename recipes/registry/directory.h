@@ -23,23 +23,23 @@ class DirectoryCore;
 
 struct DirectoryOptions {
   std::string service{};  // empty: all services
-  // A file in which the directory keeps a copy of what it knows, so that it can start while the
-  // store is away. Each directory needs one of its own. Remove it when you restore the store from a
-  // backup that keeps the cluster's id and revisions: the directory cannot tell. A file that is
-  // something else is left as it is, and open() fails. Empty: none.
+  // The file in which the directory caches its state, so that it can start during a store outage.
+  // Each directory needs its own file. Delete it when you restore the store from a backup that
+  // keeps the cluster's id and revisions, because the directory cannot detect that. If the file is
+  // not such a cache, open() fails and leaves it untouched. Empty: no cache.
   std::filesystem::path copy{};
   // How long open() waits for the store; with a copy, a second at most.
   std::chrono::milliseconds open_timeout{5000};
-  // There is a new view at once after a quiet time, and then not more often than this. So it is
-  // also the longest time by which a change is held back to come together with others.
+  // The minimum time between views. The directory publishes the first change after an idle period
+  // at once, and delays later changes by up to this long to batch them.
   std::chrono::milliseconds publish_interval{10};
 
-  // An instance that is withdrawn announces that first. An instance whose process has died vanishes
-  // without that, when its lease ends. But many instances that vanish like this at once may still
-  // be alive, and the fault may be the store's. So the directory goes on showing them, marked as
-  // `missing`, until they are back, for at most `keep_for` each (0: never). It does so if at least
-  // `keep_min` vanish, and `keep_percent` of the service's instances that got requests; and for
-  // every instance that vanishes right after the store was away.
+  // An instance announces its withdrawal first, whereas a dead one just vanishes when its lease
+  // expires. If many vanish unannounced at once, the store may be at fault and they may be alive.
+  // So the directory keeps showing each, marked `missing`, until it returns or `keep_for` has
+  // passed (0 disables this). It does so when at least `keep_min` instances, and at least
+  // `keep_percent` of the service's available ones, vanish. It also keeps every instance that
+  // vanishes right after a store outage.
   int keep_percent = 50;
   int keep_min = 3;
   std::chrono::milliseconds keep_for{60'000};
@@ -67,8 +67,8 @@ struct DirectoryStatus {
 // compacted it, or was restored from a backup. While the store is away the last view stays, and
 // status() tells its age. Keys that cannot be read are left out and named in unreadable().
 //
-// Caveat: a directory is always a little late, so an instance that it shows may be gone. Send what
-// fails to another one.
+// Caveat: a directory always lags a little, so an instance that it shows may be gone. Retry a
+// failed request on another instance.
 //
 // Threads: any. Lifetime: the Client (or Store) must outlive it.
 //
@@ -82,11 +82,10 @@ struct DirectoryStatus {
 //   }
 class Directory {
  public:
-  // Blocks until there is a view, from the store or, if that does not answer in time, from the
-  // copy. Errors: timed_out, unavailable: the store did not answer, and there is no copy, or the
-  // message says why it is of no use;
-  // permission_denied and other refusals of the store; cancelled; invalid_argument, with the name
-  // of the option that is wrong; io: the copy's folder cannot be written to.
+  // Blocks until the directory has a view. It uses the disk copy if the store does not respond in
+  // time. Errors: timed_out, unavailable: the store did not respond, and the copy is absent or
+  // unusable (the message says why); permission_denied and other refusals by the store; cancelled;
+  // invalid_argument, which names the option; io: the copy's folder is not writable.
   static Result<Directory> open(Store& store, DirectoryOptions options = {},
                                 std::stop_token stop = {});
 
@@ -96,9 +95,9 @@ class Directory {
 
   // The newest view; never nullptr. Takes a lock for a moment: see DirectoryReader.
   std::shared_ptr<const DirectoryView> view() const;
-  // Blocks until the newest view is another one than `seen`, and returns it. Those in between are
-  // not returned; changes() tells what differs. Errors: cancelled: `stop` was requested; timed_out:
-  // `deadline` has passed.
+  // Blocks until the newest view differs from `seen`, and returns it. It skips intermediate views;
+  // changes() lists the differences. Errors: cancelled: `stop` was requested; timed_out: `deadline`
+  // has passed.
   Result<std::shared_ptr<const DirectoryView>> next(
       const std::shared_ptr<const DirectoryView>& seen, std::stop_token stop = {},
       std::optional<Instant> deadline = {}) const;
@@ -113,7 +112,7 @@ class Directory {
 
   std::shared_ptr<registry::DirectoryCore> core_;
   std::unique_ptr<registry::CopyKeeper> keeper_;
-  Instant copied_at_{};  // when the copy was up to date with which it began
+  Instant copied_at_{};  // when the copy loaded at startup was last up to date
 };
 
 // The newest view for one thread that asks for it often, such as for each request. view() takes no

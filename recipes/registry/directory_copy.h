@@ -21,8 +21,8 @@ struct DirectoryCopy {
   std::vector<KeyValue> kvs{};
 };
 
-// The form on disk: a line that names the form, then, each with a length of 4 bytes before it, the
-// prefix and each key and value, and numbers of 8 bytes:
+// The file starts with a line that names the format. The fields below follow. Strings (prefix, key,
+// value) have a 4-byte length in front, and numbers take 8 bytes:
 //
 //   prefix cluster_id revision written_ms count
 //   { key value create_revision mod_revision version lease }

@@ -15,7 +15,7 @@
 
 namespace conclave::registry {
 
-// Runs a DirectoryMachine, and has its newest view for any thread.
+// Runs a DirectoryMachine, and lets any thread read its newest view.
 //
 // Threads: the first group of methods from the executor's tasks only, the second from any thread
 // (next() from any but the executor's).

@@ -10,8 +10,8 @@ namespace {
 
 constexpr Duration kProbeInterval = std::chrono::seconds(5);
 constexpr Duration kProbeRetry = std::chrono::seconds(1);
-// A store that has not answered for so long, in spite of the probes, was away. Leases that ended
-// meanwhile are found soon after.
+// The machine assumes an outage if the store was silent for kAbsence despite the probes. Leases of
+// live instances may expire soon after, so it keeps instances that vanish within the next kDoubt.
 constexpr Duration kAbsence = std::chrono::seconds(8);
 constexpr Duration kDoubt = std::chrono::seconds(10);
 // The number of keys in one read of the range.
@@ -59,7 +59,7 @@ void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
 
 void DirectoryMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
   if (answer) heard(now);
-  // After any other error the mirror has a way on, or fails.
+  // On any other error the mirror either recovers or reports MirrorFailed.
   if (!answer && machine::is_transient(answer.error().code)) problem_ = answer.error();
   mirror_.on_get(now, request, answer);
   follow_mirror(now);
@@ -114,7 +114,7 @@ void DirectoryMachine::publish(Instant now) {
     publish_at_ = published_at_ + config_.publish_interval;
     return;
   }
-  // A range that has not been read yet is not empty.
+  // Publish nothing before the first read: an empty view would claim that no instances exist.
   if (!live_ && !begun_with_copy_) return;
   published_at_ = now;
   actions_.emplace_back(Published{state_.view()});

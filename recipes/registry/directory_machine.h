@@ -37,12 +37,12 @@ using DirectoryAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Pu
 // The machine of a directory: mirrors the range of its services and publishes a view of it, at once
 // after a quiet time, and then not more often than every publish_interval.
 //
-// Every few seconds it asks the store how many keys there are. That tells how old the view may be
-// at most, and finds a watch that has missed something: then the range is read again.
+// Every few seconds the machine asks the store for the key count. The response bounds the view's
+// age. A wrong count reveals that the watch has missed events; the machine then rereads the range.
 class DirectoryMachine {
  public:
-  // `copy`: the state to begin with, until the store answers. `recent`: it is so young that what
-  // the store lacks of it counts as missing (directory_state.h).
+  // The machine serves `copy` until the store responds. If `recent` is set, instances that are in
+  // the copy but not in the store count as missing (directory_state.h).
   DirectoryMachine(DirectoryConfig config, std::optional<DirectoryCopy> copy = {},
                    bool recent = false);
 
@@ -64,7 +64,7 @@ class DirectoryMachine {
   Instant heard_at() const { return heard_at_; }
   std::uint64_t reloads() const { return reloads_; }  // see DirectoryStatus
   const std::optional<Error>& problem() const { return problem_; }
-  // The present state, for the disk; its time is for the caller to fill in.
+  // Returns the current state for writing to disk. The caller sets the timestamp.
   DirectoryCopy copy() const;
 
  private:
@@ -81,15 +81,15 @@ class DirectoryMachine {
   DirectoryState state_;
   bool begun_with_copy_ = false;
   bool copy_recent_ = false;
-  std::uint64_t cluster_id_ = 0;        // that answered last
-  std::uint64_t state_cluster_id_ = 0;  // from which state_ is
+  std::uint64_t cluster_id_ = 0;        // the cluster that responded last
+  std::uint64_t state_cluster_id_ = 0;  // the cluster that state_ came from
   machine::Mirror mirror_;
   bool live_ = false;
 
   std::uint64_t reloads_ = 0;
   Instant heard_at_ = Instant::min();
   std::optional<Error> problem_;
-  Instant restart_at_ = Instant::max();  // of a mirror that has failed
+  Instant restart_at_ = Instant::max();  // when to restart a failed mirror
   machine::Backoff backoff_;
 
   Instant published_at_ = Instant::min();
@@ -97,7 +97,7 @@ class DirectoryMachine {
 
   Instant probe_at_ = Instant::max();
   Instant probed_at_{};
-  std::uint64_t probe_ = 0;                // the number of the last one
+  std::uint64_t probe_ = 0;                // the id of the latest probe request
   std::optional<std::int64_t> suspected_;  // the revision at which the number of keys was wrong
   std::vector<DirectoryAction> actions_;
 };

@@ -22,7 +22,7 @@ struct KeepRule {
   Duration keep_for{};
 };
 
-// The keys of a directory's range at one revision, and what follows from them for its views.
+// Holds the keys of a directory's range at one revision, and builds the views from them.
 //
 // An instance is missing if it got requests until its key vanished: neither it nor an operator had
 // said before that it would leave. It counts as missing for KeepRule::keep_for, or until an
@@ -37,10 +37,10 @@ class DirectoryState {
   // All keys at `revision`, which replace those that were known.
   void load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs);
   void apply(Instant now, std::int64_t revision, const std::vector<Event>& events);
-  // What vanishes until then is kept in any case: the store was away, so live instances may have
-  // lost their leases. load() does not count, since it does not show how an instance left.
+  // Keeps every instance that goes missing before `end`, because live instances may lose their
+  // leases after a store outage. This does not apply to load(), which cannot see how they left.
   void doubt_until(Instant end) { doubts_until_ = end; }
-  // Forgets the missing whose time is over.
+  // Drops instances that have been missing for KeepRule::keep_for.
   void expire(Instant now);
   Instant next_expiry() const;  // Instant::max(): nothing is missing
 
@@ -56,8 +56,8 @@ class DirectoryState {
     Instance instance;
     std::int64_t revision = 0;
     Instant since;
-    // The instances that got requests before it vanished, with those that were missing then, less
-    // those that have left since.
+    // The base for KeepRule::percent: how many instances were available or missing just before this
+    // one vanished, minus those that have left since.
     std::int64_t of = 0;
     bool kept = false;  // whether the views show it
   };
@@ -72,7 +72,7 @@ class DirectoryState {
   };
   struct Service {
     std::map<std::string, Entry> entries;  // by id
-    std::int64_t available = 0;            // of those announced
+    std::int64_t available = 0;            // how many announced instances get requests
     std::int64_t missing = 0;
     std::shared_ptr<const ServiceView> shown;  // nullptr: out of date
   };
@@ -89,7 +89,7 @@ class DirectoryState {
   Instant doubts_until_ = Instant::min();
   std::int64_t revision_ = 0;
   std::map<std::string, KeyValue> keys_;
-  std::map<std::string, std::string> unreadable_;  // why, by key
+  std::map<std::string, std::string> unreadable_;  // the parse error of each key
   std::map<std::string, Service> services_;
   bool changed_ = true;
 };

@@ -18,10 +18,10 @@ namespace conclave {
 // read them without a lock, for as long as they like.
 
 struct KnownInstance {
-  // As it was announced, but with the status and the weight that an operator has decided, if any.
+  // The announced instance, with any operator override of status and weight applied.
   Instance instance{};
   std::optional<InstanceOverride> decided{};
-  std::int64_t revision = 0;  // the store's, when this was last written
+  std::int64_t revision = 0;  // the store revision of the last write
   // The instance has vanished from the store, but together with so many others that the directory
   // still shows it as it was; see DirectoryOptions::keep_for.
   bool missing = false;
@@ -73,7 +73,7 @@ class DirectoryView {
   std::int64_t revision() const { return revision_; }
   // Never nullptr: a service that nobody announces has no instances.
   std::shared_ptr<const ServiceView> service(std::string_view name) const;
-  // Those with an instance.
+  // The services that have at least one instance.
   const Services& services() const { return services_; }
   // An explanation for each key that cannot be read. Its instance is not shown.
   std::span<const std::string> unreadable() const { return unreadable_; }
@@ -84,7 +84,7 @@ class DirectoryView {
   std::vector<std::string> unreadable_;
 };
 
-// An instance that came (`before` is nullptr), went (`after` is) or changed.
+// An instance that was added (`before` is nullptr), removed (`after` is nullptr) or changed.
 struct InstanceChange {
   InstancePointer before;
   InstancePointer after;

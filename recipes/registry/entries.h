@@ -41,8 +41,8 @@ struct EntryName {
 // nullopt: the key is none of the above.
 std::optional<EntryName> parse_key(std::string_view key);
 
-// The process that announces an instance, in the instance's field "process" as <began>-<nonce>. Of
-// two processes with the same id the one that began later has the key.
+// Identifies the process that announces an instance; stored in the field "process" as
+// <began>-<nonce>. If two processes announce the same id, the one that began later owns the key.
 struct Announcer {
   std::int64_t began = 0;  // the store's revision when the process began to announce it
   std::uint64_t nonce = 0;

@@ -5,10 +5,9 @@
 
 namespace conclave {
 
-// Decides by the results of a repeated check whether a process is healthy, so that a single answer
-// that was lost changes nothing: it takes `rise` successes in a row to become healthy, and `fall`
-// failures in a row to become ill. At the beginning it is neither, and the first run of either
-// decides.
+// Debounces a health check, so that one lost response changes nothing. A process becomes healthy
+// after `rise` consecutive successes, and unhealthy after `fall` consecutive failures. It is
+// neither until it first reaches one of these counts.
 class HealthCount {
  public:
   enum class State : std::uint8_t { unknown, healthy, ill };

@@ -10,7 +10,7 @@
 namespace conclave {
 namespace {
 
-// HAProxy takes no more; nginx and DNS do.
+// HAProxy's maximum weight; nginx and DNS allow more.
 constexpr std::int64_t kWeightMax = 256;
 // Keeps a transaction of many instances below the size that stores accept.
 constexpr std::size_t kTextMax = 8192;
@@ -21,7 +21,7 @@ Error wrong(std::string_view field, std::string_view what) {
   return {Errc::invalid_argument, std::string(field) + " " + std::string(what)};
 }
 
-// "999.1.1.1" is no address, and programs that take it for a name ask name servers in vain.
+// "999.1.1.1" is not a valid address, and programs would send useless DNS queries for it.
 bool is_broken_number(const std::string& host) {
   const std::string last = host.substr(host.rfind('.') + 1);
   return !last.empty() && last.find_first_not_of("0123456789") == std::string::npos &&

@@ -11,8 +11,8 @@
 namespace conclave {
 namespace {
 
-// CoreDNS takes the smaller of this and a number that it makes of the lease's id; without this one
-// it would take that number alone.
+// CoreDNS derives a TTL from the lease id, and uses the smaller of that and the record's TTL. So
+// this value caps it.
 constexpr std::string_view kDnsTtl = "30";
 
 std::string json_text(std::string_view text) {

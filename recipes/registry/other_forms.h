@@ -9,12 +9,12 @@
 
 namespace conclave {
 
-// Other forms in which instances are written as well, for readers that do not know ours. Only
-// instances that get requests are there.
+// Additional formats in which the registry writes instances, for clients that cannot read ours. It
+// writes only instances that get requests.
 struct OtherForms {
-  // For grpc-go with go.etcd.io/etcd/client/v3/naming: "services" makes it
-  // services/<service>/<id>. Its target is then etcd:///services/web/ with the last slash, since
-  // without it the service web2 would belong to web.
+  // For grpc-go with go.etcd.io/etcd/client/v3/naming. With the prefix "services" the keys are
+  // services/<service>/<id>. Dial etcd:///services/web/ with the trailing slash, or the target also
+  // matches the service web2.
   std::string go_naming_prefix{};
   // For CoreDNS' plugin etcd, and SkyDNS: "example.internal" makes the instances of web known as
   // web.example.internal, each alone as <id>.web.example.internal: see dns_label() and
@@ -29,9 +29,9 @@ namespace registry {
 
 // One label of a DNS name: in lower case, with "-" for what is no letter or digit of ASCII.
 std::string dns_label(std::string_view text);
-// The label of an instance. An id that is an address, as by default, is readable in it:
-// 10-0-0-1-80. Any other id that is no label gets a checksum at the end, since "a_b" and "a-b"
-// would be the same.
+// Returns an instance's DNS label. An id that is an address (the default) stays readable:
+// 10-0-0-1-80. Any other id that is not a valid label gets a checksum suffix, so that "a_b" and
+// "a-b" do not collide.
 std::string instance_label(std::string_view id);
 
 struct OtherForm {

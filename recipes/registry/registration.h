@@ -28,9 +28,9 @@ enum class RegistrationState : std::uint8_t {
 // An instance that a Registry (registry.h) keeps registered. It moves, and does not copy. Its
 // destructor withdraws it, and waits up to a second for the store.
 //
-// Caveat: others learn of every change a moment later, so go on serving until they have: set
-// `draining`, wait() until the store has it, finish what comes for some seconds more, and only then
-// withdraw. An operator may have taken the instance out meanwhile; decided() says so.
+// Caveat: clients see every change with a delay, so keep serving until they have seen it. Set
+// `draining`, wait() until the store has it, serve for a few more seconds, and only then withdraw.
+// An operator may have disabled the instance meanwhile; decided() reports that.
 //
 // Threads: all methods from any thread. But do not move or destroy the handle while another thread
 // uses it.
@@ -52,9 +52,9 @@ class [[nodiscard]] Registration {
   Result<void> set_status(InstanceStatus status);
 
   // Blocks until the store has the instance as it was last set. Errors: timed_out: `deadline` has
-  // passed, and the message says what keeps the store from it; cancelled: `stop` was requested;
-  // not_held: it is replaced or withdrawn. After the first two it is announced all the same as soon
-  // as that is possible.
+  // passed, and the message gives the cause; cancelled: `stop` was requested; not_held: the
+  // instance is replaced or withdrawn. After the first two the registry keeps trying to announce
+  // it.
   Result<void> wait(std::stop_token stop = {}, std::optional<Instant> deadline = {});
 
   // Removes the instance and waits until the store has done so. Errors: timed_out: there was no

@@ -19,7 +19,7 @@ void RegistrationCore::start(LeaseId lease, std::function<void()> done) {
 }
 
 void RegistrationCore::on_lease(LeaseId lease, std::optional<Error> problem) {
-  // The lease may be of another cluster, from which this one has heard nothing yet.
+  // The lease may come from a new cluster that has not responded to this registration yet.
   before_answer();
   machine_.on_lease(executor().now(), lease, std::move(problem));
   run();

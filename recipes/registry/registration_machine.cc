@@ -8,7 +8,7 @@
 namespace conclave::registry {
 namespace {
 
-// How long the mirror may take to show what a transaction has answered.
+// The machine reloads if the mirror has not confirmed a transaction's response within this time.
 constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
 
 machine::MirrorOptions both_keys_of(const Instance& instance) {
@@ -55,8 +55,7 @@ void RegistrationMachine::withdraw(Instant now) {
 
 void RegistrationMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   if (cluster_id == 0) return;
-  // Equal revisions of two clusters have nothing to do with each other, so ask this one for the
-  // key.
+  // Revisions of different clusters are not comparable, so reread the key from the new cluster.
   const std::uint64_t before = std::exchange(cluster_id_, cluster_id);
   if (before != 0 && before != cluster_id) own_in_doubt_ = true;
   mirror_.on_cluster(now, cluster_id);
@@ -98,13 +97,13 @@ void RegistrationMachine::follow_mirror(Instant now) {
 void RegistrationMachine::take(Instant, const machine::Loaded& loaded) {
   loaded_ = true;
   reload_at_ = Instant::max();
-  // A revision below the one at which this began: the store was restored from a backup.
+  // A revision below `began` means that the store was restored from a backup.
   if (me_.began == 0 || loaded.revision < me_.began) me_.began = loaded.revision;
   const KeyValue* own = nullptr;
   const KeyValue* decided = nullptr;
   for (const KeyValue& kv : loaded.kvs) (kv.key == key_ ? own : decided) = &kv;
   learn_override(decided);
-  // Either the answer to a transaction has overtaken this one, or the store has gone back.
+  // Either a transaction's response overtook this read, or the store was restored from a backup.
   if (loaded.revision < own_revision_) own_in_doubt_ = true;
   learn_own(own, loaded.revision);
 }
@@ -165,7 +164,7 @@ std::optional<Txn> RegistrationMachine::announcement() {
 std::optional<Txn> RegistrationMachine::withdrawal() {
   if (own_in_doubt_) return look();
   if (is_ours() || (own_ && CONCLAVE_PLANTED(withdraw_anybody))) {
-    // By the status `draining` directories tell an instance that leaves from one that has died.
+    // Write `draining` first, so that directories can tell a withdrawal from a crash.
     const auto name = parse_key(key_);
     auto instance = decode_instance(*name, *own_);
     if (instance && instance->status == InstanceStatus::up &&
@@ -181,8 +180,8 @@ std::optional<Txn> RegistrationMachine::withdrawal() {
   return std::nullopt;
 }
 
-// The key is as it was seen last. In a store that was restored since, somebody else may have
-// written it at the same revision, but not the same value.
+// Requires that the key is unchanged. The revision alone is not enough: after a restore another
+// process may have written a different value at the same revision.
 void RegistrationMachine::compare_own(Txn& txn) const {
   txn.compares.push_back(modified_at(key_, own_ ? own_->mod_revision : 0));
   if (own_) txn.compares.push_back(value_is(key_, own_->value));
@@ -218,7 +217,7 @@ Txn RegistrationMachine::erase() {
   return txn;
 }
 
-// A condition that never holds, so that the answer is the key as it is.
+// Reads the key. The compare always fails, so the store runs the Get in the failure branch.
 Txn RegistrationMachine::look() {
   Txn txn;
   txn.compares.push_back(modified_at(key_, -1));
@@ -227,7 +226,7 @@ Txn RegistrationMachine::look() {
   return txn;
 }
 
-// The process that has replaced this one may have written its own under the same keys.
+// Deletes only keys on our lease: a process that replaced us may have written the same keys.
 Txn RegistrationMachine::remove_other_forms() {
   Txn txn;
   for (const OtherForm& form : other_forms(wanted_, forms_)) {
@@ -283,7 +282,7 @@ void RegistrationMachine::learn_answer(Instant now, const TxnResult& answer) {
     forms_in_doubt_ = false;
   }
   if (own_revision_ < asked_at_) {
-    // The store has gone back meanwhile, perhaps after this answer.
+    // The store was restored from a backup meanwhile, perhaps after it sent this response.
     own_in_doubt_ = true;
     return;
   }

@@ -23,7 +23,7 @@ using machine::SendTxn;
 using machine::StartWatch;
 using machine::StopWatch;
 
-// How a registration stands; reported whenever that changes.
+// A registration's status, which the machine reports whenever it changes.
 struct Standing {
   RegistrationState state = RegistrationState::pending;
   // The number of the last set() that the store has, or that `state` is about.
@@ -35,21 +35,20 @@ struct Standing {
 };
 using RegistrationAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Standing>;
 
-// The machine that keeps one instance registered: mirrors the instance's two keys and, while they
-// are not as they should be, writes them, one transaction at a time. Whatever has happened
-// (a new lease, a lost answer, a key that somebody deleted), it only compares what is with what
-// should be.
+// Keeps one instance registered. The machine mirrors the instance's two keys, and sends one
+// transaction at a time until the stored state matches the desired one. This one loop handles a new
+// lease, a lost response and a deleted key alike.
 //
-// Each write compares the revision at which the key was last modified. So one that comes late does
-// nothing, unless the key is as it was, or absent again. After a write was never answered, a
-// withdrawn instance is therefore watched until its lease has ended.
+// Each write compares the key's mod revision, so a delayed write succeeds only if the key is
+// unchanged or absent again. It could therefore recreate a withdrawn instance. So if a write got no
+// response, the machine watches the key after the withdrawal until the lease ends.
 class RegistrationMachine {
  public:
   // `nonce` is never the same for two machines.
   RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms);
 
   void start(Instant now);
-  // The lease of the process's present session; 0: it has none, for `problem` perhaps.
+  // Sets the lease of the current session. 0 means no session, and `problem` may say why.
   void on_lease(Instant now, LeaseId lease, std::optional<Error> problem = {});
   // `instance` has the same service and id as before. `change` grows with each call, from 1.
   void set(Instant now, Instance instance, std::uint64_t change);
@@ -110,7 +109,7 @@ class RegistrationMachine {
   bool loaded_ = false;
   std::optional<KeyValue> own_;  // the instance's key, as of own_revision_
   std::int64_t own_revision_ = 0;
-  bool own_in_doubt_ = false;  // ask the store
+  bool own_in_doubt_ = false;  // own_ may be wrong, so reread the key
   // Set while own_ is known only from the answer to a transaction. If the store goes back to a
   // backup before the mirror has seen that revision, the mirror notices nothing.
   Instant reload_at_ = Instant::max();
@@ -121,7 +120,7 @@ class RegistrationMachine {
   std::uint64_t request_ = 0;
   std::int64_t asked_at_ = 0;  // own_revision_ when it was sent
   bool writes_key_ = false;
-  std::optional<KeyValue> next_own_;  // the key once it has succeeded
+  std::optional<KeyValue> next_own_;  // the new own_ if the transaction succeeds
   std::vector<OtherForm> next_forms_;
 
   // The other forms that the store has.

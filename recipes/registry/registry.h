@@ -26,11 +26,11 @@ struct RegistryOptions {
 // Announces the services that this process, or one that it looks after, offers. Their clients use a
 // Directory (directory.h).
 //
-// Promises: an instance is in the store for as long as the process lives and reaches the store. A
-// lost session, a store that was away or restored, a key that somebody has deleted: it is announced
-// again by itself, after an outage within a random part of a quarter of the TTL, so that not all
-// processes come at once. If several processes announce the same service and id, the store has what
-// the one says that began last; an earlier one neither overwrites nor deletes that.
+// Promises: an instance is in the store for as long as the process lives and can reach the store.
+// The registry announces it again after a lost session, an outage, a restore or the deletion of its
+// key. After an outage it waits a random time, at most a quarter of the TTL, so that processes do
+// not all write at once. If several processes announce the same service and id, the one that began
+// last wins; earlier ones neither overwrite nor delete its entry.
 //
 // Caveat: registered does not mean alive. A process that hangs renews its lease all the same; set
 // the status `down` when a check of your own fails.
@@ -68,9 +68,9 @@ class Registry {
   // those of a transaction, after which nothing has changed, except that after unknown_outcome it
   // may have.
 
-  // Decides something about an instance, whatever it says of itself, also before it is announced
-  // and after it has restarted. Fields that are not set stay as they were decided before; a new
-  // status takes the former reason away. False: no instance has this id now.
+  // Overrides what an instance announces. The override may be set before the instance exists, and
+  // survives its restarts. Unset fields keep their previous override, but a new status clears the
+  // previous reason. Returns false if no instance currently has this id.
   static Result<bool> decide(Store& store, const std::string& service, const std::string& id,
                              const InstanceOverride& decided);
   // Removes the decision about the instance, so that its own status and weight count again.

@@ -61,7 +61,7 @@ void RegistryCore::on_session_lost(const Error& reason) {
 
 void RegistryCore::tell(LeaseId lease, const std::optional<Error>& problem) {
   lease_ = lease;
-  // Some of them may end now.
+  // Iterate over a copy, because on_lease() may end a registration.
   const auto registrations = registrations_;
   for (const auto& registration : registrations) registration->on_lease(lease, problem);
 }

@@ -35,7 +35,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
     return registrations_;
   }
   std::shared_ptr<RegistrationCore> make_registration(Instance instance, std::uint64_t nonce) const;
-  // Gives the lease back, with everything on it.
+  // Revokes the lease, which deletes all its keys.
   void close(Done done);
   void on_session_lost(const Error& reason) override;
 
@@ -44,7 +44,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   void open_session();
   void on_opened(const Result<void>& opened);
   void tell(LeaseId lease, const std::optional<Error>& problem = {});
-  // Runs the task after a random part of `within`.
+  // Runs the task after a random delay of up to `within`.
   void run_within(Duration within, void (RegistryCore::*task)());
   void tell_present_lease();
 
@@ -52,9 +52,9 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   session::SessionConfig config_;
   OtherForms forms_;
   Random random_;
-  std::shared_ptr<session::SessionCore> session_;  // while it opens, too
+  std::shared_ptr<session::SessionCore> session_;  // also set while the session is opening
   bool had_session_ = false;
-  LeaseId lease_ = 0;  // that the registrations know
+  LeaseId lease_ = 0;  // the lease last passed to the registrations
   bool closed_ = false;
   std::vector<std::shared_ptr<RegistrationCore>> registrations_;
 };

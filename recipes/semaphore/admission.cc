@@ -9,7 +9,7 @@
 namespace conclave::semaphore {
 namespace {
 
-// Two operations for each run and a few more have to fit: etcd takes 128 in a transaction.
+// etcd allows 128 operations per transaction. We need two per failed run, plus a few.
 static_assert(kMostFailures * 2 + 16 <= 128);
 
 bool is_overdue(const Holder& holder, std::int64_t wall_clock_ms) {

@@ -19,7 +19,7 @@ struct Demand {
   std::string id{};    // empty: none
   bool durable = false;
   HolderInfo info{};
-  // With this limit; nullopt: with the one that is stored.
+  // The limit that the contender expects; nullopt: use the stored limit.
   std::optional<SemaphoreLimit> limit{};
 };
 
@@ -55,7 +55,7 @@ std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_cl
 // The next deadline of a holder; nullopt: none.
 std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_t wall_clock_ms);
 
-// Counts `failures`, of which there may be none: the semaphore freezes if its budget is spent.
+// Adds `failures` (may be empty) to the count, and freezes the semaphore if its budget is spent.
 StoredLimit with_failures(StoredLimit limit, const std::vector<Run>& failures);
 // Lets the transaction store these runs as counted, unless they have changed since they were read.
 void store_counted(Txn& txn, const Keys& keys, const std::vector<Run>& failures);

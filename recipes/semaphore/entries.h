@@ -13,9 +13,8 @@
 
 namespace conclave::semaphore {
 
-// The keys of a semaphore, below "+sem/<name>/", and what stands in them. `t` is a ticket: the
-// older the waiter, the greater is its text, so the next older waiter is the first key after one's
-// own.
+// The keys of a semaphore, below "+sem/<name>/", and their values. `t` is a ticket. Older tickets
+// sort later, so a waiter's predecessor is the first key after its own.
 //
 //   limit                       the limit, and whether the semaphore is frozen
 //   z/<zone>/<t>                a waiter in the queue of its zone (the session's lease)
@@ -48,7 +47,7 @@ struct Keys {
 using session::check_part;
 using session::decode_part;
 using session::encode_part;
-// As check_part(), and it must not look like the id of a run without one.
+// Like check_part(), but also rejects ids that look like the generated "+<nonce>" ids.
 Result<void> check_id(std::string_view id);
 
 // Tickets of waiters that have read the store at `revision`.
@@ -78,17 +77,17 @@ struct Holder {
   HolderInfo info{};
 
   std::string encode() const;  // the value
-  // nullopt: not a holder's key. Whatever its value, the key counts as a holder, of weight 1.
+  // nullopt: not a holder's key. A key with an unreadable value counts as a holder of weight 1.
   static std::optional<Holder> decode(const Keys& keys, const KeyValue& kv);
 };
 
-// From the value of a waiter's or a holder's key; 1 if it does not say.
+// Parses the weight from a waiter's or a holder's value; the default is 1.
 std::int64_t weight_of(std::string_view value);
 
 struct Run {
   enum class State : std::uint8_t {
-    running,  // without a holder: that one died
-    failed,   // its holder said so
+    running,  // if the run has no holder, its holder has died
+    failed,   // its holder reported a failure
   };
   std::string id{};
   std::int64_t mod_revision = 0;

@@ -6,7 +6,7 @@
 namespace conclave {
 namespace {
 
-// Products of a percentage and a fleet stay far from the end of the number's range.
+// Small enough that a percentage times a fleet size cannot overflow.
 constexpr std::int64_t kLargest = 1'000'000'000;
 
 Error wrong(std::string_view field, const std::string& what) {

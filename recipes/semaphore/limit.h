@@ -23,13 +23,13 @@ struct Share {
   friend bool operator==(const Share&, const Share&) = default;
 };
 
-// How much a semaphore lets in. The store has one for each semaphore, which all its users share.
+// A semaphore's capacity. The store keeps one limit per semaphore, which all its users share.
 //
 //   SemaphoreLimit{.total = {10, true}, .zone = Share{1}, .fleet = 60}   6 at once, 1 in each zone
 struct SemaphoreLimit {
   Share total{1};               // the sum of the holders' weights
   std::optional<Share> zone{};  // the same for the holders of one zone; nullopt: no cap
-  std::int64_t fleet = 0;       // of which percentages are taken; needed for them only
+  std::int64_t fleet = 0;       // the fleet size; needed only for percentages
   // The number of failed runs at which the semaphore freezes. A run fails if its holder dies,
   // reports a failure or passes its deadline. 0: it never freezes by itself.
   std::int64_t failure_budget = 0;

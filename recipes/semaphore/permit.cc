@@ -30,7 +30,7 @@ Permit::~Permit() {
 
 void Permit::leave_unfinished() {
   if (!terms_) return;
-  // Without an id nobody can take the run up.
+  // No later holder can resume a run that has no id.
   if (!terms_->checkpoint_key.empty()) terms_->run_end = RunEnd::unfinished;
   if (valid() && terms_->durable) let_go();
 }
@@ -74,7 +74,7 @@ Result<void> Permit::fail(const std::string& reason) {
     const Result<TxnResult> read = txn().then(Get{.key = key}).commit();
     if (!read) return read.error();
     const auto& stored = std::get<GetResult>(read->results.at(0)).kvs;
-    // Without an id, and if nobody counts failures, there is no run.
+    // The store has no run if the permit has no id and the semaphore does not count failures.
     if (stored.empty()) return {};
     semaphore::Run run;
     // A run that was overdue may have been counted.

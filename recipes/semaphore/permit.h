@@ -16,10 +16,10 @@ namespace semaphore {
 struct PermitTerms;
 }
 
-// A permit that is held until it is released, taken away, or lost with the session. It moves, and
-// does not copy. Only release() says that its work is done: the destructor gives it back, and waits
-// up to a second for the store, but leaves a run with an id unfinished, and a durable permit held,
-// as if this process had died.
+// A permit that is held until it is released, taken away, or lost with the session. Move-only. Only
+// release() marks the work as done. The destructor returns the permit and waits up to a second for
+// the store, but acts as if this process had died: a run with an id stays unfinished, and a durable
+// permit stays held.
 //
 // Caveats. A process that is paused for longer than its session's TTL loses its permit without
 // noticing, and works on beside the one that got it next: see session/holding.h. There are several
@@ -44,15 +44,14 @@ class [[nodiscard]] Permit : private Holding {
   // A number from 0 on that no other holder has. It is below the limit that was in force when the
   // permit was given.
   std::int64_t slot() const;
-  // An earlier holder of this id has not finished its run: checkpoint() tells how far it came. For
-  // a durable permit that earlier holder may be this process before its machine restarted.
+  // True if an earlier holder of this id left its run unfinished; checkpoint() returns its
+  // progress. For a durable permit that holder may be this program before a reboot.
   bool taken_up() const;
 
-  // How far the run of this id has come, in bytes of your own choice. It stays in the store when
-  // its holder dies or fails, and the next holder of the same id reads it. Both wait 5 s at most
-  // for the store. Errors: not_held: the permit is lost, and nothing was written.
-  // invalid_argument: the permit has no id, or the checkpoint has more than 1 MiB. Others: as of
-  // txn().
+  // Read and save the run's progress, in a format of your choice. The store keeps the checkpoint
+  // when the holder dies or fails, for the next holder of the same id. Both calls wait up to 5 s.
+  // Errors: not_held: the permit is lost, and nothing was written. invalid_argument: the permit has
+  // no id, or the checkpoint exceeds 1 MiB. Others: as for txn().
   Result<std::optional<std::string>> checkpoint() const;  // nullopt: there is none
   Result<void> save_checkpoint(std::string bytes);
 
@@ -66,8 +65,8 @@ class [[nodiscard]] Permit : private Holding {
   Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
     return give_back(timeout);
   }
-  // Instead of release(), if the work has not begun: a run that an earlier holder has left stays as
-  // it was, with its checkpoint, and so does its durable permit.
+  // Call this instead of release() if the work has not begun. It leaves an earlier holder's run,
+  // checkpoint and durable permit in place.
   Result<void> release_unused(std::chrono::milliseconds timeout = std::chrono::seconds(5));
 
  private:

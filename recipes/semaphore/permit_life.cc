@@ -22,7 +22,7 @@ using session::WatchId;
 
 void PermitMachine::watch(WatchId id, Watch watch, std::int64_t after) {
   std::string& watched = watched_[id];
-  // A watch that runs already has missed nothing.
+  // Keep an existing watch on this key: it has missed no events.
   if (watched == watch.key) return;
   watched = watch.key;
   watch.start_revision = after + 1;
@@ -72,7 +72,7 @@ void PermitMachine::on_watch(Moment moment, WatchId id, const WatchNotice& notic
     case WatchNotice::Kind::progress:
       return;
     case WatchNotice::Kind::events:
-      // A reading that came first has shown this already.
+      // The last read already included this change.
       if (notice.revision <= seen_revision_) return;
       woken_revision_ = std::max(woken_revision_, notice.revision);
       break;
@@ -142,7 +142,7 @@ void PermitMachine::on_session_lost(const Error& reason) {
     return;
   }
   if (underway()) return end(error);
-  // The lease takes the keys along.
+  // The store deletes the keys when the lease ends.
   phase_ = Phase::ended;
 }
 
@@ -162,7 +162,7 @@ void PermitMachine::release() {
 }
 
 void PermitMachine::leave(Error error) {
-  // The answer to a request that may create a key tells what there is to remove.
+  // An in-flight write may create a key. Wait for its response to learn which keys to remove.
   if (pending_ && asked_ != Asked::look) {
     end(std::move(error));
     phase_ = Phase::abandoned;

@@ -30,7 +30,7 @@ std::int64_t to_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
-// The look that a transaction takes along is its last operation.
+// A transaction that also reads the state does so in its last operation.
 const TxnResult* look_within(const TxnResult& answer) {
   return answer.results.empty() ? nullptr : std::get_if<TxnResult>(&answer.results.back());
 }
@@ -68,7 +68,7 @@ void PermitMachine::start(Moment moment) {
 
 void PermitMachine::send(Instant now, Asked asked, Txn txn) {
   retry_at_ = Instant::max();
-  overdue_at_ = Instant::max();  // the answer will tell it anew
+  overdue_at_ = Instant::max();  // recomputed from the response
   pending_ = true;
   asked_ = asked;
   ++request_;
@@ -90,8 +90,8 @@ HoldTimes PermitMachine::hold_times(std::int64_t since_ms) const {
   return {.since_ms = since_ms, .deadline_ms = ends ? since_ms + to_ms(config_.hold_for) : 0};
 }
 
-// An operator may change the limit while we wait. So the one that the user has named is compared
-// only until it has agreed with the stored one.
+// An operator may change the limit while we wait. So once the user's limit has matched the stored
+// one, the machine stops comparing them.
 Result<StoredLimit> PermitMachine::limit_in_force(const Reading& seen) {
   std::optional<SemaphoreLimit>& known = config_.demand.limit;
   if (agreed_ && seen.limit) known = seen.limit->limit;
@@ -127,7 +127,7 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
       note_unanswered(error);
       return look_later(moment.now, error);
     }
-    // The transactions name nothing that can be missing but the lease.
+    // In these transactions not_found can only mean that the lease is gone.
     const bool lease_gone = error.code == Errc::not_found;
     return leave(lease_gone ? Error{Errc::session_lost, error.message} : error);
   }
@@ -146,7 +146,7 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
 void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   phase_ = Phase::waiting;
   seen_revision_ = seen.revision;
-  // An admission was carried out, and its answer lost. It need not be the last one that was sent.
+  // One of our admission requests, not necessarily the latest, succeeded but its response was lost.
   if (seen.own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
     config_.terms->slot = seen.own_holder->slot;
     return grant(moment, seen.own_holder->create_revision, seen.revision);
@@ -189,10 +189,11 @@ void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
   if (config_.only_if_free && !room && !to_count) {
     return leave({Errc::would_block, demand.name + (limit->frozen ? " is frozen" : " is full")});
   }
-  // Somebody else came first. If all tried again, each admission would cost the others a request.
+  // Another contender won the race, so join the queue. If all losers retried, every admission would
+  // cost each of them a request.
   const bool crowded = asked_ == Asked::admission_at_once && !config_.only_if_free;
-  // A key without a lease, of a durable permit or a counted run, is written only under a condition
-  // on a key that has one.
+  // Durable permits and counted runs have no lease. We write them only under a compare on a leased
+  // key, so the contender must queue first.
   if (room && !to_count && !demand.durable && !crowded) return admit(moment, seen, *limit);
   level_ = requests_.entry_level();
   send(moment.now, Asked::entry, requests_.enter());
@@ -281,14 +282,14 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   config_.terms->weight = earlier.weight;
   config_.terms->taken_up = true;
   config_.terms->taken_over = true;
-  // Counted from the first process on: a machine that reboots again and again gets overdue, too.
+  // The deadline counts from the first holder's start, so that repeated reboots cannot extend it.
   const HoldTimes times = hold_times(earlier.info.since_ms);
   send(moment.now, Asked::takeover, requests_.take_over(seen, earlier, times));
 }
 
 void PermitMachine::own_keys_gone(Moment moment) {
-  // The lease has expired and taken the keys. After a pause of this process that news can come
-  // before the session itself notices.
+  // The lease expired and the store deleted the keys. If this process was paused, the machine may
+  // see the deletion before the session notices the expiry.
   if (!moment.session_valid()) {
     return leave({Errc::session_lost, "the session ran out while waiting"});
   }

@@ -35,11 +35,11 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 
 // The machine of one contender for a semaphore.
 //
-// A contender reads the store; if nobody waits and it fits, one transaction admits it. Else it
-// queues in its zone; the first of each zone for which its zone has room goes on to the gate; the
-// first at the gate for which there is room is admitted. An admission compares that the limit is
-// the one that was read, and that nobody was admitted since. So the sum of the holders never
-// exceeds the limit that was in force when the last of them came.
+// A contender reads the store. If nobody waits and its weight fits, one transaction admits it.
+// Otherwise it queues in its zone. A zone's first waiter moves to the gate when the zone has room,
+// and the gate's first waiter is admitted when the semaphore has room. The admission transaction
+// checks that the limit is unchanged and nobody was admitted since the read. So the holders' total
+// weight never exceeds the limit in force at the latest admission.
 //
 // - The gate is one queue for all zones, so a contender with a large weight gets its turn. Only the
 //   first of a zone that has room stands there, so a zone at its cap does not delay the others.
@@ -51,7 +51,8 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 //   budget is spent.
 class PermitMachine final : public session::ClaimMachine {
  public:
-  // Deletion of the key ahead, or, for the first, of holders; one's own key; the limit.
+  // The watches, in order: the predecessor's key (the holders' keys if we are first), our own key,
+  // and the limit.
   static constexpr session::WatchId kAhead{0};
   static constexpr session::WatchId kOwnKey{1};
   static constexpr session::WatchId kLimit{2};
@@ -107,7 +108,7 @@ class PermitMachine final : public session::ClaimMachine {
   void on_holder_read(Instant now, const Result<TxnResult>& answer);
   void holder_gone(const std::string& what);
 
-  // The change that a waiter sleeps for. Until it comes, another look would show nothing new.
+  // The change that a waiter waits for. Until it happens, another read would show nothing new.
   struct Obstacle {
     std::string why;     // "is full"
     std::string first;   // the deletion of a key from here …
@@ -138,12 +139,12 @@ class PermitMachine final : public session::ClaimMachine {
   bool late_gate_ = false;
   bool late_holder_ = false;
   bool has_run_ = false;              // the admission writes a run
-  std::optional<Run> earlier_run_{};  // which the admission replaces
+  std::optional<Run> earlier_run_{};  // the run that the admission replaces
 
-  std::map<session::WatchId, std::string> watched_;  // the first key of each
+  std::map<session::WatchId, std::string> watched_;  // the start key of each watch
   std::int64_t seen_revision_ = 0;                   // of the last reading
   std::int64_t woken_revision_ = 0;                  // of the last event
-  std::string obstacle_{};                           // the first key of the last one reported
+  std::string obstacle_{};                           // Obstacle::first, as last reported
 
   std::uint64_t request_ = 0;
   Asked asked_ = Asked::look;

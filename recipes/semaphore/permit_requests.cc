@@ -258,8 +258,8 @@ Txn PermitRequests::take_over(const Reading& seen, const Holder& earlier,
   const auto stored = std::ranges::find(seen.runs, run_id_, &Run::id);
   Run run = stored == seen.runs.end() ? Run{} : *stored;
   run.info = demand_.info;
-  // The run is written anew because its deadline may have moved: whoever is about to count it as
-  // overdue finds it changed.
+  // Rewrite the run because its deadline may have moved. A contender that is about to count it as
+  // overdue then fails its compare.
   return or_look(
       Level::outside, {created_at(earlier.key, earlier.create_revision)},
       {erase(earlier.key),

@@ -19,7 +19,7 @@ enum class Level : std::uint8_t {
   gate,
 };
 
-// The state of the semaphore at one revision, as far as a look has shown it.
+// The part of the semaphore's state that look() has read, at one revision.
 struct Reading {
   std::int64_t revision = 0;
   std::optional<StoredLimit> limit{};
@@ -27,16 +27,16 @@ struct Reading {
   // Create revisions of its other keys; 0: it does not exist.
   std::int64_t own_zone = 0;
   std::int64_t own_gate = 0;
-  // Nobody older waits at this level; outside: nobody waits at the gate or in the zone.
+  // No older waiter is at this level. At Level::outside: the gate and the zone have no waiters.
   bool first = false;
-  std::string older{};  // if not first: the next older waiter's key; outside it is not asked for
-  // If first: all holders and runs, in the zone's queue only the holders of the zone. If not, and
-  // outside, a contender with an id reads all holders and its own run.
+  std::string older{};  // the predecessor's key, unless `first`; not read at Level::outside
+  // The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
+  // contender with an id that is at Level::outside and not first reads all holders and its own run.
   std::vector<Holder> holders{};
   std::vector<Run> runs{};
 };
 
-// When a permit begins and has to end, by the wall clock. 0: it need not end.
+// A permit's start time and deadline, by the wall clock. A deadline of 0 means none.
 struct HoldTimes {
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
@@ -46,8 +46,8 @@ struct HoldTimes {
 // state instead of writing; a transaction that changes the contender's place reads the state in any
 // case. So every answer tells the machine how to go on.
 //
-// Each may be carried out late, or twice: then its conditions do not hold any more, or the session
-// finds and removes the key that it creates.
+// The store may apply any of them late or twice. That is safe: either its conditions fail, or the
+// session finds and removes the key that it creates.
 class PermitRequests {
  public:
   PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce);
@@ -62,15 +62,15 @@ class PermitRequests {
   Txn go_to_gate(const Reading& seen) const;
   Txn leave_gate(const Reading& seen) const;
   Txn admit(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
-  // Puts a durable permit of an earlier process under a key of this one. What the earlier one still
-  // sends under its own key has no effect any more.
+  // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
+  // guarded by the old key then have no effect.
   Txn take_over(const Reading& seen, const Holder& earlier, const HoldTimes& times) const;
   // Stores the failures as counted.
   Txn count(const Reading& seen, const StoredLimit& limit, const std::vector<Run>& failures) const;
   Txn look_at_holder() const;
 
-  // The answer to look(level); `revision`: the store's, which nested answers lack on the wire.
-  // Errc::refused: it has another form, or the stored limit cannot be read.
+  // Parses the response to look(level). Pass the store's `revision`, since nested responses carry
+  // none. Errc::refused: the response or the stored limit is malformed.
   Result<Reading> read(Level level, const TxnResult& answer, std::int64_t revision) const;
 
   Level entry_level() const { return demand_.zone.empty() ? Level::gate : Level::zone; }

@@ -8,9 +8,9 @@
 
 namespace conclave::semaphore {
 
-// The end of a run when its permit is given back.
+// What happens to a run when its permit is released.
 enum class RunEnd : std::uint8_t {
-  finished,    // it goes, with its checkpoint
+  finished,    // the release deletes the run and its checkpoint
   unfinished,  // both stay for the next holder of its id
   unused,      // it has not begun, so what an earlier holder has left stays as it was
 };
@@ -25,7 +25,7 @@ struct PermitTerms {
   bool taken_up = false;    // an earlier holder has left a run of this id
   bool taken_over = false;  // … and its durable permit
   HolderInfo info{};
-  std::string ticket_end;  // with which its keys in the queues end
+  std::string ticket_end;  // the suffix of the contender's queue keys
   std::string run_key;
   std::string checkpoint_key;  // empty: the permit has no id
   std::atomic<RunEnd> run_end = RunEnd::finished;

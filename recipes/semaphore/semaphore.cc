@@ -70,7 +70,7 @@ Semaphore::Semaphore(Session& session, std::string name, SemaphoreOptions option
 Result<Permit> Semaphore::acquire(const PermitOptions& options) {
   for (;;) {
     Result<Permit> permit = acquire(options, false);
-    // Another process was let in with the same id first: it waits for that one, and queues anew.
+    // would_block means that another process with this id was admitted first. Retry to wait for it.
     if (permit || permit.error().code != Errc::would_block) return permit;
   }
 }

@@ -20,8 +20,8 @@
 namespace conclave {
 
 struct SemaphoreOptions {
-  // nullopt: the limit that the store has. The first to acquire with a limit stores it; afterwards
-  // set_limit() changes it, and a contender that names another one is refused.
+  // nullopt: use the stored limit. The first contender that specifies a limit stores it. After that
+  // only set_limit() changes it, and acquire() rejects a different one.
   std::optional<SemaphoreLimit> limit{};
   std::string label{};  // says what the permits are held for; status() shows it
 };
@@ -40,8 +40,8 @@ struct PermitOptions {
   // Names the run that the permit is for, the same on every attempt: "web-3 to 12.4". It makes
   // checkpoints possible, and only one holder at a time has the same id.
   std::string id{};
-  // The permit stays when its holder dies or its machine restarts: whoever next asks with this id
-  // has it still. It needs an id.
+  // A durable permit stays held when its holder dies or reboots, and the next contender with the
+  // same id takes it over. Requires an id.
   bool durable = false;
   // The time, restarts included, after which a durable permit is overdue: status() says so, and it
   // counts as a failure. It is not released by itself. Each process judges that by its own wall
@@ -57,18 +57,17 @@ struct PermitOptions {
   std::chrono::milliseconds status_interval{5000};
 };
 
-// Lets a limited number of holders in at once, across all machines: the first to ask is the first
-// to get in, in each zone.
+// Admits a limited number of holders at once, across all machines. Within each zone it admits
+// contenders in the order of their requests.
 //
-// Promises: at no revision of the store does the sum of the holders' weights exceed the limit that
-// was in force when the last of them was let in, nor that of a zone its cap, however many die,
-// pause or lose their answers. A lower limit takes nothing away from who holds. A contender with a
-// large weight gets its turn, however many light ones come, and a zone at its cap does not delay
-// the other zones. A release wakes two waiters at most. An acquire that fails, is cancelled or
-// times out leaves nothing behind, as with a Mutex.
+// Promises: at every revision the holders' total weight is within the limit in force at the latest
+// admission, and likewise for each zone's cap, even if clients die, pause or lose responses.
+// Lowering the limit revokes no permits. Light contenders cannot starve a heavy one, and a zone at
+// its cap does not delay the other zones. A release wakes two waiters at most. An acquire that
+// fails, is cancelled or times out leaves nothing behind, as with a Mutex.
 //
-// Caveat: a holder that is paused for longer than its session's TTL works on beside the one that
-// got its permit next. Only writes under guard() or txn() are kept from it.
+// Caveat: a holder paused for longer than its session's TTL keeps working after another has got its
+// permit. The store rejects its writes only if they use guard() or txn().
 //
 // A semaphore, a lock and an election of one name have nothing to do with each other.
 //

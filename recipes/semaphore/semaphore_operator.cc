@@ -23,7 +23,7 @@ using semaphore::StoredLimit;
 using session::commit;
 using session::read;
 
-// How often an operator's change begins anew because somebody else has changed the same thing.
+// The maximum number of attempts when an operator's change conflicts with concurrent writes.
 constexpr int kAttempts = 16;
 
 Error busy(const std::string& name) {
@@ -60,8 +60,8 @@ Result<void> change_limit(Store& store, const std::string& name, const Change& c
   if (Result<void> good = semaphore::check_part("name", name); !good) return good;
   const Keys keys(name);
   for (int refused = 0; refused < kAttempts;) {
-    // One range has them all: the key of the limit sorts between those of the holders and of the
-    // runs.
+    // One range read covers holders, limit and runs, since the limit's key sorts between the
+    // others.
     const Result<GetResult> stored =
         read(store, {.key = keys.holders, .range_end = prefix_end(keys.runs)});
     if (!stored) return stored.error();

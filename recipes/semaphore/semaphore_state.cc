@@ -40,8 +40,8 @@ void add_holder(SemaphoreState& state, Holder holder, std::int64_t now_ms) {
   state.holders.push_back(std::move(shown));
 }
 
-// A waiter has a key in its zone's queue, at the gate, or in both. Their last part is its ticket,
-// which is the lower the later it came.
+// A waiter has a key in its zone's queue, at the gate, or both. Each key ends with the waiter's
+// ticket; newer tickets sort lower.
 using Waiters = std::map<std::string, PermitWaiter, std::greater<>>;
 
 void add_waiter(Waiters& waiters, const Keys& keys, const KeyValue& kv, std::int64_t now_ms) {
@@ -79,7 +79,7 @@ Result<std::vector<std::string>> Semaphore::names(Store& store) {
   const std::string all(semaphore::kAllSemaphores);
   std::vector<std::string> names;
   for (std::string next = all;;) {
-    // One key of each: a semaphore may have many, and large ones.
+    // Read only one key per semaphore, since each may have many keys with large values.
     const Result<GetResult> read = session::read(
         store, {.key = next, .range_end = prefix_end(all), .limit = 1, .keys_only = true});
     if (!read) return read.error();
@@ -94,7 +94,7 @@ Result<std::vector<std::string>> Semaphore::names(Store& store) {
 Result<SemaphoreState> Semaphore::status(Store& store, const std::string& name) {
   if (Result<void> good = semaphore::check_part("name", name); !good) return good.error();
   const Keys keys(name);
-  // Everything but the checkpoints, which may be large: they come first.
+  // Skip the checkpoints, which may be large. Their keys sort before the gate's.
   const Result<GetResult> read =
       session::read(store, {.key = keys.gate, .range_end = prefix_end(keys.root)});
   if (!read) return read.error();

@@ -22,7 +22,7 @@ struct PermitHolder {
   std::int64_t deadline_ms = 0;  // by the wall clock, since 1970; 0: none
   bool overdue = false;          // by this machine's wall clock
   HolderInfo info{};             // since_ms: when it got the permit
-  // Since then, by its wall clock and ours.
+  // Our wall clock minus info.since_ms.
   std::chrono::milliseconds age{};
 };
 
@@ -30,10 +30,10 @@ struct PermitWaiter {
   int position = 1;  // by age; with zones, a younger one may come first
   std::string zone{};
   std::int64_t weight = 1;
-  bool at_gate = false;  // its zone has let it go on
+  bool at_gate = false;  // it has advanced to the queue that all zones share
   std::string key{};
   HolderInfo info{};
-  std::chrono::milliseconds age{};  // since it began to wait, by its wall clock and ours
+  std::chrono::milliseconds age{};  // our wall clock minus the time when it began to wait
 };
 
 // A run that was not finished and has lost its holder. The next holder with its id takes it up,

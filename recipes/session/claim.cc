@@ -5,7 +5,7 @@
 namespace conclave::session {
 namespace {
 
-// How long the end of a wait is kept back so that its keys can be removed first.
+// A claim delays reporting a failed wait by up to this long, so that it can remove its keys first.
 constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
 
 }  // namespace
@@ -141,7 +141,7 @@ void Claim::finish_release(Result<void> result) {
 void Claim::leave_session_if_done() {
   if (machine_->phase() != ClaimMachine::Phase::ended || ended_ || release_done_) return;
   if (remover_ && removals_ > 0) return;
-  // Watches end on the executor; the user may destroy the claim on another thread.
+  // Stop the watches here, on the executor: the user may destroy the claim on another thread.
   stop();
   session_->dismiss(shared_from_this());
 }

@@ -21,10 +21,10 @@ namespace conclave::session {
 // A lock or a leadership: a user waits for it, holds it and releases it, and it ends with its
 // session. Runs the recipe's ClaimMachine and tells its user about each step. No call blocks.
 //
-// Threads: start() to on_session_lost() from the executor's tasks only; valid() to session() from
-// any thread; key(), fence() and guard() from any thread once `done` of start() has reported
-// success. Lifetime: shared. The session holds the claim while there is something left to do, so
-// its user may drop it at any time.
+// Threads: call the methods from start() to on_session_lost() only in the executor's tasks. Any
+// thread may call those from valid() to session(), and also key(), fence() and guard() once start()
+// has reported success. Lifetime: shared. The session keeps the claim alive while it has work left,
+// so the user may drop it at any time.
 class Claim final : public machine::Driver<Claim>, public SessionMember {
  public:
   using Done = std::function<void(Result<void>)>;
@@ -72,16 +72,16 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   std::shared_ptr<SessionCore> session_;
   MakeMachine make_machine_;
-  std::unique_ptr<ClaimMachine> machine_;  // from start() on
+  std::unique_ptr<ClaimMachine> machine_;  // created by start()
   Done wait_done_;
   Done release_done_;
   std::function<void()> waiting_;
-  std::optional<Error> ended_;           // the wait's error, which is told once its keys are gone
-  std::optional<Error> loss_;            // the answer of release()
+  std::optional<Error> ended_;           // why the wait failed; reported after key removal
+  std::optional<Error> loss_;            // why the claim was lost; release() reports it
   int removals_ = 0;                     // keys that are being removed
-  bool own_key_found_ = true;            // by its removal
-  std::shared_ptr<KeyRemover> remover_;  // of a key that outlives the session
-  // Ends the time that the user is kept waiting for removals.
+  bool own_key_found_ = true;            // whether the removal found our key
+  std::shared_ptr<KeyRemover> remover_;  // removes a key that outlives the session
+  // Limits how long the user waits for keys to be removed.
   Executor::TimerId grace_timer_ = 0;
 
   std::atomic<bool> held_ = false;

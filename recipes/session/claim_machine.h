@@ -21,7 +21,7 @@ using machine::StartWatch;
 using machine::StopWatch;
 using machine::WatchId;
 
-// The present, as a claim's machine needs to know it.
+// The current time and the session's expiry, which the driver passes to a claim's machine.
 struct Moment {
   Instant now;
   Instant valid_until;             // of the session
@@ -30,7 +30,7 @@ struct Moment {
   bool session_valid() const { return now < valid_until; }
 };
 
-// Asks for the removal of a key, which the session tries for as long as it lives.
+// Asks the session to remove a key. The session retries for as long as it lives.
 struct RemoveKey {
   std::string key;
   std::int64_t create_revision = 0;  // 0: not known
@@ -38,14 +38,14 @@ struct RemoveKey {
   // after it has removed it.
   bool uncertain = false;
   std::vector<Op> with{};  // carried out in the same transaction, if the key is there
-  // The key has no lease that would take it along, so its removal goes on without the session, for
-  // as long as the claim exists.
+  // The key has no lease, so it never expires. The claim therefore retries the removal for as long
+  // as the claim exists, even after the session has ended.
   bool outlives_session = false;
 };
 
 // The facts that a claim's machine reports.
 
-// Somebody else comes first.
+// Another contender is ahead of this one.
 struct Waiting {
   std::string predecessor;
 };
@@ -64,9 +64,9 @@ struct ClaimLost {
 using ClaimAction =
     std::variant<SendTxn, StartWatch, StopWatch, RemoveKey, Waiting, Granted, Ended, ClaimLost>;
 
-// The machine behind a Claim: waits for something that hangs on a session, holds it, gives it back.
-// Each recipe whose user holds something has one. machine/driver.h says what a machine is; after
-// each input the driver carries out take_actions() and arms a timer for timer().
+// The state machine of a Claim: it acquires, holds and releases something tied to a session, such
+// as a lock or a permit. machine/driver.h explains machines. After each input the driver executes
+// take_actions() and arms a timer for timer().
 class ClaimMachine {
  public:
   enum class Phase : std::uint8_t {
@@ -74,7 +74,7 @@ class ClaimMachine {
     entering,
     waiting,
     holding,
-    // The wait has ended for the user, but only the answer to a request that is under way will tell
+    // The user's wait has ended, but the machine needs the response to an in-flight request to know
     // which keys to remove.
     abandoned,
     ended,
@@ -98,7 +98,7 @@ class ClaimMachine {
   virtual Phase phase() const = 0;
   // The key that exists as long as the claim is held: guards compare its create revision.
   virtual const std::string& key() const = 0;
-  // Whether the claim, once it is held, does not end with its session.
+  // Whether a granted claim stays held after its session ends.
   virtual bool outlives_session() const { return false; }
 };
 

@@ -11,12 +11,12 @@
 
 namespace conclave::session {
 
-// The blocking calls of a claim, for the handles that users have.
+// Blocking wrappers around Claim, for the public handles.
 
 struct ClaimWait {
   std::stop_token stop{};  // ends the wait
-  // Called on the waiting thread: as soon as somebody else comes first, whenever somebody else
-  // takes that place, and every `status_interval`. May be empty.
+  // wait_for() calls this on the waiting thread when it finds another contender ahead, whenever
+  // that contender changes, and every `status_interval`. May be empty.
   std::function<void(Duration waited)> on_status{};
   std::chrono::milliseconds status_interval{5000};
 };

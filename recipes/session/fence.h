@@ -23,8 +23,8 @@ struct Fence {
   friend auto operator<=>(const Fence&, const Fence&) = default;
 };
 
-// The condition that a name is still held: the holder's key has the create revision that it had. It
-// is a plain value, and may outlive the handle that it came from.
+// The condition that a name is still held: the create revision of the holder's key is unchanged. A
+// Guard is a plain value, and may outlive the handle that it came from.
 //
 //   Txn txn;
 //   txn.compares.push_back(lock->guard().compare());

@@ -8,8 +8,8 @@
 
 namespace conclave::session {
 
-// The form in which recipes write values that people read too, with `etcdctl get` perhaps: one
-// "name=value" a line. Within a value a backslash is written as two, and a newline as \n.
+// The format of the values that recipes store, readable with `etcdctl get`: one "name=value" per
+// line. Within a value a backslash is doubled, and a newline is written as \n.
 //
 //   label=rollout
 //   pid=4711
@@ -21,10 +21,10 @@ class Fields {
   bool has(std::string_view name) const { return fields_.contains(name); }
   // An absent field is empty.
   std::string text(std::string_view name) const;
-  // `absent` if there is no such field; nullopt if its value is no number.
+  // Returns `absent` if the field is missing, and nullopt if its value is not a number.
   std::optional<std::int64_t> number(std::string_view name, std::int64_t absent = 0) const;
 
-  // The fields whose names begin with `prefix`, without it.
+  // Returns the fields whose names begin with `prefix`, with the prefix stripped.
   std::map<std::string, std::string> below(std::string_view prefix) const;
 
   std::string encode() const;

@@ -16,9 +16,9 @@ namespace session {
 class Claim;
 }
 
-// A name that is held until it is given back, taken away, or lost with the session: the common part
-// of Lock (lock/mutex.h) and Leadership (election/election.h). It moves, and does not copy. Its
-// destructor gives the name back, and waits up to a second for the store.
+// The base of Lock (lock/mutex.h) and Leadership (election/election.h). It holds a name until the
+// user releases it, somebody deletes its key, or the session ends. Move-only. The destructor
+// releases the name, and waits up to a second for the store.
 //
 // Caveat: it cannot stop a process that is paused. Between the moment at which valid() said yes and
 // the moment at which your write arrives, the process can stand still for longer than its session's
@@ -28,10 +28,10 @@ class Claim;
 // that refuses lower fences. For work that is merely wasteful if done twice, valid() and lost() are
 // enough.
 //
-// Threads: all methods from any thread. But do not move, give back or destroy the handle while
-// another thread uses it. After it has been given back, valid() is false, and fence() and key()
-// stay. A handle that was moved from may be destroyed, assigned to, and asked for valid() and
-// fence(), which are false and 0; key(), guard() and txn() end the process then.
+// Threads: any thread may call any method, but do not move, release or destroy the handle while
+// another thread uses it. After a release valid() is false, and fence() and key() are unchanged.
+// You may destroy or assign to a moved-from handle. Its valid() is false and its fence() is 0;
+// key(), guard() and txn() abort the process.
 class Holding {
  public:
   // Higher than that of every earlier holder of this name.
@@ -58,7 +58,7 @@ class Holding {
   ~Holding();
 
   Result<void> give_back(std::chrono::milliseconds timeout);
-  // Gives nothing back. Afterwards this handle is as one that was moved from.
+  // Drops the claim without releasing it, and leaves this handle in the moved-from state.
   void let_go() { claim_.reset(); }
   LeaseId lease() const;
 

@@ -8,7 +8,7 @@
 
 namespace conclave::session {
 
-// Parts of keys, between "/", for recipes whose keys contain what users have named.
+// Helpers for recipes that put user-supplied names into the "/"-separated parts of a key.
 
 // Percent-encodes the bytes that separate the parts of a key: / + %.
 std::string encode_part(std::string_view text);

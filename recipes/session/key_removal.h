@@ -20,12 +20,14 @@ struct Removed {
 
 using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
 
-// The machine that removes one key of a claim: tries until the store acknowledges it. If a request
-// that creates the key may still be under way, it then watches the key and removes it whenever it
-// appears again. It ends with done(), or with the session, whose lease takes the key along.
+// Deletes one key of a claim, and retries until the store acknowledges the deletion. If a request
+// that creates the key may still be in flight, the machine then watches the key and deletes it
+// whenever it reappears. It runs until done() is true or the session ends; the store deletes the
+// session's keys with its lease.
 //
-// Repeating a removal does no harm: it compares the create revision. Where that is not known, no
-// compare is needed, since the key's nonce makes every generation of the key ours.
+// Retries are safe because the transaction compares the create revision. If that revision is
+// unknown or the key may reappear, it checks only that the key exists: the key contains our nonce,
+// so it cannot be another client's.
 class KeyRemoval {
  public:
   explicit KeyRemoval(RemoveKey what) : what_(std::move(what)) {}

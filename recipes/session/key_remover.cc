@@ -18,7 +18,7 @@ void KeyRemover::start() {
 
 void KeyRemover::after_actions() {
   if (removal_.done()) done_();
-  // Last, because the call may end the session.
+  // Call `removed_` last, because the callback may end the session.
   if (found_ && removed_) std::exchange(removed_, nullptr)(*found_);
 }
 

@@ -8,11 +8,13 @@
 
 namespace conclave::session {
 
-// Runs a KeyRemoval for a session.
+// Deletes one key for a session or a claim. The KeyRemoval machine decides when to send and retry
+// the request; this class runs that machine against the store.
 class KeyRemover final : public machine::Driver<KeyRemover> {
  public:
-  // `removed` (may be empty) is called once, when the store has acknowledged the removal; `done`
-  // when nothing is left to do, which may be later.
+  // The remover calls `removed` (may be empty) once, when the store acknowledges the deletion; see
+  // Removed for `found`. It calls `done` when the key cannot reappear. If `what.uncertain` is set,
+  // it never calls `done`: it keeps watching for the key until it is stopped.
   KeyRemover(Store& store, RemoveKey what, std::function<void(bool found)> removed,
              std::function<void()> done);
 
@@ -28,7 +30,7 @@ class KeyRemover final : public machine::Driver<KeyRemover> {
   KeyRemoval removal_;
   std::function<void(bool found)> removed_;
   std::function<void()> done_;
-  std::optional<bool> found_;  // from the acknowledgement on
+  std::optional<bool> found_;  // set when the store acknowledges the deletion
 };
 
 }  // namespace conclave::session

@@ -22,7 +22,8 @@ struct PlantedBugs {
   bool forget_strays = false;
   // A waiter waits for keys without a lease, which no client's death removes.
   bool wait_for_strays = false;
-  // A turn is taken beside a former holder's key without its lease, under which that one may write.
+  // A contender takes the turn without deleting a former holder's key that has lost its lease, so
+  // the former holder's guard still holds.
   bool pass_over_debris = false;
   // Validity counts from the receipt of a renewal's answer, not from the sending of the renewal.
   bool validity_from_receipt = false;

@@ -29,20 +29,20 @@ struct HolderInfo {
   std::string label;
   std::string host;
   std::int64_t pid = 0;
-  // When it began to wait, in milliseconds since 1970 by its own wall clock. Only people should go
-  // by it: clocks differ.
+  // When the contender began to wait, in milliseconds since 1970 by its own wall clock. Use it for
+  // display only, because clocks differ.
   std::int64_t since_ms = 0;
 
   std::string encode() const;
   // nullopt: the value has another form, so another client has written it.
   static std::optional<HolderInfo> decode(std::string_view value);
-  // Describes this process and begins now.
+  // Describes this process, with `since_ms` set to the current time.
   static HolderInfo of_this_process(std::string label);
 };
 
 // One key in the queue of a name.
 struct Contender {
-  int position = 1;  // 1: it holds
+  int position = 1;  // 1: the holder
   std::string key;
   std::string value;  // as it stands in the store
   Fence fence;
@@ -50,7 +50,7 @@ struct Contender {
   LeaseId lease = 0;
   bool ours = false;  // made by this library; else by etcdctl, Go's concurrency, v3lock …
   std::optional<HolderInfo> info;  // nullopt: its value has another form
-  // The time since it began to wait, by its wall clock and ours; never below 0. nullopt: not known.
+  // Our wall clock minus the contender's `since_ms`; never below 0. nullopt: unknown.
   std::optional<std::chrono::milliseconds> age;
 };
 
@@ -76,9 +76,9 @@ struct WaitStatus {
 struct AcquireOptions {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // Called on the waiting thread: as soon as somebody else comes first, whenever the one just
-  // before us changes, and every `status_interval`. Each call costs one read of the queue. It may
-  // be slow, but acquire() returns only after it. It must not throw.
+  // acquire() calls this on the waiting thread when it finds another contender ahead, whenever our
+  // predecessor changes, and every `status_interval`. Each call costs one read of the queue. The
+  // callback may be slow, but acquire() waits for it to return. It must not throw.
   std::function<void(const WaitStatus&)> on_wait{};
   std::chrono::milliseconds status_interval{5000};
 };

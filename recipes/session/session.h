@@ -18,30 +18,30 @@ class SessionCore;
 
 enum class SessionState : std::uint8_t {
   safe,      // a renewal sent within the last half of the TTL was acknowledged
-  jeopardy,  // none was: finish what must not be interrupted
-  lost,      // for good
+  jeopardy,  // no such renewal: finish any work that must not be interrupted
+  lost,      // permanently
 };
 
 struct SessionOptions {
-  // The store ends the lease after this long without a renewal, so others wait that long when this
-  // process dies. In whole seconds, at least 1; etcd raises less than 2 s to 2 s. No session is
-  // lost while the store is away for half of the TTL (with a TTL below 5 s a little less, since
-  // connecting again takes time).
+  // The store expires the lease after this long without a renewal, so others wait that long when
+  // this process dies. In whole seconds, at least 1; etcd grants at least 2 s. A session survives a
+  // store outage of half the TTL (a little less if the TTL is below 5 s, since reconnecting takes
+  // time).
   std::chrono::seconds ttl{10};
-  // The time between renewals. The shorter it is, the longer the store may be away: with a tenth of
-  // the TTL for seven tenths of it, at the price of three times as many renewals. 0: a third of the
-  // TTL, which is also the longest.
+  // The time between renewals. 0 selects the maximum, a third of the TTL. With a shorter interval
+  // the session survives longer outages: at a tenth of the TTL it survives seven tenths of the TTL,
+  // but sends three times as many renewals.
   std::chrono::milliseconds renew_interval{0};
-  // valid_until() is earlier by this than the end of the lease. It must be longer than the time by
-  // which this machine's clock and the store's can drift apart within one TTL. 0: a tenth of the
-  // TTL, at least 200 ms. Half of the TTL at most.
+  // The session becomes invalid this long before its lease expires. The margin must exceed the
+  // drift between this machine's clock and the store's within one TTL, and may be half the TTL at
+  // most. 0: a tenth of the TTL, at least 200 ms.
   std::chrono::milliseconds margin{0};
   std::chrono::milliseconds open_timeout{5000};
   std::chrono::milliseconds close_timeout{2000};
 };
 
-// A lease that is renewed for as long as this process lives. Locks and elections hang on one, and
-// end with it.
+// A lease that the library renews for as long as this process lives. Locks and elections belong to
+// a session, and end with it.
 //
 // Caveats. valid() goes by this machine's clock. It turns false before the store may end the lease,
 // as long as the clocks drift apart by less than the margin. It does not know of an operator who
@@ -49,8 +49,8 @@ struct SessionOptions {
 // Fence or a Guard keeps it from doing harm. etcd up to 3.5 can acknowledge a renewal on a leader
 // that has been deposed, so with it valid() is a good guess and no more.
 //
-// The session is lost, too, when another cluster answers than the one that gave the lease, from a
-// backup perhaps: locks that were held here may be somebody else's there.
+// The session is also lost when a response comes from a cluster that did not grant the lease, such
+// as one restored from a backup: another client may hold our locks there.
 //
 // It takes a lease with an id of its own choice and renews it every third of the TTL, more often
 // while answers are missing. It is valid until the sending time of the last acknowledged renewal
@@ -89,9 +89,9 @@ class Session {
   // Fires once, when the session is lost or closed.
   std::stop_token lost() const;
 
-  // Revokes the lease. Everything that hangs on the session ends at once, first here, then in the
-  // store. Waits close_timeout at most. A second call does nothing and succeeds. After an error the
-  // session is closed all the same, and the lease expires by itself within its TTL.
+  // Revokes the lease. Everything that depends on the session ends at once, first in this process,
+  // then in the store. Waits close_timeout at most. A second call does nothing and succeeds. Even
+  // after an error the session is closed, and the lease expires within its TTL.
   Result<void> close();
 
   // For the handles of recipes.

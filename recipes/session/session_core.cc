@@ -41,7 +41,7 @@ void SessionCore::before_answer() {
   machine_.on_cluster(executor().now(), store().cluster_id());
 }
 
-// Other threads must see the new state before anybody is told of it.
+// Publish the new state to other threads before any callback reports it.
 void SessionCore::before_actions() {
   lease_ = machine_.lease();
   jeopardy_at_ns_ = machine_.jeopardy_at().time_since_epoch().count();
@@ -68,7 +68,7 @@ void SessionCore::report(const Closed& closed) {
 
 void SessionCore::end(const Error& reason) {
   ended_ = true;
-  // The keys go with the lease, and no delayed request can attach one to it any more.
+  // The store deletes the keys with the lease, and then rejects delayed requests that use it.
   for (const auto& [id, remover] : removers_) remover->stop();
   removers_.clear();
   for (const auto& member : std::exchange(members_, {})) member->on_session_lost(reason);

@@ -20,7 +20,7 @@
 
 namespace conclave::session {
 
-// Errors: those of Session::open() about its options.
+// Errors: those that Session::open() returns for invalid options.
 Result<SessionConfig> config_of(const SessionOptions& options);
 
 // Something that cannot go on without its session.
@@ -47,12 +47,12 @@ class SessionCore : public machine::Driver<SessionCore> {
 
   void open(Done done);
   void close(Error reason, Done done);
-  // Ends the session if another cluster has answered than the one that gave the lease. Members ask
-  // for this before they conclude anything from an answer: keys that are missing there prove
+  // Ends the session if the last response came from a cluster that did not grant the lease. Members
+  // call this before they act on a response, because a key missing from another cluster proves
   // nothing.
   void check_cluster();
-  // Removes the key for as long as the session lives. `removed` (may be empty) is called once, when
-  // the store has acknowledged it, or never if the session ends first.
+  // Removes the key, and retries for as long as the session lives. Calls `removed` (may be empty)
+  // once, when the store acknowledges the removal, or never if the session ends first.
   void remove_key(RemoveKey what, std::function<void(bool found)> removed);
   std::uint64_t draw_nonce() { return random_.next(); }
   Moment moment() const {

@@ -57,7 +57,7 @@ void SessionMachine::send_grant(Instant now) {
 
 void SessionMachine::send_renew(Instant now) {
   const Duration ttl = granted_ttl_ > 0s ? granted_ttl_ : config_.ttl;
-  // Several may be under way; validity counts from the newest that is answered.
+  // Several renewals may be in flight; validity counts from the newest acknowledged one.
   actions_.emplace_back(SendRenew{lease_, now + ttl});
   next_send_ = now + ttl / 12;
 }

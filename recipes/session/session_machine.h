@@ -24,8 +24,8 @@ struct SessionConfig {
   bool leave_lost_lease = false;
 };
 
-// The margin of a session whose SessionOptions name none: a tenth of the TTL, at least 200 ms. No
-// working clock is off by a tenth; the 200 ms are for the coarse timers of some stores.
+// The default for SessionOptions::margin: a tenth of the TTL, at least 200 ms. No working clock
+// drifts by a tenth; the 200 ms allow for the coarse timers of some stores.
 Duration default_margin(Duration ttl);
 
 using machine::SendGrant;
@@ -69,8 +69,8 @@ class SessionMachine {
   SessionMachine(SessionConfig config, Random random);
 
   void open(Instant now);
-  // Gives up a session that is opening. Of an open one it reports Lost at once, and then revokes
-  // the lease.
+  // Cancels a session that is still opening. If the session is open, the machine reports Lost at
+  // once and then revokes the lease.
   void close(Instant now, Error reason);
 
   // To be called before each answer, with the id of the cluster that gave it; 0: not known.

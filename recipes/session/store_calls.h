@@ -8,7 +8,7 @@
 
 namespace conclave::session {
 
-// Blocking calls on a store, `timeout` at most, for what users and operators do outside a claim.
+// Store calls for use outside a claim. Each blocks for `timeout` at most.
 // Errors: as in store.h.
 Result<GetResult> read(Store& store, Get get, Duration timeout = std::chrono::seconds(5));
 Result<TxnResult> commit(Store& store, Txn txn, Duration timeout = std::chrono::seconds(5));

@@ -49,8 +49,8 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
       const Result<QueueState> state = read_queue_state(turn->store(), name);
       if (!state) return;
       const WaitStatus status = status_of(*state, turn->key(), waited);
-      // The read may show this contender first before its machine knows. Report only a position
-      // that still waits.
+      // The read may show this contender as the holder before its machine knows. Call on_wait only
+      // if the contender is still behind another.
       if (status.position > 1) options.on_wait(status);
     };
   }

@@ -24,7 +24,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
 Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& session,
                                         TurnConfig config);
 
-// Makes a QueueState of a read of the whole queue by create revision. Ages are by the wall clock.
+// Builds a QueueState from the queue's keys, sorted by create revision. Ages use the wall clock.
 QueueState queue_state(const std::string& name, const GetResult& read);
 
 // Reads the whole queue in one linearizable read. Blocks, `timeout` at most.

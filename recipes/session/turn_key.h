@@ -18,8 +18,8 @@ namespace conclave::session {
 //                                             a contender that waited for it would wait for ever
 //   <name>/<…>/<…>                            no contender here, but in the queue of another name
 //
-// Each acquisition draws a new nonce, so no key is used twice. If a key that was removed appears
-// again, a delayed request has created it, and it can be removed without a question.
+// Each acquisition draws a new nonce, so no key is used twice. If a removed key reappears, a
+// delayed request has created it, and it is always safe to remove again.
 
 inline std::string queue_prefix(std::string_view name) {
   return std::string(name) + "/";

@@ -41,7 +41,7 @@ void TurnMachine::send(Instant now, Txn txn) {
   actions_.emplace_back(SendTxn{request_, std::move(txn), now + kRequestTimeout});
 }
 
-// It asks for values too: a server may leave out the leases where only keys are asked for.
+// The read fetches values too, because a server may omit leases from a keys-only response.
 Get TurnMachine::read_predecessor(std::int64_t below) const {
   Get get = read_queue(config_.name, SortOrder::descending, page_size_);
   get.max_create_revision = below;
@@ -56,7 +56,8 @@ void TurnMachine::send_enter(Instant now) {
   if (plain_entry_) {
     txn.compares.push_back(created_at(key_, 0));
   } else {
-    // Holds if no key below the name has a lease; one of an earlier attempt of ours counts too.
+    // The compare holds if no key below the name has a lease, not even one from our earlier
+    // attempt.
     Compare free;
     free.key = prefix_;
     free.range_end = prefix_end(prefix_);
@@ -143,7 +144,7 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
     if (uncertain_) remove_own_key();
     return end({Errc::would_block, config_.name + " is taken"});
   }
-  // There are only keys of deeper names. They are no contenders, but the compare cannot tell.
+  // Only keys of nested names exist. They are not contenders, but they make the compare fail.
   plain_entry_ = true;
   send_enter(moment.now);
 }
@@ -274,8 +275,8 @@ void TurnMachine::taken_away(Moment moment, const Error& gone) {
     actions_.emplace_back(ClaimLost{gone});
     return;
   }
-  // The lease has expired and taken the key. After a pause of this process that news can come
-  // before the session itself notices.
+  // The lease expired and the store deleted the key. If this process was paused, the machine may
+  // see the deletion before the session notices the expiry.
   if (!moment.session_valid()) {
     return end({Errc::session_lost, "the session ran out while waiting"});
   }
@@ -292,7 +293,7 @@ void TurnMachine::on_session_lost(const Error& reason) {
     return;
   }
   if (underway()) return end(error);
-  // The lease takes the keys along.
+  // The store deletes the keys when the lease ends.
   phase_ = Phase::ended;
 }
 

@@ -23,7 +23,7 @@ struct TurnConfig {
   Instant deadline = Instant::max();  // of the wait
 };
 
-// The machine of one contender in a queue, which is the queue of locks and elections.
+// The state machine of one contender in the queue of a lock or an election.
 //
 // The queue is the keys directly below "<name>/" in the order of their create revisions; the lowest
 // has the turn. etcd's concurrency package uses the same queue, so its users wait in line with
@@ -93,9 +93,9 @@ class TurnMachine final : public ClaimMachine {
   Error last_error_{Errc::unavailable, "no answer from the store"};
   std::int64_t create_revision_ = 0;  // of our key; 0: not known to exist
   bool watching_own_ = false;
-  // Keys of deeper names may stand between us and the predecessor, so a read asks for several.
+  // Keys of nested names may sort between ours and the predecessor's, so a read fetches several.
   std::int64_t page_size_ = 4;
-  std::uint64_t request_ = 0;  // the last one made
+  std::uint64_t request_ = 0;  // the id of the latest request
   bool pending_ = false;       // its answer has not come yet
   Instant retry_at_ = Instant::max();
   Backoff backoff_;

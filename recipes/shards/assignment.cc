@@ -10,7 +10,7 @@
 namespace conclave::shards {
 namespace {
 
-// Must stay as it is: members of different versions have to agree.
+// Do not change this hash: members that run different versions must compute the same ranks.
 std::uint64_t rank_of(std::string_view name, std::uint64_t shard) {
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;

@@ -6,10 +6,9 @@
 
 namespace conclave::shards {
 
-// Returns for each shard the member that should have it, as the index of its name. Every member
-// computes the same from the same names. When a member comes or goes, few other shards move than
-// its own, and nobody has more than a quarter above its share, rounded up. Without names the result
-// is empty.
+// Returns each shard's intended owner as an index into `names`, or nothing if `names` is empty.
+// Every member computes the same result from the same names. When a member joins or leaves, few
+// shards other than its own move. No member gets more than 1.25 times an even share, rounded up.
 //
 // Each shard ranks the members by a hash of both (rendezvous hashing, Thaler and Ravishankar 1998),
 // and goes to the first one that has room (Mirrokni, Thorup and Zadimoghaddam 2018).

@@ -25,8 +25,8 @@ struct ShardOptions {
   std::int64_t shards = 64;
   // Names this member, the same after a restart, so that it gets the same shards again.
   std::string name{};
-  // How long a member has to be there before it gets shards. So one that dies again and again moves
-  // no shards, and of several that start together the first does not get everything.
+  // A new member gets shards only after this delay. So a member in a crash loop moves no shards,
+  // and when several start together the first does not get them all.
   std::chrono::milliseconds join_delay{3000};
 };
 
@@ -41,17 +41,17 @@ struct OwnedShard {
 
 // One member of a group whose members share work: each shard of it belongs to one of them.
 //
-// Promises: no shard has two owners, also while members come, go, die and pause; a shard goes to
-// the next owner only when the former one has given it back, or when its session has ended. Every
-// member has its share and a quarter more at most. When a member comes or goes, few shards move but
-// its own.
+// Promises: no shard has two owners, even while members join, leave, die or pause. A shard moves
+// only after its owner has given it back or the owner's session has ended. No member is assigned
+// more than 1.25 times an even share, rounded up. When a member joins or leaves, few shards other
+// than its own move.
 //
-// Caveat: as with a Mutex, a process that is paused for longer than its session's TTL works on
-// beside the next owner. Only writes under guard() or txn() are kept from it. And if a member does
-// not give a shard back, the next owner waits for it.
+// Caveat: as with a Mutex, a process paused for longer than its session's TTL keeps working after
+// the next owner has started. The store rejects its writes only if they use guard() or txn(). Also,
+// if a member does not give a shard back, the next owner keeps waiting.
 //
-// Threads: any. Lifetime: the Session's Client must outlive it. When the session is lost, all
-// shards are: open a new one, and join again.
+// Threads: any. Lifetime: the Session's Client must outlive it. A member that loses its session
+// loses all its shards: open a new session and join again.
 //
 //   Result<ShardMember> member = ShardMember::join(session, "mail", {.name = "web-3"});
 //   if (!member) return member.error();
@@ -81,10 +81,9 @@ class ShardMember {
 
   // By number. Empty once the session is lost.
   std::vector<OwnedShard> shards() const;
-  // Blocks until the shards are others than `seen`, in any respect, and returns them. Errors:
-  // cancelled: `stop` was requested; timed_out; session_lost; mismatch: the other members divide
-  // the work into another number of shards; not_held: this member has left. After the last three it
-  // has none.
+  // Blocks until this member's shards differ from `seen` in any field, and returns them. Errors:
+  // cancelled: `stop` was requested; timed_out; session_lost; mismatch: the other members use a
+  // different shard count; not_held: this member has left. After the last three it owns no shards.
   Result<std::vector<OwnedShard>> next(const std::vector<OwnedShard>& seen,
                                        std::stop_token stop = {},
                                        std::optional<Instant> deadline = {}) const;

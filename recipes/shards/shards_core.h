@@ -13,7 +13,7 @@
 
 namespace conclave::shards {
 
-// Runs a ShardsMachine on a session, and has its shards for any thread.
+// Runs a ShardsMachine on a session, and lets any thread read the member's shards.
 //
 // Threads: the first group of methods from the executor's tasks only, the second from any thread
 // (next() and wait_out() from any but the executor's).

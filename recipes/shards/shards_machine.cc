@@ -16,9 +16,9 @@ namespace {
 
 constexpr std::string_view kMembers = "member/";
 constexpr std::string_view kShards = "shard/";
-// The changes are transactions nested in one, for which etcd allows 128 operations.
+// Each change is a nested transaction, and etcd limits the outer one to 128 operations.
 constexpr std::size_t kChangesMax = 40;
-// A transaction that had no effect is tried again after this time without news.
+// The machine retries a transaction that had no effect if the mirror is unchanged for this long.
 constexpr Duration kPatience = std::chrono::milliseconds(500);
 
 machine::MirrorOptions whole(const std::string& prefix) {
@@ -107,8 +107,8 @@ void ShardsMachine::take(Instant, const machine::MirrorFailed& failed) {
   actions_.emplace_back(OutOfGroup{.refused = failed.error});
 }
 
-// `kv` is nullptr: the key is gone. A shard whose key cannot be read belongs to no member, but is
-// not free either: the key may be that of a later version.
+// `kv` is nullptr if the key was deleted. A shard with an unreadable value belongs to no member,
+// but is not free either: a newer version of this library may have written it.
 void ShardsMachine::learn(const std::string& key, const KeyValue* kv) {
   const std::string_view name = std::string_view(key).substr(prefix_.size());
   const auto fields = kv == nullptr ? std::nullopt : session::Fields::decode(kv->value);

@@ -33,8 +33,8 @@ struct ShardsConfig {
 struct Owned {
   std::vector<OwnedShard> shards{};
 };
-// The member has left, or cannot be one, and has no shard. A request that makes its key may still
-// be under way.
+// The member has left or cannot join, and owns no shards. A request that creates its key may still
+// be in flight.
 struct OutOfGroup {
   std::optional<Error> refused{};
 };
@@ -45,10 +45,10 @@ using ShardsAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Owned
 //   +shards/<group>/member/<id>      name, shards, and ready=1 once it counts
 //   +shards/<group>/shard/<number>   member: the id of its owner
 //
-// A key is there once, so a shard has one owner at most. Its create revision is the owner's fence.
-// The machine mirrors the keys, computes who should have each shard, and then only compares what is
-// with what should be. It takes a shard that nobody has, and gives one back when its user has
-// stopped working on it. Each write has a condition, so that one that comes late does nothing.
+// Each shard has a single key, and so at most one owner. The key's create revision is the owner's
+// fence. The machine mirrors the keys, computes the desired assignment, and reconciles the two. It
+// takes a shard that has no owner, and gives one back when the user has stopped working on it.
+// Every write is conditional, so a delayed write has no effect.
 class ShardsMachine {
  public:
   explicit ShardsMachine(ShardsConfig config);
@@ -81,8 +81,8 @@ class ShardsMachine {
   struct Owner {
     std::string member;
     std::int64_t create_revision = 0;
-    // At which a key without a lease was written; else 0. Such a key is no member's, and nobody
-    // else would ever remove it.
+    // The key's mod revision if it has no lease, else 0. Such a key belongs to no member and never
+    // expires, so the machine has to delete it.
     std::int64_t stray_revision = 0;
   };
   struct Mine {
@@ -114,7 +114,7 @@ class ShardsMachine {
   bool loaded_ = false;
   bool leaving_ = false;
   bool out_ = false;
-  std::int64_t revision_ = 0;                   // of what follows
+  std::int64_t revision_ = 0;                   // the revision of the maps below
   std::map<std::string, Member> members_;       // by id
   std::map<std::int64_t, Owner> owners_;        // by shard
   std::map<std::int64_t, std::string> wanted_;  // the ids of those who should have the shards
@@ -124,8 +124,8 @@ class ShardsMachine {
   Instant ready_at_ = Instant::max();
   bool asking_ = false;
   std::uint64_t request_ = 0;
-  // The mirror shows the effect of a transaction at this revision. Until then there is nothing new
-  // to do.
+  // The machine waits for the mirror to reach this revision, which includes the last transaction,
+  // before it acts again.
   std::int64_t done_at_ = 0;
   Instant wait_until_ = Instant::min();
   machine::Backoff backoff_;

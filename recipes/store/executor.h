@@ -33,8 +33,8 @@ class Executor {
   // Does nothing if the timer has run already or is 0.
   virtual void cancel(TimerId timer) = 0;
 
-  // False in a child that was forked from the process in which tasks run: none runs in the child,
-  // so a call that waited for one would never return.
+  // Returns false in a forked child. The executor runs no tasks there, so a call that waited for
+  // one would never return.
   virtual bool runs_here() const { return true; }
 };
 

@@ -99,8 +99,8 @@ class Store {
   virtual void compact(std::int64_t revision, bool physical, Instant deadline,
                        Done<std::int64_t> done) = 0;
 
-  // `id` 0: the server chooses one. With an id of one's own a grant whose answer was lost can be
-  // recognized: the server refuses to grant the same id again.
+  // If `id` is 0, the server chooses one. A caller that chooses the id can tell whether a grant
+  // succeeded after losing the response: the server refuses to grant the same id twice.
   virtual void grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) = 0;
   virtual void revoke(LeaseId id, Instant deadline, Done<void> done) = 0;
   // Renews the lease once. Errc::not_found: the lease has expired or was revoked.
