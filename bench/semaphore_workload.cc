@@ -13,8 +13,8 @@
 namespace conclave::bench {
 namespace {
 
-constexpr std::chrono::minutes kPhaseLimit(5);
-constexpr std::chrono::minutes kTtl(1);
+constexpr std::chrono::minutes kQueueLimit(5);
+constexpr std::chrono::minutes kContenderTtl(1);
 constexpr char kName[] = "bench";
 
 // Processes that take a permit, give it back at once, and queue again.
@@ -60,10 +60,10 @@ class Contenders {
           client_(std::move(client)),
           session_(std::make_shared<session::SessionCore>(
               client_->store(),
-              session::SessionConfig{.ttl = kTtl,
-                                     .margin = session::default_margin(kTtl),
-                                     .open_timeout = kPhaseLimit,
-                                     .close_timeout = kPhaseLimit},
+              session::SessionConfig{.ttl = kContenderTtl,
+                                     .margin = session::default_margin(kContenderTtl),
+                                     .open_timeout = kQueueLimit,
+                                     .close_timeout = kQueueLimit},
               seed)) {}
 
     void open() {
@@ -101,7 +101,7 @@ class Contenders {
       }
       if (!granted) return permit_.reset();
       ++all_.granted_;
-      permit_->release(client_->store().executor().now() + kPhaseLimit,
+      permit_->release(client_->store().executor().now() + kQueueLimit,
                        [this](const Result<void>& released) {
                          if (!released) return all_.fail(released.error());
                          ask();
@@ -119,7 +119,7 @@ class Contenders {
     if (error_.empty()) error_ = error.message;
   }
   Result<void> run_until(const std::string& what, const std::function<bool()>& done) {
-    const bool ended = rig_.loop().run([&] { return done() || is_failed(); }, kPhaseLimit);
+    const bool ended = rig_.loop().run([&] { return done() || is_failed(); }, kQueueLimit);
     if (is_failed()) return failure("W16: " + what + ": " + error_);
     if (!ended) return failure("W16: " + what + " takes longer than 5 minutes");
     return {};

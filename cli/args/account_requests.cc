@@ -8,7 +8,7 @@
 namespace conclave::cli {
 namespace {
 
-Error invalid(std::string message) {
+Error invalid_account(std::string message) {
   return {Errc::invalid_argument, std::move(message)};
 }
 
@@ -16,12 +16,12 @@ Error invalid(std::string message) {
 Result<KeyRange> range_of(const Arguments& arguments, std::span<const std::string> operands) {
   const bool prefix = arguments.is_set("prefix");
   const bool from_key = arguments.is_set("from-key");
-  if (prefix && from_key) return invalid("--prefix and --from-key exclude each other");
+  if (prefix && from_key) return invalid_account("--prefix and --from-key exclude each other");
   const std::string& key = operands[0];
   const std::string everything(1, '\0');
   if (operands.size() > 1) {
     if (prefix || from_key) {
-      return invalid("RANGE_END and --prefix or --from-key exclude each other");
+      return invalid_account("RANGE_END and --prefix or --from-key exclude each other");
     }
     return KeyRange{key, operands[1]};
   }
@@ -49,7 +49,7 @@ Result<etcdserverpb::AuthRoleGrantPermissionRequest> grant_permission_request(
   } else if (operands[1] == "readwrite") {
     permission.set_permtype(authpb::Permission::READWRITE);
   } else {
-    return invalid("TYPE is read, write or readwrite, not \"" + operands[1] + "\"");
+    return invalid_account("TYPE is read, write or readwrite, not \"" + operands[1] + "\"");
   }
   return request;
 }

@@ -121,7 +121,7 @@ std::string waiter_json(const PermitWaiter& waiter) {
   return out.text();
 }
 
-std::string run_json(const UnfinishedRun& run) {
+std::string unfinished_json(const UnfinishedRun& run) {
   return JsonObject().add("id", run.id).add("reason", run.reason).add(run.info).text();
 }
 
@@ -198,7 +198,7 @@ std::string semaphore_json(const std::string& name, const SemaphoreState& state)
   out.add("failures", state.failures);
   out.add_json("holders", json_list(state.holders, holder_json));
   out.add_json("queue", json_list(state.queue, waiter_json));
-  out.add_json("unfinished", json_list(state.unfinished, run_json));
+  out.add_json("unfinished", json_list(state.unfinished, unfinished_json));
   return out.text() + "\n";
 }
 

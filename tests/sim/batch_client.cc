@@ -8,8 +8,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr char kPrefixEnd[] = "batch0";
-constexpr int kKeys = 6;
+constexpr char kBatchPrefixEnd[] = "batch0";
+constexpr int kBatchKeys = 6;
 constexpr int kPutsAtOnce = 3;
 constexpr std::int64_t kFirstLease = 900'000;
 constexpr Duration kPatience = 3s;
@@ -41,7 +41,7 @@ void BatchClient::change_several() {
   request.add_success()->mutable_request_delete_range()->set_key(key_of(count_ + kPutsAtOnce));
   etcdserverpb::RangeRequest& range = *request.add_success()->mutable_request_range();
   range.set_key(kPrefix);
-  range.set_range_end(kPrefixEnd);
+  range.set_range_end(kBatchPrefixEnd);
   network_.call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
       cluster_.any_node(), std::move(request), kPatience, [this](const auto& reply) {
         if (reply.ok) check_range(reply.response);
@@ -51,7 +51,7 @@ void BatchClient::change_several() {
 void BatchClient::check_range(const etcdserverpb::TxnResponse& response) const {
   const std::int64_t revision = response.header().revision();
   const auto& kvs = response.responses().rbegin()->response_range().kvs();
-  const auto expected = cluster_.ledger().range(kPrefix, kPrefixEnd, revision);
+  const auto expected = cluster_.ledger().range(kPrefix, kBatchPrefixEnd, revision);
   bool same = static_cast<std::size_t>(kvs.size()) == expected.size();
   for (int i = 0; same && i < kvs.size(); ++i) {
     same = kvs[i].SerializeAsString() == expected[static_cast<std::size_t>(i)]->SerializeAsString();
@@ -93,7 +93,7 @@ void BatchClient::check_kept() const {
 }
 
 std::string BatchClient::key_of(int number) const {
-  return kPrefix + std::to_string(number % kKeys);
+  return kPrefix + std::to_string(number % kBatchKeys);
 }
 
 std::string BatchClient::new_value() {

@@ -8,31 +8,31 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr Instant kStart{std::chrono::hours(5)};
+constexpr Instant kClockStart{std::chrono::hours(5)};
 
 TEST(ClusterClock, StandsStillWhileNobodyLeads) {
   ClusterClock clock(seconds(1));
   clock.observe(5000);
-  clock.advance(kStart);
-  clock.advance(kStart + seconds(9));
+  clock.advance(kClockStart);
+  clock.advance(kClockStart + seconds(9));
   EXPECT_EQ(clock.now_ms(), 5000);
 }
 
 TEST(ClusterClock, GoesOnFromTheLastStampByTheTimeLed) {
   ClusterClock clock(seconds(1));
-  clock.start_leading(5000, kStart);
-  clock.advance(kStart + milliseconds(250));
-  clock.advance(kStart + milliseconds(500));
+  clock.start_leading(5000, kClockStart);
+  clock.advance(kClockStart + milliseconds(250));
+  clock.advance(kClockStart + milliseconds(500));
   EXPECT_EQ(clock.now_ms(), 5500);
   clock.stop_leading();
-  clock.advance(kStart + seconds(60));
+  clock.advance(kClockStart + seconds(60));
   EXPECT_EQ(clock.now_ms(), 5500);
 }
 
 TEST(ClusterClock, CountsNoMoreOfAStallThanItsLimit) {
   ClusterClock clock(seconds(1));
-  clock.start_leading(0, kStart);
-  clock.advance(kStart + seconds(30));
+  clock.start_leading(0, kClockStart);
+  clock.advance(kClockStart + seconds(30));
   EXPECT_EQ(clock.now_ms(), 1000);
 }
 
@@ -40,8 +40,8 @@ TEST(ClusterClock, NeverRunsBackwards) {
   ClusterClock clock(seconds(1));
   clock.observe(5000);
   clock.observe(4000);
-  clock.start_leading(5000, kStart);
-  clock.advance(kStart - seconds(1));
+  clock.start_leading(5000, kClockStart);
+  clock.advance(kClockStart - seconds(1));
   EXPECT_EQ(clock.now_ms(), 5000);
 }
 
@@ -49,11 +49,11 @@ TEST(ClusterClock, NeverRunsBackwards) {
 // not lose the difference.
 TEST(ClusterClock, ForgetsTimeThatWasNeverLogged) {
   ClusterClock clock(seconds(1));
-  clock.start_leading(0, kStart);
-  for (int tick = 1; tick <= 40; ++tick) clock.advance(kStart + tick * milliseconds(100));
+  clock.start_leading(0, kClockStart);
+  for (int tick = 1; tick <= 40; ++tick) clock.advance(kClockStart + tick * milliseconds(100));
   clock.stop_leading();
   clock.observe(1000);
-  clock.start_leading(1000, kStart + seconds(5));
+  clock.start_leading(1000, kClockStart + seconds(5));
   EXPECT_EQ(clock.now_ms(), 1000);
 }
 
