@@ -47,7 +47,7 @@ Result<Client> Client::connect(ClientOptions options) {
       options.request_timeout <= options.request_timeout.zero()) {
     return Error{Errc::invalid_argument, "a timeout must be longer than zero"};
   }
-  if (!client::LoopExecutor::any_runs_here()) return not_here();
+  if (!client::LoopExecutor::any_runs_here()) return forked_child_error();
   ImplPointer impl(new Impl(std::move(options)));
   const ClientOptions& given = impl->options;
   auto channels = GrpcChannelFactory::create(
@@ -203,7 +203,7 @@ Watcher::~Watcher() {
 
 Result<WatchNotice> Watcher::next(const std::stop_token& stop,
                                   std::optional<std::chrono::milliseconds> timeout) {
-  if (!state_->loop->runs_here()) return not_here();
+  if (!state_->loop->runs_here()) return forked_child_error();
   return state_->notices.next(stop, timeout);
 }
 

@@ -27,7 +27,7 @@ struct Client::Impl {
   Result<T> await(const CallOptions& call, CallKind kind,
                   std::function<void(Instant deadline, Store::Done<T> done)> start) {
     CONCLAVE_CHECK(!loop.on_loop_thread(), "a blocking call from a task of the client's own loop");
-    if (!loop.runs_here()) return not_here();
+    if (!loop.runs_here()) return forked_child_error();
     // Without this check the loop could send the request before the wait notices the stop.
     if (call.stop.stop_requested()) return Error{Errc::cancelled, "stopped before it was sent"};
     const Instant deadline = loop.now() + call.timeout.value_or(options.request_timeout);

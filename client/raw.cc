@@ -72,7 +72,7 @@ void RawStream::finish_sending() {
 
 Result<std::optional<std::string>> RawStream::next(
     const std::stop_token& stop, std::optional<std::chrono::milliseconds> timeout) {
-  if (!state_->loop->runs_here()) return not_here();
+  if (!state_->loop->runs_here()) return forked_child_error();
   Result<std::optional<std::string>> reply = state_->replies.next(stop, timeout);
   if (reply && *reply && state_->taken((*reply)->size())) {
     state_->loop->post([state = state_] {

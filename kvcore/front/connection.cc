@@ -17,7 +17,7 @@ constexpr std::chrono::seconds kAnswerPatience{5};
 constexpr double kResetBurst_s = 10;
 // A session frees its buffers after 20 idle checks (ten seconds). Clients that renew leases usually
 // send more often, so their sessions keep the buffers.
-constexpr int kLooksUntilRest = 20;
+constexpr int kIdleChecksMax = 20;
 // Connections with HTTP/2 begin with these bytes; no request of HTTP/1.1 does.
 constexpr std::string_view kHttp2Begins = "PRI ";
 
@@ -98,7 +98,7 @@ void Connection::look_after() {
 void Connection::rest_if_idle() {
   if (std::exchange(bytes_before_, bytes_) != bytes_) {
     idle_looks_ = 0;
-  } else if (++idle_looks_ == kLooksUntilRest && session_ != nullptr) {
+  } else if (++idle_looks_ == kIdleChecksMax && session_ != nullptr) {
     session_->rest();
   }
 }
@@ -124,7 +124,7 @@ void Connection::on_ready(std::uint32_t events) {
 void Connection::read_some() {
   const bool is_ahead = !held_.empty() || (session_ != nullptr && session_->is_full());
   if (is_ahead && !has_hung_up_) {
-    is_unread_ = true;
+    is_reading_paused_ = true;
     return;
   }
   static thread_local std::array<char, kReadBytes> buffer;
@@ -163,7 +163,7 @@ bool Connection::take(std::string_view bytes) {
 void Connection::flush() {
   is_to_be_flushed_ = false;
   if (is_over_ || finished_at_ != Time::max() || session_ == nullptr || !send(held_)) return;
-  if (std::exchange(is_unread_, false)) loop_.look_again(*this);
+  if (std::exchange(is_reading_paused_, false)) loop_.look_again(*this);
   static thread_local std::string out;
   out.clear();
   session_->write(out, kWriteBytes);

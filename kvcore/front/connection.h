@@ -83,7 +83,7 @@ class Connection final : public Pollable,
   RateLimit resets_;
   Time head_began_at_;                 // approximate; Time::max(): no head is being received
   std::string held_;                   // output that the socket has not taken yet
-  bool is_unread_ = false;             // reading is paused until output is sent
+  bool is_reading_paused_ = false;     // reading is paused until output is sent
   bool is_sent_away_ = false;          // asked to use another member
   bool has_hung_up_ = false;           // the client hung up; unread input may remain
   Time input_ended_at_ = Time::max();  // when the client finished sending; it may still read

@@ -85,7 +85,8 @@ void MetricsPage::on_end() {
         write_status(status, text);
         self->routes_.write_metrics(text);
         self->calls_->counts.write_metrics(text);
-        self->calls_->handler.measure([self, own = text.take()](const std::string& handlers) {
+        self->calls_->handler.collect_metrics([self,
+                                               own = text.take()](const std::string& handlers) {
           self->calls_->mailbox->run([self, text = own + handlers] { self->add_process(text); });
         });
       });

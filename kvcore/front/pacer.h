@@ -37,7 +37,7 @@ class Pacer {
   const Clock::duration response_cost_;
   std::vector<Work> waiting_;
   int waiting_responses_ = 0;
-  Time paid_at_{};  // streams wait until then; each response adds response_cost_
+  Time next_round_at_{};  // streams wait until then; each response adds response_cost_
 };
 
 }  // namespace conclave::front

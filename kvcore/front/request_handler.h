@@ -94,7 +94,7 @@ class RequestHandler {
   }
 
   // Writes the handler's metrics in the text format of Prometheus. `done` runs on any thread, once.
-  virtual void measure(std::function<void(std::string)> done) { done(""); }
+  virtual void collect_metrics(std::function<void(std::string)> done) { done(""); }
 
   virtual std::unique_ptr<WatchStream> open_watch(std::shared_ptr<WatchSink> sink) = 0;
 

@@ -48,19 +48,20 @@ class TlsCredentials final : public grpc::ServerCredentials {
   }
   grpc_ssl_certificate_config_reload_status fetch(grpc_ssl_server_certificate_config** config) {
     std::shared_ptr<const tls::Pem> pem = certificates_->current();
-    if (pem == given_) return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
-    given_ = std::move(pem);
-    const grpc_ssl_pem_key_cert_pair pair{given_->private_key.c_str(), given_->certificate.c_str()};
+    if (pem == loaded_) return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
+    loaded_ = std::move(pem);
+    const grpc_ssl_pem_key_cert_pair pair{loaded_->private_key.c_str(),
+                                          loaded_->certificate.c_str()};
     // gRPC requires a CA even without client authentication, so the server's own certificate stands
     // in if no CA is configured.
     const std::string& trusted =
-        given_->trusted_ca.empty() ? given_->certificate : given_->trusted_ca;
+        loaded_->trusted_ca.empty() ? loaded_->certificate : loaded_->trusted_ca;
     *config = grpc_ssl_server_certificate_config_create(trusted.c_str(), &pair, 1);
     return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
   }
 
   const std::unique_ptr<tls::Certificates> certificates_;
-  std::shared_ptr<const tls::Pem> given_;
+  std::shared_ptr<const tls::Pem> loaded_;
   grpc_server_credentials* credentials_ = nullptr;
 };
 

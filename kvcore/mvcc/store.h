@@ -128,7 +128,7 @@ class Store {
   // compaction, and so is the compact revision in its response.
   api::Reply<etcdserverpb::HashKVResponse> hash_kv(std::int64_t revision) const;
 
-  // Changes. If `is_answered` is false, no caller waits for the response, and the store does not
+  // Changes. If `needs_response` is false, no caller waits for the response, and the store does not
   // read the values that only the response would contain. The changes are the same.
   //
   // Refusals: lease_not_found; key_not_found (ignore_value or ignore_lease on an absent key).
@@ -137,7 +137,7 @@ class Store {
   // Deletes the keys of the range that exist. If there are none, that is no error and makes no
   // revision.
   api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> delete_range(
-      const etcdserverpb::DeleteRangeRequest& request, bool is_answered = true);
+      const etcdserverpb::DeleteRangeRequest& request, bool needs_response = true);
   // All compares, also nested ones, see the state before the transaction. Then the operations of
   // the chosen branches are checked, and only if none is refused are they carried out, each of
   // which sees the changes of those before it. Refusals: those of put(), and of range() for a range
@@ -145,7 +145,7 @@ class Store {
   // while everything else waits.
   api::Reply<Applied<etcdserverpb::TxnResponse>> txn(const etcdserverpb::TxnRequest& request,
                                                      const LeaseChecker& leases,
-                                                     bool is_answered = true);
+                                                     bool needs_response = true);
   // Deletes those of `keys` that exist, in the given order and in one revision. Revoking a lease
   // uses it.
   api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> delete_keys(

@@ -33,8 +33,8 @@ constexpr WalkBudget kComparesMax{.work = 2'000'000, .bytes = 128 << 20};
 // must make the same changes.
 class Store::Transaction {
  public:
-  explicit Transaction(Store& store, bool is_answered = true)
-      : store_(store), is_answered_(is_answered) {}
+  explicit Transaction(Store& store, bool needs_response = true)
+      : store_(store), needs_response_(needs_response) {}
 
   // The newest revision that an operation sees, and that its response names.
   std::int64_t visible_revision() const { return store_.current_ + (changes_ > 0 ? 1 : 0); }
@@ -55,11 +55,11 @@ class Store::Transaction {
   void write(mvccpb::Event event, const KeyVersion& version);
   bool range(const RangeRequest& request, RangeResponse& response);
   bool response_has_room() const {
-    return is_answered_ && response_bytes_ <= store_.response_bytes_max_;
+    return needs_response_ && response_bytes_ <= store_.response_bytes_max_;
   }
 
   Store& store_;
-  const bool is_answered_;
+  const bool needs_response_;
   std::uint64_t response_bytes_ = 0;  // above response_bytes_max_, the response is too large
   std::int64_t changes_ = 0;
   std::shared_ptr<RevisionEvents> events_;
@@ -211,8 +211,8 @@ api::Reply<Applied<PutResponse>> Store::put(const PutRequest& request, const Lea
 }
 
 api::Reply<Applied<DeleteRangeResponse>> Store::delete_range(const DeleteRangeRequest& request,
-                                                             bool is_answered) {
-  Transaction transaction(*this, is_answered);
+                                                             bool needs_response) {
+  Transaction transaction(*this, needs_response);
   return transaction.finish(transaction.delete_range(request));
 }
 
@@ -227,7 +227,7 @@ api::Reply<Applied<DeleteRangeResponse>> Store::delete_keys(std::span<const std:
 }
 
 api::Reply<Applied<TxnResponse>> Store::txn(const TxnRequest& request, const LeaseChecker& leases,
-                                            bool is_answered) {
+                                            bool needs_response) {
   BranchWalk compares(*this, request);
   WalkBudget budget = kComparesMax;
   const bool decided = compares.step(budget);
@@ -237,7 +237,7 @@ api::Reply<Applied<TxnResponse>> Store::txn(const TxnRequest& request, const Lea
   if (auto checked = check_operations(request, leases, branches); !checked) {
     return checked.error();
   }
-  Transaction transaction(*this, is_answered);
+  Transaction transaction(*this, needs_response);
   TxnResponse response;
   std::size_t next_branch = 0;
   if (!transaction.run(request, branches, next_branch, response)) return api::Refusal::corrupt;

@@ -48,7 +48,7 @@ bool answers_health(const Error& error, Response& response) {
 
 // Evicts cached responses that are older than the response the client is about to get.
 template <class Request>
-void note_told(const Request& request, std::int64_t revision, ReadCache& reads) {
+void invalidate_reads(const Request& request, std::int64_t revision, ReadCache& reads) {
   using namespace etcdserverpb;  // NOLINT: a list of this package's requests
   if constexpr (AnyOf<Request, RangeRequest, DeleteRangeRequest>) {
     reads.note(request.key(), request.range_end(), revision);
@@ -220,7 +220,7 @@ void Core::pass_on(const ApiCall& call, Done done) {
         const bool is_kept = is_pending(id);
         if (!is_kept) return memory_.reads.clear();
         if (!reply) {
-          note_told(*call.request, INT64_MAX, memory_.reads);
+          invalidate_reads(*call.request, INT64_MAX, memory_.reads);
           const bool serves = asks_for_health && answers_health(reply.error(), *call.response);
           return finish(id, serves ? Outcome() : relayed(reply.error(), last));
         }
@@ -235,7 +235,7 @@ void Core::pass_on(const ApiCall& call, Done done) {
           memory_.logins.clear();
         }
         memory_.note(call.response->header());
-        note_told(*call.request, call.response->header().revision(), memory_.reads);
+        invalidate_reads(*call.request, call.response->header().revision(), memory_.reads);
         finish(id, {});
       });
 }

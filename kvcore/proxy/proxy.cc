@@ -198,7 +198,7 @@ void Proxy::abandon(const google::protobuf::Message* response, std::function<voi
   });
 }
 
-void Proxy::measure(std::function<void(std::string)> done) {
+void Proxy::collect_metrics(std::function<void(std::string)> done) {
   parts_->loop.post([&parts = *parts_, done = std::move(done)] {
     MetricsText text;
     if (parts.core != nullptr) parts.core->write_metrics(text);

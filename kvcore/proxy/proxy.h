@@ -54,7 +54,7 @@ class Proxy final : public front::RequestHandler {
   void snapshot(const api::Credentials* credentials,
                 std::function<void(std::shared_ptr<front::SnapshotPieces>)> opened) override;
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
-  void measure(std::function<void(std::string)> done) override;
+  void collect_metrics(std::function<void(std::string)> done) override;
   std::unique_ptr<front::WatchStream> open_watch(std::shared_ptr<front::WatchSink> sink) override;
   bool needs_credentials() const override { return true; }
   bool has_leader() const override;

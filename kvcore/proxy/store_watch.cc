@@ -161,7 +161,7 @@ void StoreWatch::created(const WatchResponse& response) {
   cluster_id_ = header.cluster_id();
   if (next_revision_ == 0) next_revision_ = header.revision() + 1;
   // Either this member lags behind, or the store was restored to an earlier revision.
-  if (header.revision() < seen_revision_) check_doubt();
+  if (header.revision() < seen_revision_) check_for_restore();
   seen_revision_ = std::max(seen_revision_, header.revision());
   if (!std::exchange(is_created_, true)) owner_.on_created(header);
 }
@@ -183,7 +183,7 @@ void StoreWatch::canceled(const WatchResponse& response) {
 
 // Sends a linearizable read to distinguish a lagging member from a restored store: a quorum
 // confirms the read's revision. Permission to watch the keys implies permission to read them.
-void StoreWatch::check_doubt() {
+void StoreWatch::check_for_restore() {
   if (std::exchange(is_checking_, true)) return;
   etcdserverpb::RangeRequest request;
   request.set_key(scope_.key.empty() ? std::string(1, '\0') : scope_.key);
@@ -205,7 +205,7 @@ void StoreWatch::checked(const Result<std::string>& reply, std::int64_t seen_bef
   is_checking_ = false;
   if (!reply) {
     const Errc code = reply.error().code;
-    if (code == Errc::unavailable || code == Errc::timed_out) check_doubt();
+    if (code == Errc::unavailable || code == Errc::timed_out) check_for_restore();
     return;
   }
   etcdserverpb::RangeResponse response;

@@ -79,7 +79,7 @@ class StoreWatch {
   void closed(const CallStatus& status);
   void created(const etcdserverpb::WatchResponse& response);
   void canceled(const etcdserverpb::WatchResponse& response);
-  void check_doubt();
+  void check_for_restore();
   void checked(const Result<std::string>& reply, std::int64_t seen_before);
   void end_replaced(const etcdserverpb::ResponseHeader& header, const std::string& why);
 

@@ -162,7 +162,7 @@ class Replica {
   // Whether this member accepts calls that require a leader. It also accepts them just after
   // startup: clients may reconnect to a restarted cluster before the first election, and a refusal
   // would make them end their watches.
-  bool leader_is_near(Instant now) const {
+  bool accepts_leader_calls(Instant now) const {
     return has_leader() || elections_.awaits_first_leader(now);
   }
   std::uint64_t timed_out_writes() const { return proposals_.timed_out(); }

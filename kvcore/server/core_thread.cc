@@ -23,7 +23,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
       next_tick_(steady_clock::now()),
       repairs_(parts.repairs),
       directory_(std::move(parts.directory)),
-      snapshot_patience_(parts.snapshot_patience),
+      snapshot_idle_timeout_(parts.snapshot_idle_timeout),
       notice_(std::move(parts.notice)),
       store_(std::move(parts.store)),
       disk_(std::move(parts.disk)) {
@@ -64,7 +64,7 @@ Result<void> CoreThread::connect(transport::Options options, const replica::Memb
   auto links = std::make_unique<PeerLinks>(
       directory_, PeerLinks::Core{[this](std::function<void(replica::Replica&)> work) {
                                     return post([this, work = std::move(work)] {
-                                      if (!failure_ && !deaf_) work(*replica_);
+                                      if (!failure_ && !ignores_peers_) work(*replica_);
                                     });
                                   },
                                   [this](std::shared_ptr<ArrivedSnapshot> arrived) {
@@ -188,7 +188,7 @@ void CoreThread::run() {
 bool CoreThread::finished() {
   if (failure_ || steady_clock::now() >= drain_until_) return true;
   if (!replica_->idle()) return false;
-  deaf_ = true;
+  ignores_peers_ = true;
   return replica_->settled();
 }
 
@@ -238,21 +238,23 @@ void CoreThread::step() {
     store_thread_->run_soon([this] {
       const Result<void> marked = directory_.mark_removed();
       // The notice comes last, since an operator who reads it may end the process at once.
-      if (marked) notice("this member was removed from the cluster, and ends when the others know");
+      if (marked)
+        notice(
+            "this member was removed from the cluster, and exits once the others have learned it");
       return marked;
     });
   }
   if (repairs_ && !failure_ && replica_->is_repaired()) {
     repairs_ = false;
     store_thread_->run_soon([this] { return directory_.end_repair(); });
-    notice("this member has everything again, and counts");
+    notice("this member has caught up and votes again");
   }
 }
 
 void CoreThread::note_leader(Instant now) {
   ready_.store(!failure_ && replica_->may_serve(), std::memory_order_release);
   needs_credentials_.store(replica_->needs_credentials(), std::memory_order_release);
-  has_leader_.store(replica_->leader_is_near(now), std::memory_order_release);
+  has_leader_.store(replica_->accepts_leader_calls(now), std::memory_order_release);
   is_cut_off_.store(replica_->is_cut_off(now), std::memory_order_release);
   is_learner_.store(replica_->is_learner(), std::memory_order_release);
   const raft::NodeId leader = replica_->raft().leader();

@@ -39,7 +39,7 @@ class CoreThread final : public Node {
     bool repairs;
     std::function<void(const std::string&)> notice;  // may be empty
     PasswordThread::Options passwords{};
-    Duration snapshot_patience{std::chrono::seconds(60)};
+    Duration snapshot_idle_timeout{std::chrono::seconds(60)};
   };
 
   CoreThread(Parts parts, OnFailure on_failure);
@@ -62,7 +62,7 @@ class CoreThread final : public Node {
   void snapshot(const api::Credentials* credentials,
                 std::function<void(std::shared_ptr<SnapshotPieces>)> opened) override;
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
-  void measure(std::function<void(std::string)> done) override;
+  void collect_metrics(std::function<void(std::string)> done) override;
   std::unique_ptr<WatchStream> open_watch(std::shared_ptr<WatchSink> sink) override;
   bool needs_credentials() const override {
     return needs_credentials_.load(std::memory_order_acquire);
@@ -150,7 +150,7 @@ class CoreThread final : public Node {
   // slots_; slots are reused.
   std::unique_ptr<replica::Replica> replica_;
   bool stopping_ = false;
-  bool deaf_ = false;  // messages from other members are ignored
+  bool ignores_peers_ = false;  // messages from other members are ignored
   bool is_short_of_space_ = false;
   raft::NodeId last_leader_ = 0;
   std::uint64_t leader_changes_ = 0;
@@ -178,7 +178,7 @@ class CoreThread final : public Node {
   std::map<std::uint64_t, std::weak_ptr<Pieces>> open_pieces_;
 
   const DataDirectory directory_;
-  const Duration snapshot_patience_;
+  const Duration snapshot_idle_timeout_;
   const std::function<void(const std::string&)> notice_;
   std::shared_ptr<lmdb::Store> store_;
   std::unique_ptr<wal::Disk> disk_;

@@ -41,7 +41,7 @@ void CoreThread::count_until_sent(const replica::Answer& answer) {
   replica_->response_sent(answer.held_bytes);
 }
 
-void CoreThread::measure(std::function<void(std::string)> done) {
+void CoreThread::collect_metrics(std::function<void(std::string)> done) {
   const bool posted = post([this, done] {
     MetricsText text;
     write_metrics(*replica_, text);

@@ -175,7 +175,7 @@ void CoreThread::close_idle_snapshots(Instant now) {
   for (auto next = open_pieces_.begin(); next != open_pieces_.end();) {
     const auto [number, pieces] = *next++;
     const std::shared_ptr<Pieces> open = pieces.lock();
-    if (open != nullptr && open->close_if_idle_since(now - snapshot_patience_)) {
+    if (open != nullptr && open->close_if_idle_since(now - snapshot_idle_timeout_)) {
       close_pieces(number);
     }
   }

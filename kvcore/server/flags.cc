@@ -80,7 +80,7 @@ class Values {
 
   const std::optional<Error>& error() const { return error_; }
   // The first error in flags that only a member without data needs.
-  const std::optional<Error>& error_of_beginning() const { return error_of_beginning_; }
+  const std::optional<Error>& bootstrap_error() const { return bootstrap_error_; }
   void fail(Error error) {
     if (!error_) error_ = std::move(error);
   }
@@ -89,10 +89,10 @@ class Values {
     const Value& value = values_.at(name);
     fail(invalid_flag(value.origin + "=" + value.text + ": " + std::string(what)));
   }
-  void fail_beginning(const std::string& name, std::string_view what) {
+  void fail_bootstrap(const std::string& name, std::string_view what) {
     const Value& value = values_.at(name);
-    if (error_of_beginning_) return;
-    error_of_beginning_ = invalid_flag(value.origin + "=" + value.text + ": " + std::string(what));
+    if (bootstrap_error_) return;
+    bootstrap_error_ = invalid_flag(value.origin + "=" + value.text + ": " + std::string(what));
   }
   void note_flag(const std::string& name, std::string_view what) {
     notices_.push_back(values_.at(name).origin + " " + std::string(what));
@@ -144,7 +144,7 @@ class Values {
 
   std::map<std::string, Value> values_;
   std::optional<Error> error_;
-  std::optional<Error> error_of_beginning_;
+  std::optional<Error> bootstrap_error_;
   std::vector<std::string> notices_;
 };
 
@@ -358,16 +358,16 @@ void read_compaction(Values& values, Config& config) {
 void read_initial_cluster(Values& values, Config& config) {
   if (!values.given("initial-cluster")) return;
   const auto named = parse_named_urls(values.text("initial-cluster"));
-  if (!named) return values.fail_beginning("initial-cluster", named.error().message);
+  if (!named) return values.fail_bootstrap("initial-cluster", named.error().message);
   std::vector<NodeOptions::InitialMember> members;
   for (const NamedUrls& each : *named) members.push_back({each.name, texts(each.urls)});
   const auto self = std::ranges::find(members, config.node.name, &NodeOptions::InitialMember::name);
   if (self == members.end()) {
-    values.fail_beginning("initial-cluster",
+    values.fail_bootstrap("initial-cluster",
                           "does not name this member, --name=" + config.node.name);
   } else if (std::set(self->peer_urls.begin(), self->peer_urls.end()) !=
              std::set(config.node.peer_urls.begin(), config.node.peer_urls.end())) {
-    values.fail_beginning("initial-cluster", "differs from --initial-advertise-peer-urls=" +
+    values.fail_bootstrap("initial-cluster", "differs from --initial-advertise-peer-urls=" +
                                                  values.text("initial-advertise-peer-urls"));
   }
   config.node.initial_cluster = std::move(members);
@@ -403,10 +403,10 @@ void read_cluster(Values& values, Config& config) {
   node.max_learners = values.number("max-learners", 0, 1000);
   read_initial_cluster(values, config);
   if (node.joins && node.initial_cluster.size() < 2) {
-    values.fail_beginning("initial-cluster-state",
+    values.fail_bootstrap("initial-cluster-state",
                           "needs --initial-cluster with the members of the cluster and this one");
   }
-  node.error_of_beginning = values.error_of_beginning();
+  node.bootstrap_error = values.bootstrap_error();
   const bool any_tls = std::ranges::any_of(listen, [](const Url& url) { return url.is_tls(); });
   config.peer_auto_tls = read_tls(values, kPeerTls, any_tls, node.peer_tls);
   node.peer_tls.client_certificate = values.text("peer-client-cert-file");

@@ -149,7 +149,7 @@ Result<Identity> settle_identity(const NodeOptions& options, const DataDirectory
   // The log also contains the identity.
   std::error_code error;
   if (std::filesystem::exists(directory.log(), error)) return Identity{};
-  if (options.error_of_beginning) return *options.error_of_beginning;
+  if (options.bootstrap_error) return *options.bootstrap_error;
   Result<Identity> identity =
       options.joins ? identity_from_others(options) : Result<Identity>(identity_of_new(options));
   if (!identity) return identity;

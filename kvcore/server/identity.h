@@ -38,7 +38,7 @@ Result<ClusterDescription> ask_others(const NodeOptions& options);
 // most.
 //
 // Errors: Errc::io; Errc::corrupt; Errc::unavailable (none of the others answers); Errc::refused
-// (they do not know this member); NodeOptions::error_of_beginning.
+// (they do not know this member); NodeOptions::bootstrap_error.
 Result<Identity> settle_identity(const NodeOptions& options, const DataDirectory& directory);
 
 // A random number from the system, different in every run.

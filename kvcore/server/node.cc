@@ -133,7 +133,7 @@ Result<void> open_both(const NodeOptions& options, const DataDirectory& director
   const bool untouched = *applied == 0 && recovered.previous_index == 0 &&
                          recovered.entries.empty() && recovered.hard_state == raft::HardState{};
   if (!is_founder_without_store || found.repairs) return {};
-  if (options.error_of_beginning) return *options.error_of_beginning;
+  if (options.bootstrap_error) return *options.bootstrap_error;
   if (untouched) {
     if (Result<void> restarted = restart_log(found, kBeginning); !restarted) return restarted;
   }

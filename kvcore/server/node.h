@@ -37,7 +37,7 @@ struct NodeOptions {
   std::vector<InitialMember> initial_cluster;
   bool joins = false;  // the cluster exists, and this member was added to it
   // Why a new member cannot start with these options. A member that has data ignores it.
-  std::optional<Error> error_of_beginning;
+  std::optional<Error> bootstrap_error;
   // The other members are lost for good, so this one continues as a cluster of one with its data.
   // Later starts with the same option ignore it, since members may have been added meanwhile.
   bool force_new_cluster = false;

@@ -80,7 +80,7 @@ grpc::Status refusal_status(const LinkRefusal& refusal) {
   return {refusal.is_final ? kFinal : kTemporary, refusal.reason};
 }
 
-std::optional<LinkRefusal> refusal_in(const grpc::Status& status) {
+std::optional<LinkRefusal> refusal_from_status(const grpc::Status& status) {
   if (status.error_code() != kFinal && status.error_code() != kTemporary) return std::nullopt;
   return LinkRefusal{status.error_message(), status.error_code() == kFinal};
 }

@@ -119,7 +119,7 @@ void Links::Parts::watch_snapshots() {
     const std::lock_guard lock(mutex);
     for (OutgoingSnapshot& snapshot : snapshots) snapshot.cancel_if_stuck();
   }
-  loop->after(options.snapshot_patience, [this] { watch_snapshots(); });
+  loop->after(options.snapshot_idle_timeout, [this] { watch_snapshots(); });
 }
 
 // Closes the ports first: a peer that sees its link break must find that nobody listens any more.

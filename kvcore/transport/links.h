@@ -47,7 +47,7 @@ struct Options {
   std::chrono::milliseconds ping_timeout{2000};
   // The sender cancels a snapshot if the peer accepts no chunk for this long, or has not finished
   // loading it after ten times as long.
-  std::chrono::milliseconds snapshot_patience{60000};
+  std::chrono::milliseconds snapshot_idle_timeout{60000};
 
   std::uint64_t waiting_bytes_max(Lane lane) const {
     return lane == Lane::bulk ? bulk_bytes_max : control_bytes_max;

@@ -175,7 +175,7 @@ void OutgoingLane::call_ended(const grpc::Status& status, const std::string& add
   if (closed_) return;
   const bool was_accepted = std::exchange(was_accepted_, false);
   if (has_new_addresses_ && !was_accepted) return dial();
-  const std::optional<LinkRefusal> refusal = refusal_in(status);
+  const std::optional<LinkRefusal> refusal = refusal_from_status(status);
   // The peer's former address may belong to another member by now.
   if (refusal && !refusal->is_final && addresses_.taken_by_another()) return dial();
   if (!was_accepted) addresses_.failed();

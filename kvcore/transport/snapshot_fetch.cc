@@ -47,7 +47,7 @@ void SnapshotFetch::tell_end(SnapshotEnd end, const std::string& reason) {
 void SnapshotFetch::on_answered(bool) {
   if (is_cancelled_) return sink_.drop();
   if (end_.end() != NOT_ENDED) {
-    if (!status_.ok() && !refusal_in(status_)) ask(end_);
+    if (!status_.ok() && !refusal_from_status(status_)) ask(end_);
     return;
   }
   if (status_.ok()) {

@@ -38,7 +38,7 @@ void ObserverCore::report(ObserverFailed failed) {
 
 Result<LeaderChange> ObserverCore::next(const std::stop_token& stop,
                                         std::optional<Instant> deadline) {
-  if (!executor().runs_here()) return not_here();
+  if (!executor().runs_here()) return forked_child_error();
   std::unique_lock lock(mutex_);
   const bool told = machine::wait_until(executor(), arrived_, lock, stop, deadline,
                                         [this] { return !changes_.empty() || error_.has_value(); });

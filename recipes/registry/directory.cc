@@ -52,7 +52,7 @@ Result<DirectoryCopy> copy_for(const DirectoryOptions& options) {
 }  // namespace
 
 Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::stop_token stop) {
-  if (!store.executor().runs_here()) return not_here();
+  if (!store.executor().runs_here()) return forked_child_error();
   Result<DirectoryConfig> config = config_of(options);
   if (!config) return config.error();
   std::optional<DirectoryCopy> copy;

@@ -51,7 +51,7 @@ std::shared_ptr<const DirectoryView> DirectoryCore::view() const {
 Result<std::shared_ptr<const DirectoryView>> DirectoryCore::next(
     const std::shared_ptr<const DirectoryView>& seen, const std::stop_token& stop,
     std::optional<Instant> deadline) {
-  if (!executor().runs_here()) return not_here();
+  if (!executor().runs_here()) return forked_child_error();
   std::unique_lock lock(mutex_);
   if (machine::wait_until(executor(), changed_, lock, stop, deadline,
                           [&] { return state_.view != seen; }))

@@ -46,7 +46,7 @@ void RegistrationCore::end() {
   report({.state = RegistrationState::withdrawn});
 }
 
-void RegistrationCore::report(Standing standing) {
+void RegistrationCore::report(RegistrationStatus standing) {
   const std::lock_guard lock(mutex_);
   if (standing.state == RegistrationState::registered) was_registered_ = true;
   standing_ = std::move(standing);
@@ -58,9 +58,9 @@ Instance RegistrationCore::instance() const {
   return instance_;
 }
 
-Standing RegistrationCore::standing() const {
+RegistrationStatus RegistrationCore::standing() const {
   const std::lock_guard lock(mutex_);
-  Standing standing = standing_;
+  RegistrationStatus standing = standing_;
   const bool old = standing.change != changes_ && standing.state == RegistrationState::registered;
   if (old) standing.state = RegistrationState::pending;
   return standing;
@@ -80,7 +80,7 @@ Result<void> RegistrationCore::change(Instance instance) {
 }
 
 Result<void> RegistrationCore::wait(const std::stop_token& stop, std::optional<Instant> deadline) {
-  if (!executor().runs_here()) return not_here();
+  if (!executor().runs_here()) return forked_child_error();
   std::unique_lock lock(mutex_);
   const std::string name = instance_.service + "/" + instance_.id;
   const bool told = machine::wait_until(executor(), changed_, lock, stop, deadline, [this] {
@@ -102,7 +102,7 @@ Result<void> RegistrationCore::wait(const std::stop_token& stop, std::optional<I
 }
 
 Result<void> RegistrationCore::wait_withdrawn(Instant deadline) {
-  if (!executor().runs_here()) return not_here();
+  if (!executor().runs_here()) return forked_child_error();
   std::unique_lock lock(mutex_);
   const bool told = machine::wait_until(executor(), changed_, lock, {}, deadline, [this] {
     return standing_.state == RegistrationState::withdrawn;

@@ -33,7 +33,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   const Announcer& announcer() const { return machine_.announcer(); }
 
   Instance instance() const;
-  Standing standing() const;
+  RegistrationStatus standing() const;
   Result<void> change(Instance instance);
   // Blocks until the last change() is in the store.
   Result<void> wait(const std::stop_token& stop, std::optional<Instant> deadline);
@@ -43,7 +43,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   friend Driver;
   RegistrationMachine& machine() { return machine_; }
   void before_answer() { machine_.on_cluster(executor().now(), store().cluster_id()); }
-  void report(Standing standing);
+  void report(RegistrationStatus standing);
   void after_actions();
 
   RegistrationMachine machine_;
@@ -54,7 +54,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   // Under mutex_.
   Instance instance_;
   std::uint64_t changes_ = 0;
-  Standing standing_;
+  RegistrationStatus standing_;
   bool was_registered_ = false;
 };
 

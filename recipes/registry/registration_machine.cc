@@ -320,7 +320,7 @@ RegistrationState RegistrationMachine::state() const {
 }
 
 void RegistrationMachine::report() {
-  Standing standing{state(), change_, decided_, problem_};
+  RegistrationStatus standing{state(), change_, decided_, problem_};
   if (standing == reported_) return;
   reported_ = standing;
   actions_.emplace_back(std::move(standing));

@@ -24,16 +24,17 @@ using machine::StartWatch;
 using machine::StopWatch;
 
 // A registration's status, which the machine reports whenever it changes.
-struct Standing {
+struct RegistrationStatus {
   RegistrationState state = RegistrationState::pending;
   // The number of the last set() that the store has, or that `state` is about.
   std::uint64_t change = 0;
   std::optional<InstanceOverride> decided{};
   std::optional<Error> problem{};  // why the store does not have it yet
 
-  friend bool operator==(const Standing&, const Standing&) = default;
+  friend bool operator==(const RegistrationStatus&, const RegistrationStatus&) = default;
 };
-using RegistrationAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Standing>;
+using RegistrationAction =
+    std::variant<SendGet, SendTxn, StartWatch, StopWatch, RegistrationStatus>;
 
 // Keeps one instance registered. The machine mirrors the instance's two keys, and sends one
 // transaction at a time until the stored state matches the desired one. This one loop handles a new
@@ -132,7 +133,7 @@ class RegistrationMachine {
   Instant retry_at_ = Instant::max();
   machine::Backoff backoff_;
   std::optional<Error> problem_;
-  Standing reported_;
+  RegistrationStatus reported_;
   std::vector<RegistrationAction> actions_;
 };
 

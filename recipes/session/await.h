@@ -56,10 +56,10 @@ class Completion {
 };
 
 // Runs `begin(set)` as a task and waits for the first call of set(value). T is a Result; in a
-// forked child, where no task runs, it returns not_here().
+// forked child, where no task runs, it returns forked_child_error().
 template <class T, class Begin>
 T await(Executor& executor, Begin begin) {
-  if (!executor.runs_here()) return not_here();
+  if (!executor.runs_here()) return forked_child_error();
   const auto completion = std::make_shared<Completion<T>>();
   executor.post([completion, begin = std::move(begin)]() mutable {
     begin([completion](T value) { completion->set(std::move(value)); });

@@ -8,7 +8,7 @@ namespace conclave::session {
 
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options) {
   Executor& executor = claim->executor();
-  if (!executor.runs_here()) return not_here();
+  if (!executor.runs_here()) return forked_child_error();
   const auto completion = std::make_shared<Completion<Result<void>>>();
   const Instant started = executor.now();
   executor.post([claim, completion] {

@@ -63,7 +63,7 @@ std::vector<OwnedShard> ShardsCore::shards() const {
 Result<std::vector<OwnedShard>> ShardsCore::next(const std::vector<OwnedShard>& seen,
                                                  const std::stop_token& stop,
                                                  std::optional<Instant> deadline) const {
-  if (!executor().runs_here()) return not_here();
+  if (!executor().runs_here()) return forked_child_error();
   std::unique_lock lock(mutex_);
   const bool told = machine::wait_until(executor(), changed_, lock, stop, deadline,
                                         [&] { return ended_ || shards_ != seen; });
@@ -74,7 +74,7 @@ Result<std::vector<OwnedShard>> ShardsCore::next(const std::vector<OwnedShard>& 
 }
 
 Result<void> ShardsCore::wait_out(Instant deadline) const {
-  if (!executor().runs_here()) return not_here();
+  if (!executor().runs_here()) return forked_child_error();
   std::unique_lock lock(mutex_);
   if (!machine::wait_until(executor(), changed_, lock, {}, deadline,
                            [this] { return ended_.has_value(); })) {

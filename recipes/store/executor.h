@@ -39,7 +39,7 @@ class Executor {
 };
 
 // The error of a blocking call where runs_here() is false.
-inline Error not_here() {
+inline Error forked_child_error() {
   return {Errc::invalid_argument,
           "this process was forked from one that had a client, and can use none: connect after the "
           "fork, or run another program"};

@@ -174,7 +174,7 @@ TEST(ClusterMembers, ADamagedLogIsRepairedFromTheOthers) {
   Load load({.endpoints = cluster.endpoints()});
   cluster.start(damaged);
   EXPECT_TRUE(wait_until([&] { return cluster.says(damaged, "damaged"); })) << cluster.log(damaged);
-  EXPECT_TRUE(wait_until([&] { return cluster.says(damaged, "has everything again, and counts"); }))
+  EXPECT_TRUE(wait_until([&] { return cluster.says(damaged, "has caught up and votes again"); }))
       << cluster.log(damaged);
   EXPECT_TRUE(cluster.wait_until_ready()) << cluster.log(damaged);
   load.stop();
@@ -203,9 +203,8 @@ TEST(ClusterMembers, AMemberWithAnOldDiskGetsTheMissingEntriesAgain) {
   EXPECT_TRUE(wait_until([&] { return !cluster.runs(forgetful); })) << cluster.log(forgetful);
   EXPECT_TRUE(cluster.says(forgetful, "acknowledged log entries")) << cluster.log(forgetful);
   cluster.start(forgetful);
-  EXPECT_TRUE(wait_until([&] {
-    return cluster.says(forgetful, "has everything again, and counts");
-  })) << cluster.log(forgetful);
+  EXPECT_TRUE(wait_until([&] { return cluster.says(forgetful, "has caught up and votes again"); }))
+      << cluster.log(forgetful);
   EXPECT_TRUE(cluster.wait_until_ready()) << cluster.log(forgetful);
   EXPECT_TRUE(cluster.wait_until_equal());
 }

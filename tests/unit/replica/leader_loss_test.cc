@@ -77,19 +77,19 @@ class LeaderLossTest : public OneOfThreeTest {
 };
 
 TEST_F(LeaderLossTest, AfterAStartALeaderIsNearForThreeElectionTimeouts) {
-  EXPECT_TRUE(replica_->leader_is_near(now_));
+  EXPECT_TRUE(replica_->accepts_leader_calls(now_));
   replica_->tick(now_);
   now_ += std::chrono::seconds(3);
-  EXPECT_TRUE(replica_->leader_is_near(now_));
+  EXPECT_TRUE(replica_->accepts_leader_calls(now_));
   now_ += std::chrono::milliseconds(1);
-  EXPECT_FALSE(replica_->leader_is_near(now_));
+  EXPECT_FALSE(replica_->accepts_leader_calls(now_));
 }
 
 TEST_F(LeaderLossTest, ALeaderThatIsLostIsNotNear) {
   follow(2, 2);
-  EXPECT_TRUE(replica_->leader_is_near(now_));
+  EXPECT_TRUE(replica_->accepts_leader_calls(now_));
   replica_->peer_gone(2, now_);
-  EXPECT_FALSE(replica_->leader_is_near(now_));
+  EXPECT_FALSE(replica_->accepts_leader_calls(now_));
 }
 
 TEST_F(LeaderLossTest, ALeaderThatEndsHandsOverToAMemberThatStays) {

@@ -65,7 +65,7 @@ class CallingSink final : public WatchSink {
 class CoreThreadTest : public testing::Test {
  protected:
   void start(Duration batch_age = milliseconds(100),
-             Duration snapshot_patience = std::chrono::seconds(60)) {
+             Duration snapshot_idle_timeout = std::chrono::seconds(60)) {
     disk_.on_operation([this](const test::SimulatedDisk::Operation&) {
       if (failing_) disk_.fail_call(0, test::SimulatedDisk::Fault::io_error);
       hangs_.wait(true);
@@ -79,7 +79,7 @@ class CoreThreadTest : public testing::Test {
                             .directory = DataDirectory(directory_.path()),
                             .repairs = false,
                             .notice = {},
-                            .snapshot_patience = snapshot_patience};
+                            .snapshot_idle_timeout = snapshot_idle_timeout};
     auto store = lmdb::Store::open(directory_.path() + "/store", {});
     ASSERT_TRUE(store) << store.error().message;
     parts.store = *std::move(store);

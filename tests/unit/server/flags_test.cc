@@ -299,7 +299,7 @@ class WrongBeginning : public ::testing::TestWithParam<Wrong> {};
 
 // These errors matter only for a new member; one that has data starts anyway.
 TEST_P(WrongBeginning, IsLeftToTheMember) {
-  const auto error = config(GetParam().arguments).node.error_of_beginning;
+  const auto error = config(GetParam().arguments).node.bootstrap_error;
   ASSERT_TRUE(error);
   EXPECT_EQ(error->code, Errc::invalid_argument);
   EXPECT_EQ(error->message, GetParam().message);

@@ -57,10 +57,10 @@ TEST(Handshake, RefusesAnotherClusterAndACallForAnotherMember) {
 
 TEST(Handshake, RecognizesOnlyRefusals) {
   for (const LinkRefusal& refusal : {LinkRefusal{"why"}, LinkRefusal{"why", true}}) {
-    EXPECT_EQ(refusal_in(refusal_status(refusal)), refusal);
+    EXPECT_EQ(refusal_from_status(refusal_status(refusal)), refusal);
   }
-  EXPECT_EQ(refusal_in(grpc::Status::OK), std::nullopt);
-  EXPECT_EQ(refusal_in(grpc::Status(grpc::StatusCode::UNAVAILABLE, "")), std::nullopt);
+  EXPECT_EQ(refusal_from_status(grpc::Status::OK), std::nullopt);
+  EXPECT_EQ(refusal_from_status(grpc::Status(grpc::StatusCode::UNAVAILABLE, "")), std::nullopt);
 }
 
 }  // namespace

@@ -200,7 +200,7 @@ TEST_P(SnapshotTest, AReceiverWhoseDiskHangsIsGivenUp) {
   if (GetParam() == Way::fetched) return;  // such a receiver would ask for the next chunk
   std::promise<void> gate;
   outcome_.gate = gate.get_future().share();
-  a_.options.snapshot_patience = std::chrono::milliseconds(300);
+  a_.options.snapshot_idle_timeout = std::chrono::milliseconds(300);
   start();
   const Result<void> result = send(std::make_unique<Source>()).get();
   gate.set_value();
