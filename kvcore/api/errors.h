@@ -74,6 +74,7 @@ enum class Refusal : std::uint8_t {
   downgrade_version_malformed,
   downgrade_version_invalid,
 };
+inline constexpr Refusal kLastRefusal = Refusal::downgrade_version_invalid;
 
 // The same numbers as grpc::StatusCode, without gRPC.
 enum class StatusCode : int {

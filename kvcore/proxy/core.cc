@@ -213,31 +213,38 @@ void Core::pass_on(const ApiCall& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
   const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
   const CallId id = keep(call.response, bearer, std::move(done));
-  pending_.at(id).sent = send(
-      call, *bearer,
-      [this, id, call, asks_for_health](const Result<std::string>& reply, const CallStatus& last) {
-        // The call may have changed keys, even if its client has left or the answer was lost.
-        const bool is_kept = is_pending(id);
-        if (!is_kept) return memory_.reads.clear();
-        if (!reply) {
-          invalidate_reads(*call.request, INT64_MAX, memory_.reads);
-          const bool serves = asks_for_health && answers_health(reply.error(), *call.response);
-          return finish(id, serves ? Outcome() : relayed(reply.error(), last));
-        }
-        if (!front::decode(*reply, *call.response)) {
-          return finish(id, relayed({Errc::unknown_outcome, "a malformed reply"}, {}));
-        }
-        // After a change of users or roles, no client may use answers or tokens from before.
-        const bool concerns_users =
-            std::string_view(ApiCall::kPath).starts_with("/etcdserverpb.Auth/");
-        if (concerns_users && call.writes(*call.request)) {
-          memory_.reads.clear();
-          memory_.logins.clear();
-        }
-        memory_.note(call.response->header());
-        invalidate_reads(*call.request, call.response->header().revision(), memory_.reads);
-        finish(id, {});
-      });
+  pending_.at(id).sent =
+      send(call, *bearer,
+           [this, id, call, asks_for_health, seen_before = memory_.header().revision()](
+               const Result<std::string>& reply, const CallStatus& last) {
+             // The call may have changed keys, even if its client has left or the answer was lost.
+             const bool is_kept = is_pending(id);
+             if (!is_kept) return memory_.reads.clear();
+             if (!reply) {
+               invalidate_reads(*call.request, INT64_MAX, memory_.reads);
+               const bool serves = asks_for_health && answers_health(reply.error(), *call.response);
+               return finish(id, serves ? Outcome() : relayed(reply.error(), last));
+             }
+             if (!front::decode(*reply, *call.response)) {
+               return finish(id, relayed({Errc::unknown_outcome, "a malformed reply"}, {}));
+             }
+             // After a change of users or roles, no client may use answers or tokens from before.
+             const bool concerns_users =
+                 std::string_view(ApiCall::kPath).starts_with("/etcdserverpb.Auth/");
+             if (concerns_users && call.writes(*call.request)) {
+               memory_.reads.clear();
+               memory_.logins.clear();
+             }
+             const auto& header = call.response->header();
+             // A lagging member may answer a read with an older revision, but never a write.
+             if (call.writes(*call.request) && header.revision() > 0 &&
+                 header.revision() < seen_before) {
+               memory_.start_over(header);
+             }
+             memory_.note(header);
+             invalidate_reads(*call.request, header.revision(), memory_.reads);
+             finish(id, {});
+           });
 }
 
 template <class ApiCall>

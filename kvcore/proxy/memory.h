@@ -20,6 +20,11 @@ class Memory {
     if (header.revision() == 0 || (is_same_store && header.revision() < header_.revision())) return;
     header_ = header;
   }
+  // Call this when the store has gone back to an older revision, as after a restore.
+  void start_over(const etcdserverpb::ResponseHeader& header) {
+    header_ = header;
+    reads.clear();
+  }
   // The header with the highest revision seen from the store. The proxy puts it in responses that
   // it generates itself.
   const etcdserverpb::ResponseHeader& header() const { return header_; }

@@ -13,7 +13,7 @@ constexpr std::string_view kUnknownOutcome =
     "etcdserver: request timed out, possibly due to connection lost";
 
 std::optional<Refusal> refusal_of(std::string_view text) {
-  for (int number = 0; number <= static_cast<int>(Refusal::downgrade_version_invalid); ++number) {
+  for (int number = 0; number <= static_cast<int>(api::kLastRefusal); ++number) {
     const auto refusal = static_cast<Refusal>(number);
     if (api::text_of(refusal).text == text) return refusal;
   }

@@ -130,6 +130,7 @@ void WatchStreams::on_progress(Watcher& watcher, const ResponseHeader& header) {
 }
 
 void WatchStreams::on_end(Watcher& watcher, StoreWatch::End end, const WatchResponse& response) {
+  if (end == StoreWatch::End::replaced) memory_.start_over(response.header());
   memory_.note(response.header());
   auto& ended = static_cast<ClientWatcher&>(watcher);
   Stream& stream = *ended.stream;

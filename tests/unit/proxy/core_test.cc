@@ -194,6 +194,30 @@ TEST_F(CoreTest, AReadIsNoOlderThanAWriteOfItsKeys) {
   EXPECT_EQ(after.response.header().revision(), 7);
 }
 
+TEST_F(CoreTest, AReadIsNoOlderThanAWriteAfterARestore) {
+  Asked<api::RangeCall> reads[2];
+  for (auto& read : reads) {
+    read.request.set_key("a");
+    read.request.set_serializable(true);
+  }
+  submit(reads[0]);
+  RangeResponse before;
+  before.mutable_header()->set_revision(100);
+  network_.take_call().answer(before);
+  executor_.run();
+  Asked<api::PutCall> put;
+  put.request.set_key("a");
+  submit(put);
+  PutResponse done;
+  done.mutable_header()->set_revision(7);
+  network_.take_call().answer(done);
+  executor_.run();
+  submit(reads[1]);
+  ASSERT_TRUE(network_.has_call()) << "the cache has the value from before the restore";
+  network_.take_call().answer(RangeResponse());
+  executor_.run();
+}
+
 TEST_F(CoreTest, AReadIsNoOlderThanATurn) {
   Asked<api::RangeCall> reads[4];
   for (auto& read : reads) read.request.set_serializable(true);
