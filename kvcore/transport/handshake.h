@@ -35,8 +35,7 @@ std::uint64_t read_greeting(const grpc::ClientContext& context);
 // Returns a refusal if the hello comes from another cluster or is addressed to another member.
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self);
 
-// Convert a refusal to a gRPC status and back. refusal_from_status() returns nothing if the status is not a
-// refusal.
+// Convert a refusal to a gRPC status and back. Any other status converts to nullopt.
 grpc::Status refusal_status(const LinkRefusal& refusal);
 std::optional<LinkRefusal> refusal_from_status(const grpc::Status& status);
 
