@@ -201,10 +201,13 @@ void PermitMachine::remove_key(const std::string& key, bool late) {
 }
 
 RemoveKey PermitMachine::removal_of_holder(RunEnd run_end) const {
+  const bool late = late_holder_ && !CONCLAVE_PLANTED(forget_late_requests);
+  const bool durable = config_.demand.durable;
   RemoveKey removal{.key = requests_.holder_key(),
                     .create_revision = create_revision_,
-                    .uncertain = late_holder_ && !CONCLAVE_PLANTED(forget_late_requests),
-                    .outlives_session = config_.demand.durable};
+                    .uncertain = late && !durable,
+                    .outlives_session = durable,
+                    .prerequisite = late && durable ? requests_.gate_key() : ""};
   if (!has_run_ || run_end == RunEnd::unfinished) return removal;
   const PermitTerms& terms = *config_.terms;
   if (run_end == RunEnd::unused && earlier_run_) {

@@ -39,8 +39,12 @@ struct RemoveKey {
   bool uncertain = false;
   std::vector<Op> with{};  // carried out in the same transaction, if the key is there
   // The key has no lease, so it never expires. The claim therefore retries the removal for as long
-  // as the claim exists, even after the session has ended.
+  // as the claim exists, even after the session has ended. Such a key must not be `uncertain`,
+  // because nobody may be left to watch for it: use `prerequisite`.
   bool outlives_session = false;
+  // A key without which no delayed request can create `key`. The same transaction deletes it,
+  // whether `key` exists or not.
+  std::string prerequisite{};
 };
 
 // The facts that a claim's machine reports.

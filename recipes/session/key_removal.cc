@@ -30,6 +30,10 @@ Txn removal_of(const RemoveKey& what) {
   txn.compares.push_back(std::move(compare));
   txn.success.emplace_back(deletion(what.key, {}));
   txn.success.insert(txn.success.end(), what.with.begin(), what.with.end());
+  if (!what.prerequisite.empty()) {
+    txn.success.emplace_back(deletion(what.prerequisite, {}));
+    txn.failure.emplace_back(deletion(what.prerequisite, {}));
+  }
   return txn;
 }
 

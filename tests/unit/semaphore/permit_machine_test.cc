@@ -12,6 +12,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/session/key_removal.h"
+
 #include "tests/support/model_store.h"
 
 namespace conclave::semaphore {
@@ -62,15 +64,18 @@ class Contender {
     const KeyValue* kv = store_.find(machine_.key());
     return kv == nullptr ? std::nullopt : Holder::decode(Keys(config_.demand.name), *kv);
   }
-  // Removes the keys that the machine has asked to be removed.
-  void bury() {
+  // Removes the next key that the machine has asked to be removed; false if there is none.
+  bool remove_one_key() {
     collect();
-    for (const RemoveKey& removal : std::exchange(removals_, {})) {
-      Txn txn;
-      txn.compares.push_back(exists(removal.key));
-      txn.success.emplace_back(Delete{.key = removal.key});
-      txn.success.insert(txn.success.end(), removal.with.begin(), removal.with.end());
-      ASSERT_TRUE(store_.txn(txn));
+    if (removals_.empty()) return false;
+    session::KeyRemoval removal(removals_.front());
+    removals_.erase(removals_.begin());
+    removal.start(moment.now);
+    EXPECT_TRUE(store_.txn(std::get<SendTxn>(removal.take_actions().at(0)).txn));
+    return true;
+  }
+  void remove_keys() {
+    while (remove_one_key()) {
     }
   }
   PermitMachine& machine() { return machine_; }
@@ -126,13 +131,35 @@ TEST_F(PermitMachineTest, TheDeadlineGoesByTheClockAtTheAdmission) {
   waits.run();
   ASSERT_FALSE(waits.holds());
   first.machine().release();
-  first.bury();
+  first.remove_keys();
   waits.moment.wall_clock_ms = 9'000'000;
   waits.wake();
   waits.run();
   ASSERT_TRUE(waits.holds());
   EXPECT_EQ(waits.holder()->info.since_ms, 9'000'000);
   EXPECT_EQ(waits.holder()->deadline_ms, 9'060'000);
+}
+
+// The process may exit as soon as its keys are removed, and no lease would end a durable permit.
+TEST_F(PermitMachineTest, ALateAdmissionBetweenTwoRemovalsLeavesNoDurablePermit) {
+  set_limit(1);
+  Contender contender(store_, durable("web-1"));
+  for (const char* step : {"look", "enter the queue"}) {
+    const std::optional<SendTxn> request = contender.request();
+    ASSERT_TRUE(request) << step;
+    contender.answer(*request, store_.txn(request->txn));
+  }
+  const SendTxn admission = contender.request().value();
+  sim::ModelStore in_time = store_;
+  ASSERT_TRUE(in_time.txn(admission.txn));
+  ASSERT_NE(in_time.find(contender.machine().key()), nullptr) << "this is not the admission";
+
+  contender.answer(admission, kLost);
+  contender.machine().cancel();
+  ASSERT_TRUE(contender.remove_one_key());
+  ASSERT_TRUE(store_.txn(admission.txn));
+  contender.remove_keys();
+  EXPECT_FALSE(contender.holder());
 }
 
 // An operator releases a durable permit while its next process takes it over. That one then queues
@@ -147,7 +174,7 @@ TEST_F(PermitMachineTest, ACancelledWaitKeepsNoPermitThatWasNotThereBefore) {
   next.answer(look, store_.txn(look.txn));
   const SendTxn takeover = *next.request();
   before.machine().release();
-  before.bury();
+  before.remove_keys();
   next.answer(takeover, store_.txn(takeover.txn));
   const SendTxn entry = *next.request();
   next.answer(entry, store_.txn(entry.txn));
@@ -155,7 +182,7 @@ TEST_F(PermitMachineTest, ACancelledWaitKeepsNoPermitThatWasNotThereBefore) {
   next.machine().cancel();
   next.answer(admission, store_.txn(admission.txn));
   EXPECT_TRUE(next.holder());
-  next.bury();
+  next.remove_keys();
   EXPECT_FALSE(next.holder());
 }
 
@@ -170,7 +197,7 @@ TEST_F(PermitMachineTest, TheSlotIsThatOfTheAdmissionThatWasCarriedOut) {
   const SendTxn late = *second.request();
   second.answer(late, kLost);
   first.machine().release();
-  first.bury();
+  first.remove_keys();
   second.ask_again();
   const SendTxn again = *second.request();
   second.answer(again, store_.txn(again.txn));
