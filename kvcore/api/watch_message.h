@@ -27,8 +27,8 @@ struct WatchMessage {
 // The responses that one stream gets at a time.
 struct WatchBatch {
   std::vector<WatchMessage> messages;  // in the order of the wire
-  // How many more of the stream's requests have been carried out; there is room again for their
-  // responses.
+  // How many of the stream's requests the core has handled since it last reported any. The front
+  // uses this for flow control.
   int requests_taken = 0;
 };
 

@@ -36,7 +36,7 @@ std::optional<std::string> from_digits(std::string_view text, std::string_view d
     count -= 8;
     bytes += static_cast<char>(bits >> count & 255);
   }
-  // The encoder leaves less than a digit over, and fills it with zeros.
+  // Valid input ends with fewer than six spare bits, all zero.
   if (count == 6 || (bits & ((1U << count) - 1)) != 0) return std::nullopt;
   return bytes;
 }

@@ -49,8 +49,8 @@ Result<void> take_after(int file, const fs::path& path, const struct stat& old) 
   const bool same = fresh.st_uid == old.st_uid && fresh.st_gid == old.st_gid;
   mode_t mode = old.st_mode & 0777;
   if (!same && ::fchown(file, old.st_uid, old.st_gid) != 0) {
-    // Under another owner or group, other users could read the new file than the old one. Refuse
-    // that, unless everybody may read the file anyway.
+    // A different owner or group would change who can read the file, so refuse unless the file is
+    // world-readable.
     if ((mode & S_IROTH) == 0) {
       return cannot_write(path, "it belongs to user " + std::to_string(old.st_uid) + " and group " +
                                     std::to_string(old.st_gid) +
@@ -117,7 +117,7 @@ Result<FilePlace> find_place(const fs::path& named) {
 }
 
 fs::path successor_path(const fs::path& old) {
-  // Not the process id: containers that share a volume often have the same one.
+  // The suffix is random because containers that share a volume often have equal process ids.
   const std::string number = std::to_string(std::random_device()());
   return old.parent_path() / ("." + old.filename().string() + ".conclave-" + number);
 }

@@ -15,14 +15,14 @@ std::string text_of(double value) {
   return {digits.data(), std::to_chars(digits.begin(), digits.end(), value).ptr};
 }
 
-// The end of a step in seconds, written as other exporters write it: 0.0001.
+// Formats a bucket's upper bound in seconds, as other exporters do: 0.0001.
 std::string step_text(std::chrono::steady_clock::duration end) {
   std::array<char, 32> digits;
   return {digits.data(), static_cast<std::size_t>(
                              std::snprintf(digits.data(), digits.size(), "%g", seconds(end)))};
 }
 
-// Backslashes, quotes and ends of lines have a meaning in a label's value.
+// Escapes backslashes, quotes and newlines for a label value.
 std::string escaped(std::string_view value) {
   std::string text;
   for (const char byte : value) {

@@ -11,8 +11,8 @@
 
 namespace conclave {
 
-// How long something took, counted in 14 steps that double: from 1 ms to 8 s, if the first is not
-// given. Thread-safe.
+// A histogram of durations with 14 buckets whose upper bounds double: by default from 1 ms to 8 s.
+// Thread-safe.
 class DurationHistogram {
  public:
   explicit DurationHistogram(
@@ -62,7 +62,7 @@ class MetricsText {
   std::string take() { return std::move(text_); }
 
  private:
-  // `step`: where a step of a histogram ends, as one more label.
+  // `step`: the upper bound of a histogram bucket, written as the label "le".
   void add(std::string_view ending, Labels labels, double value, const std::string& step = {});
 
   std::string text_;

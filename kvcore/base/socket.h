@@ -31,8 +31,7 @@ class Socket {
   // read, nullopt if the connection is broken.
   virtual std::optional<std::size_t> send(std::string_view bytes);
 
-  // The common name in the certificate that the other end has shown and that was checked; "" if
-  // there is none.
+  // The common name in the peer's verified certificate; "" if there is none.
   virtual std::string certificate_name() const { return {}; }
 
   // Tells the other end that nothing more comes.

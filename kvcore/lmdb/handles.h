@@ -63,8 +63,8 @@ inline std::string_view bytes_of(const MDB_val& value) {
 Result<Transaction> begin(MDB_env* environment, unsigned flags, const std::string& path);
 Result<Descriptor> open_directory(const std::string& directory);
 Result<void> sync_directory(const std::string& directory);
-void remove_file(const std::string& file);  // no error if it does not exist; also removes LMDB's
-                                            // lock file
+// Also removes LMDB's lock file. A missing file is no error.
+void remove_file(const std::string& file);
 void remove_lock_file(const std::string& file);
 Result<void> make_directory(const std::string& directory);
 Result<EnvironmentHandle> open_environment(const std::string& file, std::uint64_t map_bytes);

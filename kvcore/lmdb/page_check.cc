@@ -91,8 +91,7 @@ class Checker {
  public:
   explicit Checker(std::string_view file) : file_(file) {}
 
-  // Whether the file is a store of an unknown version. If only one of the meta pages says so, it is
-  // damage.
+  // Whether both meta pages name the same unknown version. If only one does, the file is damaged.
   bool is_of_another_version() const {
     const std::optional<Meta> first = meta_at(0);
     if (!first || first->version == kVersion) return false;

@@ -16,16 +16,16 @@ class CompactionHashes {
  public:
   struct Compaction {
     std::int64_t revision = 0;
-    std::int64_t previous = 0;  // the compact revision before it; every record above it counts in
-                                // the hash
+    // The preceding compact revision. The hash covers every record above it.
+    std::int64_t previous = 0;
     std::optional<std::uint32_t> hash{};  // empty until it has been taken
   };
 
   void add(std::int64_t revision, std::int64_t previous);
   const Compaction* find(std::int64_t revision) const;
 
-  // The oldest compaction whose hash has not been taken yet, or null. Until it is taken, no record
-  // may be removed that is above its `previous` revision or that a reader at `previous` sees.
+  // Returns the oldest compaction that has no hash yet, or null. Until it has one, the store must
+  // keep all records above its `previous` revision, and those visible at `previous`.
   const Compaction* next() const;
   void take(std::uint32_t hash);  // sets the hash of next()
 

@@ -136,10 +136,10 @@ class KeyTree {
     KeyEntry* entry;
   };
   struct Block {
-    std::uint64_t head = 0;       // the eight bytes of the first key after the prefix of the whole
-                                  // tree
-    std::size_t prefix_size = 0;  // length of the common prefix of its keys
-    std::vector<Slot> slots;      // ascending, never empty
+    // The eight bytes of the first key that follow the tree's common prefix.
+    std::uint64_t head = 0;
+    std::size_t prefix_size = 0;       // length of the common prefix of its keys
+    std::vector<Slot> slots;           // ascending, never empty
     std::bitset<kSlotsMax> existing;   // by slot: the newest version is no deletion
     std::int64_t newest_revision = 0;  // no entry has a newer version
 

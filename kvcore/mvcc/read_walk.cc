@@ -36,7 +36,7 @@ ReadWalk::ReadWalk(const Store& store, const TxnRequest& request, TxnResponse& r
   response.mutable_header()->set_revision(now_);
 }
 
-// As in etcd, a range that is refused refuses the transaction before any is read.
+// As in etcd, one invalid range revision fails the whole transaction before any range is read.
 void ReadWalk::list_ranges(const TxnRequest& request, std::size_t& next_branch,
                            TxnResponse& response) {
   const bool succeeded = compares_->branches()[next_branch++];

@@ -86,9 +86,8 @@ class Store {
   // The oldest revision that can be read or watched. -1 before the first compaction, as in etcd.
   std::int64_t compact_revision() const { return compacted_; }
   const CompactionHashes& compaction_hashes() const { return hashes_; }
-  std::size_t key_count() const {
-    return index_.size();
-  }  // includes deleted keys that are not compacted yet
+  // Includes deleted keys that are not compacted yet.
+  std::size_t key_count() const { return index_.size(); }
   const std::optional<Error>& failure() const { return failure_; }
 
   // Replaces the whole state by that of `other`, which was just loaded from a snapshot. No walk may

@@ -11,9 +11,9 @@
 namespace conclave::mvcc {
 namespace {
 
-// In Table::meta. The first two are 8 bytes each, little-endian.
-constexpr std::string_view kFirstRevisionKey = "first_revision";  // the store's revision, if no
-                                                                  // record has it
+// Keys in Table::meta. Both revisions are 8 bytes, little-endian.
+// "first_revision" gives the store's revision as long as no record has a higher one.
+constexpr std::string_view kFirstRevisionKey = "first_revision";
 constexpr std::string_view kCompactRevisionKey = "compact_revision";
 constexpr std::string_view kHashesKey = "compaction_hashes";  // compaction_hashes.cc
 

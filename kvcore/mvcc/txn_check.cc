@@ -86,7 +86,8 @@ std::optional<bool> BranchWalk::holds(const Compare& compare, WalkBudget& budget
   std::optional<std::string> stopped_at;
   bool all_match = true;
   const auto on_key = [&](std::string_view key, const KeyIndex::Entry& entry) {
-    // Keys that do not exist cost nothing: how many there are differs between members.
+    // Deleted keys cost no budget: members remove them at different times, yet all members must
+    // accept or refuse the same transactions.
     const std::optional<KeyVersion> version = entry.at(seen);
     if (!version) return true;
     if (budget.spent()) {

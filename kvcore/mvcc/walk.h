@@ -102,9 +102,8 @@ class RangeWalk {
   std::int64_t revision_;
   std::uint64_t bytes_max_;
   std::size_t limit_;  // most keys in the response
-  std::size_t
-      // At most this many keys are considered for the response; the others are only counted.
-      max_found_;
+  // At most this many keys are considered for the response; the others are only counted.
+  std::size_t max_found_;
   bool sorts_;
   bool counts_all_;
   bool collected_ = false;
@@ -162,8 +161,8 @@ class ReadWalk {
   ReadWalk(const Store& store, const etcdserverpb::TxnRequest& request,
            etcdserverpb::TxnResponse& response);
 
-  api::Reply<bool> step(WalkBudget& budget);  // as RangeWalk::step(), but it holds its revisions
-                                              // itself
+  // As RangeWalk::step(), but the caller needs no Hold.
+  api::Reply<bool> step(WalkBudget& budget);
   std::uint64_t byte_count() const {
     return finished_bytes_ + (current_ ? current_->byte_count() : 0);
   }
@@ -182,7 +181,7 @@ class ReadWalk {
   std::int64_t compacted_;
   std::optional<api::Refusal> refusal_;
   std::optional<RangeWalk> current_;
-  // Of a transaction, until its branches are known.
+  // Used only for a transaction, until its compares are evaluated.
   const etcdserverpb::TxnRequest* txn_ = nullptr;
   etcdserverpb::TxnResponse* txn_response_ = nullptr;
   std::optional<BranchWalk> compares_;

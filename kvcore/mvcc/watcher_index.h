@@ -47,8 +47,8 @@ class WatcherIndex {
       return std::hash<std::string_view>()(key);
     }
   };
-  // The watchers of one range. Removed watchers are only marked, and erased together when they are
-  // half of all, so that removing one takes no time that grows with their number.
+  // The watchers of one range. remove() only marks a watcher, and erases the marked ones once they
+  // are the majority, so that it need not shift the vector each time.
   class Group {
    public:
     // Each id is above those before, which keeps them sorted.

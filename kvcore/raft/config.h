@@ -19,10 +19,10 @@ namespace conclave::raft {
 struct ConfigState {
   std::set<NodeId> voters = {};
   std::set<NodeId> voters_outgoing = {};
-  std::set<NodeId> learners = {};       // receive the log, but do not vote
-  std::set<NodeId> learners_next = {};  // outgoing voters that become learners when the joint
-                                        // configuration is left
-  bool auto_leave = false;              // the leader leaves the joint configuration by itself
+  std::set<NodeId> learners = {};  // receive the log, but do not vote
+  // Outgoing voters that become learners when the group leaves the joint configuration.
+  std::set<NodeId> learners_next = {};
+  bool auto_leave = false;  // the leader leaves the joint configuration by itself
 
   bool joint() const { return !voters_outgoing.empty(); }
   bool is_voter(NodeId id) const { return voters.contains(id) || voters_outgoing.contains(id); }

@@ -38,18 +38,17 @@ bool Node::step_other_term(const Message& message) {
           .rejected = true});
   } else if ((options_.check_quorum || options_.pre_vote) &&
              (message.kind == MessageKind::append || message.kind == MessageKind::heartbeat)) {
-    // A leader of an old term, whose messages we ignore, cannot be deposed by our vote requests
-    // either, because the others ignore those. So answer it: any message with our term makes it
-    // step down.
+    // Respond to a leader of an older term, so that it sees our term and steps down. Otherwise this
+    // node would stay cut off: it ignores that leader, and the others ignore its vote requests.
     send({.kind = MessageKind::append_response, .to = message.from});
   }
   return message.kind == MessageKind::vote_response && CONCLAVE_PLANTED(old_vote_counts);
 }
 
-// Takes over the commit index that comes with a refused vote. A removed leader may be the only node
-// that knows that its removal is committed. It refuses its vote because its log is longer, and it
-// does not campaign itself, so without this no node would ever lead again. If the entry at the
-// refuser's commit index is the same here, all entries before it are the same, too.
+// Adopts the commit index from a rejected vote. A removed leader may be the only node that knows
+// that its removal is committed. It rejects candidates because its log is longer, and never
+// campaigns, so without this no node could win. The index is safe to adopt if our entry there has
+// the same term, since all earlier entries then match too.
 void Node::learn_commit(const Message& refusal) {
   if (log_.matches({.term = refusal.log_term, .index = refusal.commit})) {
     log_.commit_to(refusal.commit);

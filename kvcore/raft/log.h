@@ -54,8 +54,8 @@ class Log {
   std::uint64_t payload_bytes(Index from, Index to) const;
   // The size of all payloads in memory.
   std::uint64_t payload_bytes() const { return payload_bytes_; }
-  // The highest index at or below `index` whose term is not above `term`, and that term (0 if it is
-  // compacted away): the logs cannot match between the two.
+  // Returns the last position at or below `index` whose term is at most `term` (with term 0 if it
+  // is compacted). Probing skips the entries after it, which cannot match the other node's log.
   LogPosition last_not_above(Index index, Term term) const;
   bool has_config_change(Index from, Index to) const;
   // The index of the second to last uncommitted configuration change; 0 if there are fewer than

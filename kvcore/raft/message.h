@@ -64,7 +64,7 @@ struct Message {
   // append_response, heartbeat_response, vote_response, pre_vote_response: the sender's disk was
   // damaged (Node::voteless()).
   bool voteless = false;
-  // The sender is about to end. Set and read by whoever passes messages on; a node ignores it.
+  // The sender is shutting down. The node's owner sets and reads this flag; raft ignores it.
   bool leaving = false;
 
   // vote: the leader asked for this election, so nodes that still hear the leader vote, too.
@@ -73,8 +73,8 @@ struct Message {
   // heartbeat, heartbeat_response: the number of the round by which the leader confirms that it
   // still leads.
   std::uint64_t round = 0;
-  std::string context = {};  // read_index, read_index_response, heartbeat: opaque data of the
-                             // caller
+  // read_index, read_index_response, heartbeat: opaque data of the caller.
+  std::string context = {};
 
   std::optional<SnapshotMetadata> snapshot = {};  // snapshot
 

@@ -57,10 +57,10 @@ struct InitialState {
   ConfigState config;          // as of `applied`
   LogPosition compacted = {};  // the entry before `entries`; {0, 0} for a log from its beginning
   std::vector<Entry> entries;  // everything on disk above `compacted`
-  Index applied = 0;           // the last index that the state machine has applied; at least
-                               // compacted.index
-  // The node's disk was damaged, and with it the votes and acknowledgements that it had given. It
-  // follows a leader, but neither votes nor campaigns until regain_vote().
+  // The last index that the state machine has applied; at least compacted.index.
+  Index applied = 0;
+  // The node's disk was damaged, so it has forgotten its votes and acknowledgements. Until
+  // regain_vote() it does not campaign, and majorities leave it out (but see counts_voteless()).
   bool voteless = false;
 };
 

@@ -48,10 +48,8 @@ class Progress {
   Progress(Index next, InflightWindow window) : next_(next), window_(std::move(window)) {}
 
   ProgressState state() const { return state_; }
-  Index match() const {
-    return match_;
-  }                                     // the highest index known to be on the node's disk with
-                                        // our entry
+  // The highest index up to which the node's durable log is known to match the leader's.
+  Index match() const { return match_; }
   Index next() const { return next_; }  // the first index of the next append
   Index pending_snapshot() const { return pending_snapshot_; }
   const InflightWindow& window() const { return window_; }
@@ -72,7 +70,7 @@ class Progress {
 
   void sent_append(std::size_t entries, std::uint64_t bytes);
   void sent_commit(Index commit) { sent_commit_ = commit; }
-  // The node accepted an append up to `index`. Returns whether that was news.
+  // Records that the node accepted an append up to `index`. Returns whether match() advanced.
   bool accepted(Index index);
   // The node refused an append after `asked`; at or below `hint` the logs may match. Returns false
   // for an outdated refusal, which is to be ignored.
@@ -83,11 +81,11 @@ class Progress {
   void pause() { append_paused_ = true; }
   void drop_pending_snapshot() { pending_snapshot_ = 0; }
 
-  bool recently_active = false;        // since the last quorum check
-  bool active_before = false;          // between that check and the one before
-  std::uint64_t read_round_acked = 0;  // the last ReadIndex round that the node confirmed in this
-                                       // term
-  bool voteless = false;               // whether the node last said that it is voteless
+  bool recently_active = false;  // since the last quorum check
+  bool active_before = false;    // between that check and the one before
+  // The last ReadIndex round that the node confirmed in this term.
+  std::uint64_t read_round_acked = 0;
+  bool voteless = false;  // whether the node last said that it is voteless
 
  private:
   void reset_state(ProgressState state);

@@ -44,8 +44,8 @@ class ReadIndexQueue {
     std::uint64_t round;
     ReadRequest request;
   };
-  std::uint64_t round_ = 0;  // never goes back, so that an old confirmation cannot count for a new
-                             // round
+  // Never decreases, so that an old acknowledgement cannot confirm a new round.
+  std::uint64_t round_ = 0;
   std::deque<Asked> asked_;
   std::vector<ReadRequest> waiting_;
   std::vector<ReadRequest> held_;

@@ -37,12 +37,12 @@ void Node::check_quorum_active() {
   if (quorum_vote(config_, active) != VoteResult::won) become_follower(hard_state_.term, 0);
 }
 
-// Whether voteless members count in majorities. A damaged member has forgotten for whom it voted
-// and what it acknowledged. A majority that needs it may have no other member in common with an
-// earlier majority, so it counts in none. The exception is a pair, which has no majority without
-// it; there the healthy member knows everything that the two have decided. But if the pair may have
-// become three, the damaged member may have decided more with the third. A leader need not ask: it
-// was elected with everything that was decided before.
+// Whether voteless members count in majorities. Normally they do not: a damaged member has
+// forgotten its votes and acknowledgements, and may be the only member that two majorities share. A
+// group of two is the exception: it has no majority without the damaged member, and the healthy one
+// has every committed entry. That fails if a third voter may have joined, since the damaged member
+// may have committed entries with it. A leader skips this check, because it had all committed
+// entries when it was elected.
 bool Node::counts_voteless() const {
   const bool is_pair = config_.voters.size() == 2 && !config_.joint();
   return (is_pair && (role_ == Role::leader || !may_have_grown())) ||
@@ -125,7 +125,7 @@ void Node::handle_append_response(const Message& message) {
       progress.free_window(message.log_index);
       break;
     case ProgressState::snapshot:
-      // The node has what our log lacks, from whichever snapshot, so appends can go on from there.
+      // Resume appends once the follower has everything that we compacted, from whichever snapshot.
       if (progress.match() + 1 >= log_.first_index()) progress.become_replicate();
       break;
   }
@@ -153,7 +153,7 @@ void Node::handle_append_rejection(Progress& progress, const Message& message) {
 void Node::handle_heartbeat_response(const Message& message) {
   Progress& progress = progress_.at(message.from);
   progress.resume();
-  // All appends to the node may have been lost; an empty one finds out.
+  // Earlier appends may all be lost. The response to another one, even if empty, reveals that.
   if (progress.match() < log_.last_index() || progress.state() == ProgressState::probe) {
     send_append(message.from);
   }

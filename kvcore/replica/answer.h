@@ -10,7 +10,7 @@
 
 namespace conclave::replica {
 
-// Chosen by the caller of Replica::submit(); the answer bears the same one.
+// The caller of Replica::submit() chooses the id, and the Answer carries it back.
 using RequestId = std::uint64_t;
 
 // Marks the calls that a member makes to itself (own_calls.h). Other ids never reach this bit.

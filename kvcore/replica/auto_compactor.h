@@ -12,13 +12,14 @@ namespace conclave::replica {
 struct HistoryRetention {
   Duration age{};              // keep revisions that are younger; zero: no such limit
   std::int64_t revisions = 0;  // keep only this many; zero: no such limit
-  // Keep less than `age` once the store is half full: the fuller, the less, down to a minute.
+  // Once the store is half full, the compactor shortens `age` in proportion to the free space, but
+  // not below a minute.
   bool yields_to_quota = false;
 };
 
-// Decides when the leader proposes a compaction, and up to which revision. Ages are measured in the
-// cluster's time with RevisionTimes: so a new leader goes on where the last one was, and time
-// without a leader makes nothing old.
+// Decides when the leader proposes a compaction, and up to which revision. It measures ages in
+// cluster time (RevisionTimes), so they survive a leader change, and revisions do not age while
+// there is no leader.
 class AutoCompactor {
  public:
   struct StoreState {
@@ -30,8 +31,8 @@ class AutoCompactor {
 
   explicit AutoCompactor(HistoryRetention retention) : retention_(retention) {}
 
-  // Returns the revision to compact to, if a compaction is due: at most ten times within the age
-  // that is kept. `now_ms`: cluster time.
+  // Returns the revision to compact to, if a compaction is due. Compactions are at least a tenth of
+  // the retained age apart, or 10 s if no age is set. `now_ms`: cluster time.
   std::optional<std::int64_t> due(std::int64_t now_ms, const RevisionTimes& times,
                                   const StoreState& store);
 

@@ -42,7 +42,7 @@ bool Callers::is_ahead(const api::Credentials* credentials) const {
 }
 
 void Callers::wait(const api::Credentials& credentials, Waiter waiter, Instant now) {
-  // Anybody can make up a token that will never be known.
+  // The queue is bounded because a client can forge a token whose login will never be applied.
   if (waiting_.size() >= kWaitingMax) return waiter.go_on(now);
   waiting_.push_back({*auth::Tokens::index_of(credentials.token),
                       now + core_.options.request_timeout, std::move(waiter)});

@@ -12,14 +12,13 @@
 
 namespace conclave::replica {
 
-// Identifies the clients of this member while authentication is on, and refuses the calls that it
-// answers by itself to clients without the right. Log entries are checked when they are applied.
+// Identifies this member's clients while authentication is on, and checks their rights for calls
+// that need no log entry. The state machine checks log entries when it applies them.
 class Callers {
  public:
   explicit Callers(Core& core) : core_(core), tokens_(core.options.token_time_to_live) {}
 
-  // The credentials of a call. A client that logs in may still send a token that has ended, which
-  // is ignored.
+  // Returns the call's credentials, or null for a login, which may still carry an expired token.
   static const api::Credentials* shown_by(const api::AnyCall& call) {
     return std::holds_alternative<api::AuthenticateCall>(call) ? nullptr
                                                                : api::credentials_of(call);

@@ -17,8 +17,8 @@ Checkpoints::Checkpoints(Core& core, const mvcc::Storage& storage, Instant now)
 void Checkpoints::take_batch(Instant now) {
   const mvcc::Batch& pending = core_.state.store().pending_batch();
   const raft::Log& log = core_.raft.log();
-  // A log that is too long for more entries can be released only after one more commit, which
-  // proves that the commit before it is durable.
+  // A full log needs one more commit even if nothing new was applied: the member releases entries
+  // only when a later commit proves that theirs is durable.
   const bool releases_log = log.payload_bytes() >= core_.options.max_uncommitted_bytes &&
                             core_.state.applied_index() > log.compacted().index;
   if (has_all_taken() && !releases_log) {
@@ -67,7 +67,8 @@ void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_i
   if (CONCLAVE_PLANTED(log_released_too_early)) proven = applied_in_committed_;
   raft::Index index = proven;
   if (core_.is_grouped()) {
-    // A log that has become too long is released all the same.
+    // The member keeps entries for the receivers of snapshots only while the log is within its
+    // limit.
     const bool is_too_long =
         core_.raft.log().payload_bytes() >= core_.options.max_uncommitted_bytes;
     index = compactable(is_too_long ? proven : std::min(proven, kept_from));
@@ -77,7 +78,7 @@ void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_i
   core_.output.release_log = index;
 }
 
-// The last part of the log is kept: with it, members that are a little behind need no snapshot.
+// The member keeps the tail of the log, so that followers that lag a little need no snapshot.
 raft::Index Checkpoints::compactable(raft::Index proven) const {
   const raft::Log& log = core_.raft.log();
   raft::Index index = log.compacted().index;

@@ -16,7 +16,7 @@ class Checkpoints {
 
   // Counts an applied entry, which the next batch will contain.
   void entry_applied() { ++entry_count_; }
-  // Asks for a batch with everything applied so far, however small and young it is.
+  // Requests a batch with everything applied so far, regardless of its size and age.
   void flush() { flush_wanted_ = true; }
   // Puts a batch into the output if it is due.
   void take_batch(Instant now);

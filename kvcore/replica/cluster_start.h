@@ -13,9 +13,9 @@
 
 namespace conclave::replica {
 
-// The beginnings of a cluster, each as one commit to a member's store that is made before the
-// member runs. It must be synced before the member talks to others: from then on the store decides
-// who belongs to the cluster, whatever options the next start brings.
+// Each function here returns the batch that starts a cluster. The caller must commit and sync it
+// before the member talks to others: from then on the store defines the membership, whatever the
+// options of a later start say.
 
 // Added to the revisions when a cluster begins anew with old data. It is more than a cluster makes
 // in a year at 30,000 changes a second, and small enough that revisions stay exact in JSON after

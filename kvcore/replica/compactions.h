@@ -12,8 +12,7 @@
 
 namespace conclave::replica {
 
-// Proposes automatic compactions, and removes from the store, a little at a time, the records that
-// a compaction leaves over.
+// Proposes automatic compactions, and removes compacted records from the store in small steps.
 class Compactions {
  public:
   Compactions(Core& core, Proposals& proposals, Checkpoints& checkpoints, const Quota& quota)

@@ -13,8 +13,8 @@ namespace conclave::replica {
 // from its leader, and of other members only when a link to them breaks.
 class Contacts {
  public:
-  // `silence_max`: a member that is silent towards its leader for longer is gone. `begun`: the
-  // start of this process.
+  // `silence_max`: the leader treats a member as unreachable after this much silence. `begun`: when
+  // this process started.
   Contacts(Duration silence_max, Instant begun) : silence_max_(silence_max), begun_(begun) {}
 
   void heard(raft::NodeId member, Instant now) {

@@ -28,11 +28,12 @@ struct Core {
 
   bool leads() const { return raft.role() == raft::Role::leader; }
   bool has_leader() const { return raft.leader() != 0; }
-  // There are other members.
+  // Whether the cluster has members other than this one.
   bool is_grouped() const;
   // This member knows a leader, and has applied an entry of that leader's term.
   bool is_ready() const { return has_leader() && state.applied_term() == raft.term(); }
-  // A leader takes writes. While it hands its leadership over, it does not.
+  // Whether this member can propose now: it knows a leader and, if it is the leader itself, is not
+  // transferring leadership.
   bool may_send() const { return has_leader() && (!leads() || raft.transferring_to() == 0); }
 
   void answer(RequestId id, std::optional<api::Refusal> refusal) { answer({id, refusal}); }
@@ -44,7 +45,7 @@ struct Core {
     message.to = to;
     message.content = std::move(content);
   }
-  // Everything but the revision.
+  // Fills in every field but the revision.
   void fill_header(etcdserverpb::ResponseHeader* header) const;
 };
 

@@ -28,7 +28,7 @@ void CorruptionChecks::tick(Instant now) {
   if (core_.draining) return;
   HashChecks::View view;
   view.self = core_.options.self.id;
-  // Once the alarm is raised, the operator knows of the difference.
+  // The leader starts no further checks while the alarm is raised: the operator already knows.
   view.leads =
       core_.leads() && core_.is_ready() && !core_.state.alarms().any(etcdserverpb::CORRUPT);
   const raft::ConfigState& config = core_.raft.config();

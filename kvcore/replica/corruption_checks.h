@@ -22,8 +22,8 @@ class CorruptionChecks {
   }
   void receive(raft::NodeId from, const HashAnswer& answer) { checks_.receive(from, answer); }
 
-  // Takes the hash for this check out of the output. It is computed like one for a client, under a
-  // reserved id.
+  // Removes this check's hash result from the output before the driver sees it. The member computes
+  // the hash like a client's HashKV, under a reserved request id.
   void take_hash();
   void stop_hashing() { reads_.give_up(&response_); }
 

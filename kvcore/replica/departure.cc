@@ -24,10 +24,9 @@ void Departure::dismissed(raft::NodeId peer, std::string reason) {
     ++others;
     dismissing += dismissed_by_.contains(voter) ? 1 : 0;
   }
-  // A member still waiting for its first snapshot knows no voters, and can stop at once. So can a
-  // member that was started as the founder of a cluster and has committed nothing yet: if others
-  // dismiss it, it has lost its data. Several such founders together must not begin a new cluster
-  // beside the rest of the old one.
+  // A member that still waits for its first snapshot knows no voters, so one rejection stops it.
+  // One rejection by a voter also stops a founding member that has committed nothing: it must have
+  // lost its data, and several such members could otherwise form a second cluster.
   constexpr raft::Index kFounded = 1;
   const bool has_founded = core_.raft.log().committed() > kFounded;
   if (voters.empty() || (has_founded ? 2 * dismissing > others : dismissing > 0)) {

@@ -15,8 +15,8 @@ class Departure {
   explicit Departure(Core& core) : core_(core) {}
 
   bool is_removed() const { return core_.state.membership().removed(core_.options.self.id); }
-  // A removed member goes on for three election timeouts. It may be the only one left that knows
-  // that its removal is committed: when another member asks for its vote, the refusal tells.
+  // A removed member keeps running for three election timeouts, because it may be the only one that
+  // knows that its removal is committed. It passes on the commit index when it rejects a vote.
   bool is_over(Instant now);
 
   // Notes that `peer` refuses this member. A single peer may be left over from a cluster that was

@@ -38,9 +38,8 @@ class DiskOrder {
 
   // Whether there is a write that must be synced, and that may run now.
   bool wants_sync() const;
-  // Takes the writes that may go to the log now, as one job with one sync at its end; none if none
-  // has to be synced. With `all` it takes them in any case, because no later write will take them
-  // along.
+  // Returns the writes that may go to the log now, as one job with one sync at its end. It holds
+  // them back until one needs a sync, unless `all` is set: use that when no later write will come.
   std::vector<Output::LogWrite> take_log_writes(bool all);
 
   // From add() until the log begins after the snapshot.

@@ -6,14 +6,13 @@
 namespace conclave::replica {
 namespace {
 
-// After the end of a leader the members ask for votes one after the other, so that two seldom begin
-// together. The first one waits until all have noticed the end, and each further one this much
-// longer.
+// When the leader dies, the followers campaign one after another to avoid split votes. The first
+// waits kCampaignWait, so that all have noticed; each further one waits kCampaignTurn longer.
 constexpr Duration kCampaignWait = std::chrono::milliseconds(4);
 constexpr Duration kCampaignTurn = std::chrono::milliseconds(8);
-// A member whose campaign failed, or that sees another one campaign, backs off for up to this part
-// of the election timeout, then for twice as long, and so on to half of it. With slow disks two
-// members that try again at once would depose each other for ever.
+// A member backs off after it campaigns or sees another member campaign. The longest backoff starts
+// at 1/20 of the election timeout and doubles three times. Without it, two members with slow disks
+// would keep deposing each other.
 constexpr int kCampaignPause = 20;
 constexpr int kCampaignDoublings = 3;
 // After this many tries raft's own election timer takes over: where votes take longer to be synced
@@ -98,9 +97,9 @@ void Elections::hand_over() {
   }
 }
 
-// The other members commit without this disk, but a leader whose disk hangs applies and answers
-// nothing, while its heartbeats prevent an election. A disk that is merely slow is no reason: the
-// next leader's may be as slow.
+// A leader whose disk hangs applies and answers nothing, yet its heartbeats prevent an election. So
+// it hands over when one sync takes three election timeouts. It tolerates shorter delays, because
+// the next leader's disk may be just as slow.
 void Elections::hand_over_if_disk_hangs(std::uint64_t ready_number, Instant now) {
   if (ready_number == 0 || ready_number != hanging_write_) {
     hanging_write_ = ready_number;

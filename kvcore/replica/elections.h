@@ -42,7 +42,7 @@ class Elections {
   // Transfers leadership from this member to the one with the longest log, so that nobody has to
   // wait for an election. This may fail: the caller tries again.
   void hand_over();
-  // 0: there is none.
+  // Returns the reachable voter with the longest log that can take over; 0 if there is none.
   raft::NodeId best_successor() const;
   // `ready_number`: the oldest write to the log that is not synced yet; 0: none.
   void hand_over_if_disk_hangs(std::uint64_t ready_number, Instant now);

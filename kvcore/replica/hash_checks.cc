@@ -139,7 +139,7 @@ void HashChecks::judge(const View& view, Instant now, Work& work) {
 }
 
 void HashChecks::receive(raft::NodeId from, const HashQuestion& question, Instant now) {
-  // The hash for the same question is being computed.
+  // Ignore a repeated request while its hash is being computed.
   if (hashing_ && hashing_->by == from && hashing_->question == question) return;
   asked_[from] = {from, question, now};
 }

@@ -22,8 +22,7 @@ struct HashQuestion {
   friend bool operator==(const HashQuestion&, const HashQuestion&) = default;
 };
 
-// Two answers for the same revision can be compared if both members had compacted up to the same
-// one.
+// Two hashes of one revision are comparable only if their compact revisions are equal.
 struct HashAnswer {
   // The value of compact_revision if there is no hash, for example because the revision is
   // compacted.
@@ -51,8 +50,8 @@ class HashChecks {
     Duration interval{};    // between the leader's checks; zero: none
     bool at_start = false;  // of a member that has data and is not alone
     Duration patience{};    // a member that has not answered by then is left out
-    // The number of the first question. It differs in each run of the process, or an answer to an
-    // earlier question would count.
+    // The number of the first request. It must differ in each run of the process, so that a late
+    // response to an earlier run cannot match.
     std::uint64_t first_number = 0;
   };
   // The member's situation when it calls next().

@@ -18,7 +18,7 @@ constexpr std::int64_t kTimestampIntervalMs = 500;
 
 }  // namespace
 
-// Proposes renewals again whose entry may have been lost on its way to the leader.
+// Retries renewals after an election timeout, since their proposal may not have reached the leader.
 void LeaseDriver::tick(Instant now) {
   const auto begun = keeper_.renewal_begun();
   if (begun && now - *begun > core_.options.election_timeout()) keeper_.restart();
@@ -78,9 +78,9 @@ void LeaseDriver::begin_to_lead(Instant now) {
   proposals_.propose_own(std::move(renewal), now);
 }
 
-// The time in the last leader's heartbeats counts only if that leader also wrote the last entry of
-// an earlier term in this log. Otherwise another member may have led since, and may have renewed
-// leases from an earlier time.
+// Returns the cluster time at which this new leader resumes. It trusts a heartbeat's timestamp only
+// if the sender also wrote the last entry before this term. Otherwise another member may have led
+// in between, and renewed leases at an earlier cluster time.
 std::int64_t LeaseDriver::time_before_leading() const {
   const raft::Log& log = core_.raft.log();
   std::int64_t time_ms = core_.state.cluster_time_ms();

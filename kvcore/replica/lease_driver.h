@@ -26,7 +26,7 @@ class LeaseDriver {
   // When the waiting renewals are to be proposed.
   std::optional<Instant> next_deadline() const;
 
-  // Queues renewals for the next entry if the leader change may have lost theirs.
+  // Requeues the renewals in flight, since the leader change may have lost their entry.
   void leader_changed();
   void begin_to_lead(Instant now);
   void store_replaced() { keeper_.restart(); }

@@ -12,11 +12,9 @@
 
 namespace conclave::replica {
 
-// Gathers renewals and expiries of leases into log entries. One entry carries all renewals that
-// wait at that time, and another all expiries. Of each kind one entry is under way at a time, and
-// entries with renewals begin at least 20 ms apart; the next batch forms meanwhile. So a hundred
-// thousand leases cost a few dozen entries a second, whenever their clients send the renewals,
-// while a renewal that comes alone is proposed at once.
+// Batches lease renewals into one log entry, and expiries into another. At most one entry of each
+// kind is in flight, and renewal entries are at least 20 ms apart; the next batch forms meanwhile.
+// So 100,000 leases cost a few dozen entries a second, while a lone renewal is proposed at once.
 class LeaseKeeper {
  public:
   struct Renewal {

@@ -118,7 +118,7 @@ std::optional<Refusal> MemberChanges::refuse_promotion(const Member& member) con
       found->second.match * 10 < core_.raft.log().last_index() * kReadyTenths) {
     return Refusal::learner_not_ready;
   }
-  // The learner has started: it has the log.
+  // The learner counts as started (+ 1), since it has caught up with the log.
   const std::size_t quorum_after = (core_.state.membership().config().voters.size() + 1) / 2 + 1;
   if (core_.options.strict_reconfig_check && voters_started() + 1 < quorum_after) {
     return Refusal::not_enough_started;
@@ -187,7 +187,7 @@ void MemberChanges::answer_moves() {
         (core_.raft.leader() != move.to && core_.raft.transferring_to() != 0)) {
       return false;
     }
-    // If another member leads than `move.to`, the transfer has failed.
+    // The transfer has failed if the leader is not `move.to`.
     core_.answer(move.id, core_.raft.leader() == move.to
                               ? std::nullopt
                               : std::optional(Refusal::leader_transfer_timeout));

@@ -17,7 +17,7 @@ class MemberChanges {
   MemberChanges(Core& core, Elections& elections, Instant now)
       : core_(core), elections_(elections), contacts_(core.options.election_timeout(), now) {}
 
-  // When this member last heard from each of the others, which decides which changes are safe.
+  // Tracks which members are reachable. The leader uses it to refuse unsafe changes.
   Contacts& contacts() { return contacts_; }
 
   // Appends a change to the log. Only for the leader. `payload`: the whole proposal. Only one

@@ -51,8 +51,8 @@ class Membership {
   std::uint64_t version() const { return version_; }
   bool has_peer_url(std::string_view url, std::uint64_t except = 0) const;
 
-  // Whether messages of this member count. Those of an unknown member do: the log here may be
-  // behind.
+  // Whether to accept messages from member `id`. An unknown member is accepted, because the local
+  // log may not have the entry that added it yet.
   bool accepts(std::uint64_t id, std::uint64_t data_incarnation) const;
 
   // `config`: raft's configuration after the change.

@@ -18,34 +18,34 @@ namespace conclave::replica {
 
 // The work that a replica gives its driver.
 struct Output {
-  // To the log, in this order, and then one sync; afterwards Replica::log_persisted(ready_number).
+  // The driver appends these in order, syncs once, and calls Replica::log_persisted(ready_number).
   struct LogWrite {
     std::uint64_t ready_number = 0;
     std::vector<raft::Entry> entries;
     std::optional<raft::HardState> hard_state;
     bool must_sync = false;
-    // Present: the snapshot that has arrived replaces store and log. First its store is put in
-    // place, durably and after everything that was given to the old one; then the log begins after
-    // this position, with the entries above.
+    // If set, the received snapshot replaces store and log. The driver finishes the old store's
+    // commits, swaps in the new store durably, restarts the log after this position, and then
+    // appends `entries`.
     std::optional<raft::LogPosition> install;
   };
   std::vector<LogWrite> log_writes;
 
-  // To the store, as one transaction; afterwards Replica::batch_committed().
+  // The driver commits it as one transaction, then calls Replica::batch_committed().
   std::shared_ptr<const mvcc::Batch> batch;
 
-  // To the store, after the batches before it; afterwards Replica::defragmented().
+  // The driver defragments the store after all earlier batches, then calls Replica::defragmented().
   bool defragment = false;
 
-  // Each message is sent by itself; the replica copes with lost and doubled ones.
+  // The driver sends each message separately. The replica tolerates loss and duplicates.
   struct PeerMessage {
     raft::NodeId to = 0;
     PeerContent content;
   };
   std::vector<PeerMessage> to_peers;
 
-  // To be read from the store and sent; afterwards Replica::snapshot_ended(number). The store has
-  // committed all that the snapshot needs.
+  // The driver reads the snapshot from the store, sends it, and calls
+  // Replica::snapshot_ended(number). The store has already committed everything that it needs.
   struct Snapshot {
     std::uint64_t number = 0;
     raft::NodeId to = 0;  // 0: to the caller of Replica::begin_snapshot()
@@ -55,8 +55,8 @@ struct Output {
   // The snapshot that has arrived is not installed; the driver deletes it.
   bool discard_arrived = false;
 
-  // To be done on a thread of its own, since it takes long on purpose; afterwards
-  // Replica::password_done(number).
+  // The driver runs the job on a separate thread, since password hashing is slow by design, and
+  // then calls Replica::password_done(number).
   struct PasswordJob {
     std::uint64_t number = 0;
     std::string password;
@@ -69,7 +69,7 @@ struct Output {
   std::vector<Answer> answers;
   std::vector<watch::Delivery> deliveries;
 
-  // The log up to here is in a store commit that no power cut can take back.
+  // The driver may release the log up to this index: the store has these entries durably.
   std::optional<raft::Index> release_log;
 
   bool empty() const {

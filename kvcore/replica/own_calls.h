@@ -26,7 +26,7 @@ class OwnCalls {
 
   // The client for which a call is made.
   struct Client {
-    // Of the client's call; null: the client has gone.
+    // The response that the client waits for; null if the client has gone.
     const google::protobuf::Message* response = nullptr;
     const api::Credentials* credentials = nullptr;  // make() copies them
   };
@@ -98,7 +98,7 @@ class OwnCalls {
   Reads& reads_;
   const CarryOut carry_out_;
   std::map<RequestId, Call> calls_;
-  // By the response that the client waits for: one call at a time is under way for it.
+  // Maps a client's response to the one own call that is in flight for it.
   std::unordered_map<const google::protobuf::Message*, RequestId> by_client_;
   RequestId next_ = 0;
 };

@@ -14,8 +14,8 @@
 
 namespace conclave::replica {
 
-// A write that a member hands to the leader of `term`. No other leader takes it: so, once an entry
-// of a later term is applied, a write that has not been applied by then is surely lost.
+// A write that a follower forwards to the leader of `term`. No other leader appends it, so the
+// follower knows that it is lost once an entry of a later term is applied first.
 struct Forward {
   raft::Term term = 0;
   std::uint64_t incarnation = 0;

@@ -63,7 +63,8 @@ class PendingCalls {
     found->second.proposal = {};
     found->second.rounds_left = rounds;
   }
-  // Ends a round, and takes the calls whose proposal was dropped and whose rounds are over.
+  // Counts one resend round. Removes and returns the calls whose rounds have run out since
+  // forget_proposal().
   std::vector<RequestId> take_lost() {
     std::vector<RequestId> lost;
     for (auto call = calls_.begin(); call != calls_.end();) {
@@ -138,8 +139,8 @@ class PendingCalls {
  private:
   using Calls = std::map<std::uint64_t, Pending>;
 
-  // A client that ends its connection gives up thousands of calls at once, so each search must be
-  // short. Calls get into the table only when a caller gives up: writes pay nothing for it.
+  // Looks the call up in an index, because a client that disconnects may cancel thousands of calls
+  // at once. Only this function updates the index, so ordinary writes do not pay for it.
   Calls::iterator find(const google::protobuf::Message* response) {
     constexpr std::size_t kSpare = 1024;
     if (by_response_.size() > 2 * calls_.size() + kSpare) {
@@ -152,7 +153,7 @@ class PendingCalls {
     }
     const auto known = by_response_.find(response);
     if (known == by_response_.end()) return calls_.end();
-    // Another call may have had the same response before.
+    // The index entry may be stale: a finished call may have had its response at this address.
     const auto call = calls_.find(known->second);
     return call != calls_.end() && call->second.response == response ? call : calls_.end();
   }
@@ -161,7 +162,7 @@ class PendingCalls {
   std::uint64_t bytes_ = 0;
   bool in_order_ = true;  // the order of deadlines is that of sequence numbers
 
-  // The calls with lower numbers than known_before_, and some that have ended.
+  // Indexes all calls with a sequence number below known_before_; may also list finished ones.
   std::unordered_map<const google::protobuf::Message*, std::uint64_t> by_response_;
   std::uint64_t known_before_ = 0;
 };

@@ -9,7 +9,7 @@
 
 namespace conclave::replica {
 
-// Raised when a reader of the older version would carry out an entry wrongly.
+// Increase it whenever an older server would apply a new entry wrongly.
 inline constexpr std::uint32_t kProposalVersion = 1;
 
 // Returns false if the bytes are no proposal. Read every payload with this function: protobuf's own

@@ -28,8 +28,8 @@ std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Messag
   return send({id, response, proposal, until}, now);
 }
 
-// A member's own proposals are checked against no size limit and no alarm: leases must be renewed
-// and must expire under the smallest limit, too.
+// The member's own proposals bypass the request size limit and the alarms, because leases must be
+// renewed and expire however small the limit is.
 std::optional<std::uint64_t> Proposals::propose_own(Proposal proposal, Instant now) {
   const std::uint64_t sequence = next_sequence_;
   proposal.set_by_member(true);
@@ -52,8 +52,9 @@ std::optional<Refusal> Proposals::refuse_for_growth() const {
   return std::nullopt;
 }
 
-// The store frees committed entries only. If the others alone fill the memory, the follower needs
-// the leader's next entries, which commit or replace them.
+// Waiting helps only if the log holds committed entries, since the store frees no others. If
+// uncommitted entries alone fill the memory, the follower needs the leader's next append to commit
+// or replace them.
 bool Proposals::must_wait_for_store() const {
   const raft::Log& log = core_.raft.log();
   return refuse_for_growth() && log.committed() > log.compacted().index;
@@ -111,7 +112,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, std::string& payloa
   proposal.set_cluster_time_ms(core_.clock.now_ms());
   payload = serialized(proposal);
   if (proposal.has_member_change()) {
-    // The member that forwards it may not know yet that requests are checked.
+    // The leader checks rights here: the follower may not know yet that authentication is on.
     if (const auto refusal = core_.state.refuse_for_rights(proposal)) return refusal;
     return members_.propose(proposal.member_change(), payload, now);
   }
@@ -160,10 +161,10 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
     core_.output.to_peers.push_back(
         {from, ForwardRefused{forward.incarnation, forward.sequence, refusal}});
   };
-  // A member whose write is refused proposes it again under another number. So this member must not
-  // refuse a copy of a write that it has appended. It knows which it has appended only for the last
-  // term in which it led, and ignores forwards for any other term: their senders learn the outcome
-  // from the next leader's first entry.
+  // A follower may retry a refused write under a new sequence number, so refusing a duplicate of an
+  // appended write could apply it twice. This member recognizes duplicates only for the last term
+  // in which it led. It ignores requests for other terms: their senders learn the outcome from the
+  // next leader's first entry.
   if (forward.term != led_term_ ||
       (!forwarded_once_.first(from, forward.incarnation, forward.sequence, forward.awaited) &&
        !CONCLAVE_PLANTED(forward_appended_twice))) {
@@ -176,8 +177,7 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
     return refuse(Refusal::corrupt);
   }
   if (const auto refusal = core_.state.alarms().refusal_of(proposal)) return refuse(*refusal);
-  // Members propose little by themselves, and leases depend on it, so this limit is for clients
-  // only.
+  // Only client writes are throttled. Members' own proposals are few, and leases depend on them.
   if (is_client_write(proposal)) {
     if (const auto refusal = refuse_for_growth()) return refuse(*refusal);
   }
@@ -213,9 +213,9 @@ void Proposals::lose_before(raft::Term term) {
   }
 }
 
-// The write may have no deadline, and as long as it is pending the leader has to remember all later
-// writes of this member (forwarded_once.h). So the write counts as lost after some rounds. Rounds
-// without a leader do not count, since the entry may still arrive.
+// A follower drops an abandoned write after kRounds resend rounds. The write may have no deadline,
+// and while it is pending the leader must remember all later writes of this follower
+// (forwarded_once.h). Rounds without a leader do not count, since the entry may still arrive.
 void Proposals::give_up(const google::protobuf::Message* response) {
   constexpr int kRounds = 60;  // of send_again(), at least a second each
   if (const auto parked = parked_.take(response)) {
@@ -236,7 +236,7 @@ void Proposals::expire(Instant now) {
 
 void Proposals::abandon(Refusal refusal) {
   abandon_sent(refusal);
-  // These are in no log.
+  // Parked writes are in no log, so `no_leader` tells their clients that a retry is safe.
   for (const RequestId id : parked_.take_all()) core_.answer(id, Refusal::no_leader);
 }
 

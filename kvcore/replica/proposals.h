@@ -26,8 +26,8 @@ class Proposals {
   // Proposes something that this member decided by itself; no caller waits. Returns the sequence
   // number of the entry, or nothing if it was refused.
   std::optional<std::uint64_t> propose_own(Proposal proposal, Instant now);
-  // Lets the caller `id`, whose request found no room, wait until the alarm that this member
-  // proposed is applied. If that entry is lost, the caller is refused with no_space all the same.
+  // Delays the no_space refusal of request `id` until this member's alarm entry `sequence` is
+  // applied or lost.
   void await(std::uint64_t sequence, RequestId id, Instant now);
   // The sequence number that the next proposal will get.
   std::uint64_t next_sequence() const { return next_sequence_; }

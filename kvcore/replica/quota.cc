@@ -9,12 +9,11 @@ namespace conclave::replica {
 
 using api::Refusal;
 
-// The bytes that may still be added to the state: by entries that are not applied yet, and by calls
-// of this member whose entry is not in this log yet. Most calls are in both sums, so the larger one
-// counts.
+// Estimates the bytes in flight from two sums: the unapplied log entries, and this member's pending
+// proposals. Most writes are in both, so it takes the larger sum instead of adding them.
 std::uint64_t Quota::bytes_under_way() const {
   const raft::Log& log = core_.raft.log();
-  // While a snapshot is being installed the log begins after what the state has.
+  // While a snapshot is being installed, the log begins beyond the applied index.
   const raft::Index first = std::max(core_.state.applied_index() + 1, log.first_index());
   return std::max(log.payload_bytes(first, log.last_index()), proposals_.bytes());
 }

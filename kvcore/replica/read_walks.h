@@ -52,7 +52,7 @@ class ReadWalks {
 
   // Enough for most reads.
   static mvcc::WalkBudget budget_of_first_step() { return {1100 * 9, 1 << 20}; }
-  // So little that a write behind the step hardly notices.
+  // Small enough that a step hardly delays a waiting write.
   static mvcc::WalkBudget budget_of_step() { return {300 * 9, 256 << 10}; }
 
   // Shorter responses are not counted.

@@ -15,11 +15,10 @@
 
 namespace conclave::replica {
 
-// Reads, from the applied state. A linearizable one waits before that: for the next round of
-// ReadIndex to begin (Raft dissertation, 6.4), then for that round's index, then until this member
-// has applied that index. A round without an answer is given up with its number, and its reads join
-// a new one. Requests that wait take no more memory than long responses may
-// (ReadWalks::Limits::bytes).
+// Serves reads from the applied state. A linearizable read joins the next ReadIndex round (Raft
+// dissertation, 6.4), and waits until this member has applied that round's index. If a round gets
+// no response, its reads join a new round with a new number. ReadWalks::Limits::bytes bounds the
+// memory of the waiting requests.
 class Reads {
  public:
   Reads(Core& core, const Checkpoints& checkpoints, Callers& callers, Passwords& passwords)
@@ -30,13 +29,13 @@ class Reads {
         walks_(core.options.walks) {}
 
   void read_linearizable(RequestId id, const api::AnyCall& call, Instant now);
-  // Answers at once, or step by step if the answer is long. Refuses clients that may not have it.
+  // Checks the client's rights, then answers at once or, if the response is long, in steps.
   void read_applied(RequestId id, const api::AnyCall& call, Instant now);
 
   void begin_round(Instant now);
   void confirm(const std::vector<raft::ReadState>& states);
   void serve_confirmed(Instant now);
-  // The member that was asked for an index may have forgotten the question.
+  // Requeues the reads of the current round: the old leader may have dropped the ReadIndex request.
   void leader_changed();
 
   // Goes on with one long read.
@@ -45,7 +44,7 @@ class Reads {
   void response_sent(std::uint64_t held_bytes) { walks_.sent(held_bytes); }
   // Ends the long read that makes this response; false: there is none.
   bool give_up(const google::protobuf::Message* response);
-  // Long reads cannot go on in another store.
+  // Refuses the long reads in progress, since they cannot continue in the new store.
   void store_replaced();
 
   std::size_t callers() const {

@@ -25,8 +25,7 @@ watch::Limits watch_limits(const Options& options) {
   return limits;
 }
 
-// Keeps in memory only the log entries that members that are behind may still ask for; the store
-// has the rest.
+// Drops applied entries from the in-memory log, except for a tail that lagging followers may need.
 void drop_stored_entries(const Options& options, raft::InitialState& initial,
                          raft::Term applied_term) {
   const bool grouped = initial.config.voters.size() + initial.config.learners.size() > 1;
@@ -306,7 +305,7 @@ Result<void> Replica::apply(const raft::Entry& entry) {
   Result<StateMachine::Outcome> outcome =
       core_.state.apply(entry, proposal, waiting ? waiting->response : nullptr);
   if (!outcome) {
-    // The entry is committed, so the other members carry it out.
+    // The caller gets `timeout` (outcome unknown), because the other members still apply the entry.
     if (waiting) core_.answer(waiting->id, Refusal::timeout);
     return outcome.error();
   }
@@ -365,7 +364,7 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
   if (auto* message = std::get_if<raft::Message>(&content)) {
     // A snapshot comes with its bytes; see snapshot_arrived().
     if (message->from != from || message->kind == raft::MessageKind::snapshot) return;
-    // The store cannot keep up. The leader sends the entries again after its next heartbeats.
+    // Drop the append while the store lags. The leader resends the entries after a heartbeat.
     if (!message->entries.empty() && proposals_.must_wait_for_store()) return;
     leases_.note_leader_time(*message);
     elections_.note_leaving(*message);
@@ -415,8 +414,8 @@ void Replica::log_persisted(std::uint64_t ready_number) {
   outbox_.synced(ready_number);
 }
 
-// The state becomes the snapshot's. Callers that wait for an entry that it covers will never see
-// the entry applied here.
+// Switches to the snapshot's state. Pending writes end with `timeout` (outcome unknown): the
+// snapshot may cover their entries, and then this member never applies them.
 void Replica::finish_installation() {
   reads_.store_replaced();
   proposals_.abandon_sent(Refusal::timeout);

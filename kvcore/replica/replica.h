@@ -82,7 +82,7 @@ class Replica {
   void dismiss(raft::NodeId peer, std::string reason) {
     departure_.dismissed(peer, std::move(reason));
   }
-  // To be called when a `peer` that said so accepts this member again.
+  // Undoes dismiss() when `peer` accepts this member again.
   void accept(raft::NodeId peer) { departure_.accepted(peer); }
 
   // Takes a snapshot of the present state for a client. It comes in an Output under the number

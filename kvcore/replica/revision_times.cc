@@ -18,7 +18,7 @@ constexpr std::uint8_t kTimesVersion = 1;
 
 void RevisionTimes::note(std::int64_t time_ms, std::int64_t revision) {
   if (!moments_.empty() && moments_.back().revision == revision) return;
-  // The last moment is replaced if the one before it is close enough.
+  // Overwrite the newest sample while the one before it is less than kSpacingMs old.
   const std::size_t count = moments_.size();
   if (count > 1 && time_ms - moments_[count - 2].time_ms < kSpacingMs) {
     moments_.back() = {time_ms, revision};

@@ -18,7 +18,7 @@ constexpr std::uint64_t kPieceBytes = 1 << 20;
 constexpr std::uint32_t kFrameBytesMax = 1U << 31;
 constexpr std::size_t kFrameHeadBytes = 5;
 constexpr std::size_t kFrameTailBytes = 4;
-// Of the seal.
+// A seal pads the snapshot to whole pages and appends a hash.
 constexpr std::size_t kPageBytes = 512;
 constexpr std::size_t kHashBytes = 32;
 

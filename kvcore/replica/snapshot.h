@@ -56,9 +56,9 @@ class SnapshotWriter {
 // Changes for a new cluster that begins with a snapshot of another one.
 struct NewBeginning {
   std::string membership;
-  // If above 0, the newest revision becomes higher by this, and everything below is compacted. So
-  // no revision number is used twice, whatever the other cluster has written since, and watchers
-  // are told.
+  // If above 0, the new cluster raises its revision by this much and compacts everything older. So
+  // it reuses no revision that the old cluster wrote after the snapshot, and watchers get
+  // "compacted".
   std::int64_t revision_bump = 0;
 };
 

@@ -36,8 +36,9 @@ void SnapshotExchange::ended(std::uint64_t number, bool sent) {
   CONCLAVE_CHECK(ended != sending_.end(), "a snapshot ended that was not begun");
   const raft::NodeId to = ended->to;
   sending_.erase(ended);
-  // A member that lost its log while it was sent a snapshot is sent a second one. It takes only one
-  // of the two, so raft must not begin a third while either may still arrive.
+  // The leader sends a second snapshot if the follower reports a lost log during the first. The
+  // follower accepts only one, so report no failure while the other is in flight: raft would start
+  // a third.
   const bool may_arrive = std::ranges::find(sending_, to, &Sending::to) != sending_.end();
   if (to != 0 && (sent || !may_arrive)) core_.raft.report_snapshot(to, sent);
 }
@@ -76,8 +77,8 @@ void SnapshotExchange::finish_installation() {
   arrived_.reset();
   core_.clock.observe(core_.state.cluster_time_ms());
   checkpoints_.restart();
-  // Snapshots that still waited for the old store: another leader sends those for members, and
-  // those for clients begin anew with the new state.
+  // Some outgoing snapshots may still wait for a commit of the old store. Drop those for followers,
+  // which the current leader now serves, and retake those for clients from the new state.
   std::erase_if(sending_, [](const Sending& each) { return each.state && each.to != 0; });
   for (Sending& each : sending_) {
     if (!each.state) continue;

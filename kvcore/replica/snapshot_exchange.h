@@ -26,7 +26,7 @@ class SnapshotExchange {
   // Puts the snapshots that the store is ready for into the output.
   void hand_out();
   void ended(std::uint64_t number, bool sent);
-  // A member that is sent a snapshot goes on from the log after this index.
+  // The lowest index of the outgoing snapshots. Their receivers need the log entries after it.
   raft::Index kept_from() const;
 
   // See Replica::snapshot_arrived().

@@ -270,7 +270,7 @@ StateMachine::Outcome StateMachine::apply_lease_revoke(
   return outcome;
 }
 
-// A quota alarm stands for the request that found no space, so that request is refused.
+// A request that exceeded the quota may wait for this entry, so raising the alarm yields no_space.
 StateMachine::Outcome StateMachine::apply_alarm_change(const AlarmChange& change,
                                                        google::protobuf::Message* response) {
   Outcome outcome;

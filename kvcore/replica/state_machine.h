@@ -55,7 +55,7 @@ class StateMachine {
   // failed.
   Result<Outcome> apply(const raft::Entry& entry, const Proposal& proposal,
                         google::protobuf::Message* response);
-  // Returns a refusal if whoever asks for it lacks a right. apply() checks that by itself.
+  // Returns a refusal if the proposal's user lacks a right. apply() also makes this check.
   std::optional<api::Refusal> refuse_for_rights(const Proposal& proposal) const;
   // Applies an entry of kind config_change. `config`: raft's configuration after it. `change`: the
   // operator's request, or null if it was refused.
@@ -64,7 +64,7 @@ class StateMachine {
   // Counts an entry as applied that changes nothing, such as a new leader's first.
   void skip(const raft::Entry& entry);
 
-  // Makes an empty state that of a new cluster, at the position before its first entry.
+  // Initializes an empty state for a new cluster, at the position before its first entry.
   void begin(const Membership& membership, raft::Index index, raft::Term term);
 
   // Makes `self` the only member, when the others are lost for good. They may have had revisions

@@ -17,7 +17,7 @@ class StateReader {
   api::Reply<void> read(const api::MemberListCall& call, Instant now) const;
   api::Reply<void> read(const api::AlarmCall& call, Instant now) const;
   api::Reply<void> read(const api::SnapshotRightCall& call, Instant now) const;
-  // Of users and roles.
+  // Answers reads of users and roles.
   template <class Call>
   requires requires(const auth::Accounts& accounts, const Call& call) {
     accounts.read(*call.request, *call.response);

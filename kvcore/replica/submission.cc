@@ -271,7 +271,8 @@ struct Replica::Submission {
     if (!state().accounts().enabled()) return std::nullopt;
     return replica.callers_.refusal_of(call, now);
   }
-  // Rights are checked when the entry is applied.
+  // Records the user in the proposal, so that the state machine can check rights when it applies
+  // it.
   std::optional<Refusal> name_caller(const api::Credentials* credentials, Proposal& proposal) {
     const api::Reply<auth::Caller> caller = replica.callers_.identify(credentials, now);
     if (!caller) return caller.error();

@@ -23,11 +23,10 @@ struct Place {
   std::int64_t create_revision = 0;
 };
 
-// Creates the contender's key. If the key exists, an earlier call with the same lease has made it.
-// Then it is written again: its new revision shows that it belongs to this call now, so that the
-// cancellation of the earlier one does not remove it. Without a value it keeps the one that it has.
-// The transaction also reads one key of the queue, so that a user without the right to read the
-// queue cannot enter it.
+// Creates the contender's key. If an earlier call with the same lease has created it, the
+// transaction rewrites it (keeping the old value if `value` is absent): the new mod revision keeps
+// that call's cancellation from deleting the key. When it creates the key, it also reads one key of
+// the queue, so that only users who may read the queue can enter it.
 etcdserverpb::TxnRequest enter_queue(std::string_view name, const std::string& key,
                                      std::int64_t lease, std::optional<std::string_view> value);
 // The contender's key once it is in the queue; `revision` is that of its last change.
@@ -40,13 +39,13 @@ Entered entered(const etcdserverpb::TxnResponse& response);
 // Reads the contender's own key, and the next older one of the queue.
 etcdserverpb::TxnRequest look_around(std::string_view name, const Place& own, bool serializable);
 
-// Deletes the key if it has not changed since `revision` and, unless that is empty, `ahead` is
-// still there.
+// Deletes the key if its mod revision is still `revision` and the key `ahead` still exists. An
+// empty `ahead` skips the second check.
 etcdserverpb::TxnRequest leave_queue(const std::string& key, std::int64_t revision,
                                      const Place& ahead);
 
 etcdserverpb::RangeRequest find_leader(std::string_view name);
-// Both change something only while that leadership lasts.
+// Both transactions take effect only while the request's leader key has its create revision.
 etcdserverpb::TxnRequest proclaim(const v3electionpb::ProclaimRequest& request);
 etcdserverpb::TxnRequest resign(const v3electionpb::ResignRequest& request);
 

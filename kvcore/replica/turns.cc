@@ -12,8 +12,7 @@ namespace {
 
 // The TTL of the lease that a contender without a lease gets, as in etcd.
 constexpr std::int64_t kLeaseTtl_s = 60;
-// A write to the queue is never given up while it may still be carried out: only its outcome tells
-// which key has to be removed.
+// Writes to the queue have no deadline: the member needs their outcome to know which key to remove.
 constexpr Instant kNever = Instant::max();
 
 const google::protobuf::Message* response_of(const Turns::Call& call) {
@@ -118,8 +117,8 @@ void Turns::take_entry(Number number, std::optional<Refusal> refusal, const TxnR
                        Instant now) {
   Contender* contender = find(number);
   if (contender == nullptr) return;
-  // A snapshot has replaced the state beyond the entry, so its outcome is unknown. Entering again
-  // shows it.
+  // The member installed a snapshot that may cover the entry, so the outcome is unknown. Repeat the
+  // write to learn it.
   if (refusal == Refusal::timeout && contender->is_awaited) {
     return send_entry(number, *contender, now);
   }
@@ -127,7 +126,7 @@ void Turns::take_entry(Number number, std::optional<Refusal> refusal, const TxnR
   const Entered place = entered(response);
   contender->own.create_revision = place.create_revision;
   contender->revision = place.revision;
-  // Everybody ahead entered with an earlier log entry, so the applied state has them all.
+  // A local read is enough: all contenders ahead came with earlier, already applied entries.
   look(number, *contender, now, /*serializable=*/true);
 }
 
@@ -311,7 +310,7 @@ Refusal Turns::refusal_when_draining() const {
 void Turns::expire(Instant now) {
   for (; !entries_.empty() && entries_.front().first <= now; entries_.pop_front()) {
     Contender* contender = find(entries_.front().second);
-    // After a client has gone, another call may have its response's address.
+    // Skip calls that are already answered: another call may now use their response's address.
     if (contender != nullptr && contender->is_awaited && contender->own.create_revision == 0) {
       // Do not propose the write again: the client may call again with the same lease, and a late
       // copy would rewrite that call's key.

@@ -201,9 +201,8 @@ Result<void> Log::use_segment(std::uint64_t id) {
 Result<void> Log::make_segment_file(std::uint64_t id) {
   Result<std::unique_ptr<File>> file = disk_.create(path_of(id));
   if (!file) return file.error();
-  // A disk without room for a whole segment still takes the records that fit; only when it is full
-  // do their own writes fail. Recreate the file to give back what a refused reservation may have
-  // taken.
+  // If the disk has no room for a whole segment, the log continues without a reservation until a
+  // write fails. Recreate the file to free any space that the failed reservation took.
   if (!(*file)->reserve(options_.segment_bytes)) {
     file->reset();
     if (Result<void> removed = disk_.remove(path_of(id)); !removed) return removed;
@@ -296,8 +295,8 @@ Result<Recovered> Log::open(Disk& disk, const std::string& directory, const Opti
 }
 
 Result<void> Log::rewrite_tail(const Recovery& recovery) {
-  // Remove segment files that a torn write began: their records would count again once the header
-  // is written.
+  // Remove segment files that have no valid header of their own. A torn write may have left records
+  // in them, which would become valid once the header is written.
   for (const std::uint64_t id : recovery.not_started) {
     if (Result<void> removed = disk_.remove(path_of(id)); !removed) return removed;
   }

@@ -112,10 +112,8 @@ class Log {
   // from a torn write. The object refuses all further calls.
   Result<void> close();
 
-  raft::Index last_index() const {
-    return last_index_;
-  }                                   // includes entries that are not synced
-                                      // yet
+  // Includes entries that are not synced yet.
+  raft::Index last_index() const { return last_index_; }
   std::size_t pending_bytes() const;  // how much the next sync() will write
   std::size_t segment_count() const { return segments_.size(); }
 

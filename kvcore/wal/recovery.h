@@ -19,9 +19,9 @@ struct Recovery {
     raft::Index max_index = 0;  // the highest index in it that was not overwritten
     std::uint64_t file_bytes = 0;
   };
-  std::vector<Segment> segments;           // without gaps; empty if there is no log yet
-  std::vector<std::uint64_t> not_started;  // segment files that were prepared, or begun in a torn
-                                           // write
+  std::vector<Segment> segments;  // without gaps; empty if there is no log yet
+  // Segment files that were only prepared, or whose first write was torn.
+  std::vector<std::uint64_t> not_started;
 
   std::string metadata;
   raft::HardState hard_state;

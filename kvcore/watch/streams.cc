@@ -15,16 +15,15 @@ using etcdserverpb::WatchResponse;
 
 constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();  // a revision
 constexpr std::size_t kRevisionsPerTake = 1000;
-// One collect() ends after this cost, so that writes can be carried out. The cost is that of the
-// bytes that it returns, and something for each watcher that it checks, since reading events that a
-// watcher does not want takes time, too.
+// The budget of one collect(), which keeps it from delaying writes. It charges for the bytes that
+// it returns, and also per watcher and per event examined, since unwanted events take time too.
 constexpr std::uint64_t kBytesPerCollect = 4 << 20;
 constexpr std::uint64_t kCostOfTake = 256;
 constexpr std::uint64_t kCostOfEvent = 64;
 constexpr std::uint64_t kCostOfCatchUp = kBytesPerCollect / 2;
 constexpr std::size_t kRevisionsPerCatchUp = 250;
-// Reading history counts for about twice the time that it takes, so it fills at most half of the
-// time. After a quiet time, kReadingCredit may be spent at once.
+// History reads are charged about twice their real duration, so they use at most half of the
+// thread's time. After an idle period they may use kReadingCredit in one burst.
 constexpr Duration kReadingCostOfRevision = std::chrono::microseconds(2);
 constexpr std::uint64_t kBytesReadInMicrosecond = 128;
 constexpr Duration kReadingCredit = std::chrono::milliseconds(4);
@@ -210,8 +209,8 @@ void Streams::acknowledge(StreamId stream_id) {
   if (waits) activate(stream_id, stream);
 }
 
-// Encoded responses are kept for other watchers that want the same events. When no stream has
-// anything to send, none will come, so frees the long ones.
+// Frees the large cached responses. Called when no stream has anything to send, so that no other
+// watcher is likely to reuse them.
 void Streams::forget_long_bodies() {
   constexpr std::size_t kLong = 256 << 10;
   for (Encoded& encoded : encoded_) {
@@ -237,8 +236,7 @@ void Streams::collect(const HeaderBase& header, Instant now, std::vector<Deliver
     stream.ready.push_back(id);
     activate(watcher->second.stream, stream);
   }
-  // Streams that get no turn now are first in the next call, before those that had one and have
-  // more to send.
+  // Serve the streams round-robin: those that this call does not reach come first in the next one.
   std::size_t turns = active_.size();
   for (spent_bytes_ = 0; turns > 0 && spent_bytes_ < kBytesPerCollect; --turns) {
     const StreamId id = active_.front();
@@ -298,8 +296,8 @@ void Streams::send(Round& round, api::WatchMessage message) {
   round.delivery.batch.messages.push_back(std::move(message));
 }
 
-// Puts them before the active streams, which may have read history meanwhile, so that all get their
-// turns.
+// Moves the throttled streams to the front of the queue, so that the active ones cannot starve them
+// of history reads.
 void Streams::let_held_go_on() {
   for (; !held_.empty(); held_.pop_back()) {
     const auto found = streams_.find(held_.back());
@@ -347,8 +345,8 @@ void Streams::take(Round& round) {
     canceled.set_compact_revision(taken.compact_revision);
     send(round, encode(watch_id, canceled, 0));
     progress_due_.erase({watcher->second.progress_due, id});
-    // As in etcd, the watch id stays in use until the client cancels the watcher, too. That is
-    // confirmed.
+    // As in etcd, the watch id stays in use until the client also cancels the watcher. The server
+    // responds to that request as usual.
     stream.not_begun.emplace(kNever, watch_id);
     return;
   }

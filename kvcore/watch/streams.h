@@ -148,9 +148,9 @@ class Streams {
     std::deque<Answer> answers;
     std::deque<mvcc::WatcherId> ready;  // all watchers that have events, and some cancelled ones
     bool progress_wanted = false;
-    // While there are any of these watchers, requests for progress get no answer: those that start
-    // in the future, and those cancelled by a compaction (with the highest revision). By start
-    // revision and watch id.
+    // The stream answers no progress request while this set is not empty. It holds (start revision,
+    // watch id) of watchers that start in the future, and (kNever, watch id) of those that a
+    // compaction has cancelled.
     std::set<std::pair<std::int64_t, std::int64_t>> not_begun;
   };
   // The round of a stream while it is being composed.
