@@ -31,7 +31,7 @@ Result<void> add_user_with_role(Rig& rig, const std::string& name) {
   return done;
 }
 
-// The user is not root, for whom the servers would not look at the keys.
+// The benchmark does not run as root, because servers skip the permission checks for root.
 Result<void> enable_authentication(Rig& rig) {
   etcdserverpb::AuthRoleGrantPermissionRequest grant;
   grant.set_name(kBenchUser);

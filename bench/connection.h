@@ -21,7 +21,7 @@ struct Status {
   std::string_view message;
 };
 
-// How a client gets in.
+// The TLS and authentication settings of a connection.
 struct Access {
   bool has_tls = false;
   std::string token;  // empty: authentication is off
@@ -56,7 +56,7 @@ class Connection : private Pollable {
   Stream* stream(std::string_view path, StreamHandler& handler);
   // Both kinds of streams are valid until the handler's on_end().
   void send(Stream* stream, std::string_view framed_request);
-  // The handler's on_end() comes once the server has been told.
+  // The connection calls the handler's on_end() after it has sent the cancellation.
   void cancel(Stream* stream);
 
   bool is_broken() const { return broken_; }

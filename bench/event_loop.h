@@ -16,7 +16,7 @@ class Pollable {
  public:
   virtual ~Pollable() = default;
   virtual void on_ready(std::uint32_t events) = 0;
-  // Sends what has gathered since; called once for each mark, before the loop waits.
+  // Sends the buffered output. The loop calls this once for each requested flush, before it waits.
   virtual void flush() = 0;
 };
 

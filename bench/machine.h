@@ -21,7 +21,7 @@ struct Machine {
 // `directory` is where the servers will keep their data.
 Machine describe_machine(const std::filesystem::path& directory);
 
-// Says in a sentence why figures taken now would be unreliable; "" if nothing speaks against them.
+// Returns a sentence on why measurements would be unreliable now; "" if there is no known reason.
 std::string machine_warning(const Machine& machine);
 
 // To be called before a measurement: writes all cached data of the machine to its disks, so that

@@ -8,7 +8,8 @@
 
 namespace conclave::bench {
 
-// A number of a workload. Its name begins with the workload's, and it is a flag under that name.
+// A numeric setting of a workload, and a flag of the same name. The name begins with the
+// workload's.
 struct Parameter {
   const char* name;
   std::int64_t value;

@@ -12,7 +12,7 @@
 namespace conclave::bench {
 namespace {
 
-// One connection as the client's port. It has a connection from the beginning, and ends with it.
+// Implements the client's Channel on one connection that is already open. It never reconnects.
 class LoopChannel final : public Channel {
  public:
   LoopChannel(std::unique_ptr<Connection> connection, RequestCount& count)
@@ -61,7 +61,7 @@ class LoopChannel final : public Channel {
     UnaryDone done;
   };
 
-  // Stays until the channel goes: a client opens few streams.
+  // The channel keeps these until it is destroyed, which is cheap: a client opens few streams.
   struct StreamCall final : StreamHandler {
     void on_message(std::string_view message) override {
       // The sink may destroy the handle.

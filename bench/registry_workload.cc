@@ -27,7 +27,7 @@ std::string service_of(std::int64_t instance, std::int64_t instances) {
          std::to_string(instance % std::max<std::int64_t>(instances / kInstancesOfService, 1));
 }
 
-// The directory of one process, which says when it has a new view.
+// The directory of one process. It reports each new view through a callback.
 class Follower final : public machine::Driver<Follower> {
  public:
   using OnView = std::function<void(const DirectoryView& view)>;
@@ -149,7 +149,8 @@ class Services {
     const TimePoint began = Clock::now();
     std::int64_t made = 0;
     std::function<void()> make_next = [&] {
-      // Not the same instance again before everybody has seen its last change.
+      // Picks instances round-robin, so that the directories have time to see a change before the
+      // same instance changes again.
       const auto& process = processes_[static_cast<std::size_t>(made) % processes_.size()];
       const std::size_t turn = static_cast<std::size_t>(made) / processes_.size();
       const auto& registration = process.registrations[turn % process.registrations.size()];
@@ -171,8 +172,8 @@ class Services {
     return done;
   }
 
-  // One process dies. Returns how long after the end of its lease no directory shows any of its
-  // instances.
+  // Simulates the death of one process. Returns the time from the expiry of its lease until all
+  // directories have dropped its instances.
   Result<double> die() {
     Process& victim = processes_.back();
     std::optional<Result<Renewal>> renewed;

@@ -22,7 +22,7 @@ constexpr double kWatchedPutsPerSecond = 10;
 constexpr std::int64_t kTtlSeconds = 30;
 constexpr std::int64_t kKeys = 100'000;
 
-// The first connection of each kind; those before them are the puts'.
+// The index of the first connection of each kind. Puts use those below kWatchFirst.
 constexpr std::size_t kWatchFirst = kPutConnections;
 constexpr std::size_t kLeaseFirst = kWatchFirst + kWatchConnections;
 constexpr std::size_t kWatchedPuts = kLeaseFirst + kLeaseConnections;

@@ -14,7 +14,8 @@ namespace conclave {
 struct EmbeddedOptions {
   std::string name = "embedded";
   std::string data_dir;  // made if absent, with mode 0700; one process at a time
-  // Where clients reach it, this process's own among them; port 0 takes a free one.
+  // The URLs on which the server listens for clients, including those in this process. With port 0
+  // the system chooses a free port.
   std::vector<std::string> listen_urls{"http://127.0.0.1:0"};
   // The server compacts revisions older than this, and younger ones when the store nears its quota.
   // Zero keeps all.

@@ -19,7 +19,7 @@ std::vector<std::pair<std::string, std::string>> RunAccess::variables() const {
   for (const Guard& guard : guards) {
     permit += std::to_string(guard.fence().revision) + " " + guard.key() + "\n";
   }
-  // An empty id hides that of a semaphore around this one.
+  // Sets the id even if it is empty, so that the command does not inherit an outer semaphore's id.
   return {{kSemaphore, semaphore}, {kId, id}, {kPermit, permit}};
 }
 

@@ -18,7 +18,8 @@ void hide_after_colon(char* text) {
 
 }  // namespace
 
-// Which flags have no value does not matter here: the word after a secret's flag is the secret.
+// This need not know which flags take a value: it always treats the word after a password flag as
+// that flag's value.
 void hide_passwords(const Arguments& arguments, std::span<char* const> words) {
   const bool adds_user = arguments.verb != nullptr && arguments.verb->name == "user add";
   std::string_view previous;

@@ -152,7 +152,7 @@ class DnsZone::Reply {
          number_data(at->port), name});
   }
 
-  // Adds the SOA record. In a reply without answers it says how long clients may remember that.
+  // Adds the SOA record, which tells clients how long they may cache a negative response.
   void add_authority(ldns_pkt_section section) {
     const std::string& domain = zone_.options_.domain;
     ldns_rdf* const owner = name_data(domain);

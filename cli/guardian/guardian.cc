@@ -79,8 +79,8 @@ class Guardian {
       end_.out_of_reach = killed.out_of_reach.has_value();
       in_vain_ = killed.is_in_vain();
     }
-    // Each attempt reads all processes of the machine, so one that cannot succeed is repeated
-    // rarely.
+    // Each attempt scans all of /proc, so the guardian retries only every 500 ms while it may not
+    // signal any of the remaining processes.
     arm(in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at);
   }
 

@@ -65,7 +65,7 @@ Result<std::optional<MirrorPoint>> ClusterTarget::begin(const std::stop_token& s
   if (Result<void> good = check_present(stop); !good) return good.error();
   MirrorState present = MirrorState::decode(state_.value_or(""));
   if (present.other_than(options_.origin)) present = {options_.origin};
-  // After this, an earlier mirror can write nothing more.
+  // This write changes the state key, which fences off any earlier mirror.
   Result<void> taken = commit({}, present.origin.cluster_id, present.revision, stop);
   if (taken) taken = check_source(stop);
   if (!taken) return taken.error();
@@ -112,13 +112,14 @@ Result<void> ClusterTarget::check_source(const std::stop_token& stop) {
   const bool overlap =
       options_.prefix.starts_with(source_prefix) || source_prefix.starts_with(options_.prefix);
   if (!overlap) return {};
-  // Compares the mirror's own key, since different clusters may have the same id.
+  // Source and target are one cluster if the source has the state that this mirror just wrote.
+  // Cluster ids cannot decide that, since different clusters may have the same id.
   const Result<GetResult> there = patiently("the store", options_.patience, stop, [&] {
     return source_.get(Get{.key = state_key_}, {.stop = stop});
   });
   if (!there) return there.error();
   if (there->kvs.empty() || there->kvs.front().value != *state_) return {};
-  // Otherwise a later mirror would take these keys for a copy.
+  // Deletes the state key, or a later mirror would mistake the source's keys for a copy.
   Txn forget;
   forget.compares.push_back(value_is(state_key_, *state_));
   forget.success.emplace_back(Delete{.key = state_key_});

@@ -37,7 +37,8 @@ int listen(const Arguments& arguments, const std::string& name) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const bool simple = arguments.text("write-out") == "simple";
-  // The observer waits for a store that goes away. This first read makes a wrong endpoint an error.
+  // The observer would wait for ever for an unreachable store. This read comes first, so that a
+  // wrong endpoint gives an error.
   if (const auto reached = Election::leader(*client, name); !reached) return fail(reached.error());
   Observer observer = Election::observe(*client, name);
   for (;;) {

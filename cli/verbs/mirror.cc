@@ -25,7 +25,7 @@ using namespace std::chrono_literals;
 
 bool names_directory(const std::string& to) {
   if (to.find("://") != std::string::npos) return false;
-  std::error_code unknown;  // then it is none
+  std::error_code unknown;  // on an error, `to` does not count as a directory
   return to.find('/') != std::string::npos || std::filesystem::is_directory(to, unknown);
 }
 
@@ -117,7 +117,7 @@ class Copying {
     auto from = target_.begin(stop);
     if (!from) return stop.stop_requested() ? 0 : fail(from.error());
     known_ = *from;
-    // Makes a full copy, which is certainly complete, whatever the target has.
+    // --once always makes a full copy, so the result is complete whatever the target had before.
     if (once) from->reset();
     Executor& executor = client.store().executor();
     const auto source =

@@ -99,7 +99,7 @@ std::string not_here_text(const std::string& name, const TickAnswer& answer) {
 }
 
 std::string early_text(const std::string& name, const JobRun& run) {
-  // Smaller differences come from clocks and slow starts.
+  // Ignores differences below a minute, which clock skew or a slow start can cause.
   if (run.regular_ms - run.tick_ms < 60'000) return "";
   return "this run of " + name_text(name) + " takes the place of the one at " +
          time_text(run.regular_ms);

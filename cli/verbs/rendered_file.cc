@@ -71,7 +71,7 @@ Result<RenderedFile> RenderedFile::prepare(const Invocation& invocation, std::st
     return Error{Errc::invalid_argument,
                  "--check needs a file that can be replaced, and " + path + " is none"};
   }
-  // Refuses a path that cannot be written to at the start; later failures are retried.
+  // An unwritable path is fatal only at startup. Later, `render` retries failed writes.
   if (!place->in_place) {
     if (Result<void> good = check_replaceable(place->path); !good) return good.error();
   } else if (::access(place->path.c_str(), W_OK) != 0) {

@@ -36,7 +36,8 @@ Result<void> receive(RawStream& stream, const Arguments& arguments, SnapshotFile
     const auto bytes = stream.next({}, arguments.duration("command-timeout"));
     if (!bytes) {
       Error error = of_store(bytes.error());
-      // The timeout bounds the wait for each piece, not the whole call, so the server is away.
+      // The timeout applies to each chunk, not to the whole call. If it expires, the server has
+      // stopped responding.
       if (error.code == Errc::timed_out) error.code = Errc::unavailable;
       return file.size() == 0 ? error : broken_off(std::move(error));
     }

@@ -14,8 +14,8 @@
 #include "conclave/play/report.h"
 #include "conclave/registry/registry.h"
 
-// A backend. It announces itself when it can serve, and leaves in three steps: it says that it will
-// leave, goes on serving until everybody has heard that, and finishes what it has begun.
+// A backend registers once it can serve. It shuts down in three steps: it sets its status to
+// draining, keeps serving while the gateways reload, and finishes the requests in flight.
 
 namespace api_gateway {
 namespace {
@@ -29,7 +29,7 @@ using conclave::Registration;
 using conclave::Registry;
 using conclave::Result;
 
-// The time in which the gateways surely load their new configurations.
+// Long enough for the gateways to load their new configurations.
 constexpr auto kDrain = 1500ms;
 
 int give_up(const Error& error) {
@@ -40,7 +40,7 @@ int give_up(const Error& error) {
 }  // namespace
 
 int run_backend(const std::string& name, const std::string& endpoints) {
-  // Before any thread begins, so that the signal waits for sigwait().
+  // Blocks SIGTERM before any thread starts, so that only sigwait() receives it.
   sigset_t asked_to_end;
   sigemptyset(&asked_to_end);
   sigaddset(&asked_to_end, SIGTERM);
@@ -74,7 +74,7 @@ int run_backend(const std::string& name, const std::string& endpoints) {
   ::sigwait(&asked_to_end, &signal);
   play::report("drains");
   static_cast<void>(registration->set_status(InstanceStatus::draining));
-  // While the store is away nobody can hear it, and this process waits no longer than this.
+  // Waits until the store has the new status, but for 5 s at most: the store may be unreachable.
   static_cast<void>(registration->wait({}, BootClock::now() + 5s));
   std::this_thread::sleep_for(kDrain);
   return end(0);

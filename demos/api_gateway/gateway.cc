@@ -13,8 +13,8 @@ using conclave::Errc;
 using conclave::Error;
 using conclave::Result;
 
-// `conclave render nginx --show` prints one to begin with. This one keeps everything in a directory
-// of its own, and tells which backends it has tried.
+// `conclave render nginx --show` prints a template to start from. With this one, nginx keeps its
+// files in a directory of its own, and reports which backends it has tried.
 constexpr std::string_view kTemplate =
     R"(# sends to{{#services}}{{#available}} {{id}}{{/available}}{{/services}}
 daemon off;
@@ -91,7 +91,8 @@ std::vector<std::string> Gateway::keep_rendering() const {
 }
 
 std::vector<std::string> Gateway::run() const {
-  // With SIGKILL, which others get, its workers would live on.
+  // When the director dies, nginx gets SIGTERM instead of the usual SIGKILL, which would leave its
+  // workers running.
   return {"/usr/bin/setpriv", "--pdeathsig", "TERM", nginx_, "-e", file("error.log"), "-c",
           file("nginx.conf")};
 }

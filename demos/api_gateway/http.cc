@@ -36,7 +36,7 @@ int number_in(std::string_view digits) {
   return number;
 }
 
-// Reads until `end` has come, or all that comes if it is empty.
+// Reads until the text contains `end`. If `end` is empty, reads until EOF or an error.
 std::string receive(int fd, std::string_view end) {
   std::string text;
   while (end.empty() || text.find(end) == std::string::npos) {

@@ -21,8 +21,8 @@ class HttpServer {
 
   const std::string& address() const { return address_; }
 
-  // Answers what `answer` returns, several requests at a time. Blocks until stop(), and then until
-  // those that have come are answered.
+  // Responds to each request with the result of `answer`, on several threads. Blocks until stop()
+  // has been called and the accepted requests have their responses.
   void serve(const std::function<std::string()>& answer) const;
   // From any thread.
   void stop() const;

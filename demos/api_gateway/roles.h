@@ -10,7 +10,7 @@ namespace api_gateway {
 // One backend of the service kService: serves until SIGTERM, and leaves without a lost request.
 int run_backend(const std::string& name, const std::string& endpoints);
 
-// Sends requests to both gateways, whose addresses they are, and reports each.
+// Sends requests to the gateways at these two addresses, and reports the outcome of each.
 int run_load(const std::string& gateway_1, const std::string& gateway_2);
 
 // Plays the whole story. `nginx` is the gateways' program.

@@ -21,11 +21,11 @@ struct Request {
 
 std::chrono::milliseconds time_ms();
 
-// As a line, and back. nullopt: the line is another one.
+// Convert a request to a line of text and back. nullopt: the line does not describe a request.
 std::string encode(const Request& request);
 std::optional<Request> decode(const std::string& line);
 
-// Counts the requests, and says of each that failed whose fault it was. Pure. Not thread-safe.
+// Counts the requests, and classifies the failed ones by cause. Pure. Not thread-safe.
 class Traffic {
  public:
   void see(const Request& request);

@@ -108,7 +108,8 @@ class Master {
 }  // namespace
 
 int run_master(const std::string& name, const std::string& endpoints, const std::string& resource) {
-  // Before any thread exists, so that all inherit it and only sigwait() below gets the signal.
+  // Blocks the signal before any thread starts, so that all threads inherit the mask and only
+  // sigwait() below receives it.
   sigset_t leave;
   sigemptyset(&leave);
   sigaddset(&leave, SIGTERM);

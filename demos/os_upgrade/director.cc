@@ -131,7 +131,8 @@ bool Director::cut_power_at(int percent) {
   const auto& [name, host] = *found;
   stage().child(name).kill();
   listen(StoryTime(0));  // what it printed last
-  // If it was quicker than its reports, it starts again as after a reboot.
+  // The host's last reports may show that it was already past the middle. The director then
+  // restarts it as after a reboot.
   if (!is_in_the_middle(*found)) return false;
   stage().remove(name);
   fleet_.loses_power(name);

@@ -30,8 +30,8 @@ class Director : public play::Director {
   void update() override;
 
   bool start_host(const std::string& name);
-  // Switches the machine of a host off that has come so far, or a little further. False: there is
-  // none now.
+  // Cuts the power of a host whose upgrade is between `percent` and 50 % done. Returns false if
+  // there is no such host now.
   bool cut_power_at(int percent);
   bool wait_for_upgraded(int hosts);
 

@@ -69,7 +69,7 @@ class Upgrade {
   }
 
  private:
-  // In percent. What has been done for another release does not count.
+  // Returns the progress in percent; 0 if the checkpoint belongs to another release.
   Result<int> read_progress() {
     const Result<std::optional<std::string>> checkpoint = permit_.checkpoint();
     if (!checkpoint) return checkpoint.error();
@@ -120,8 +120,8 @@ int run_host(const std::string& rack, const std::string& name, const std::string
   if (!session) return give_up(session.error());
   Semaphore upgrades(*session, kSemaphore);
   report("waits");
-  // The next process with the same id, after a reboot or a crash, still has this permit. If nobody
-  // does within the time, an operator sees that the host is overdue.
+  // After a reboot or a crash, the next process with the same id takes this permit over. If the
+  // permit is still held after `hold_for`, an operator sees the host as overdue.
   Result<Permit> permit = upgrades.acquire(
       {.zone = rack, .id = name, .durable = true, .hold_for = std::chrono::minutes(10)});
   if (!permit) return give_up(permit.error());

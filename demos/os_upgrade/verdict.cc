@@ -10,7 +10,7 @@ namespace {
 using conclave::Event;
 
 const std::string kLimitKey = std::string("+sem/") + kSemaphore + "/limit";
-// Then come the host, a plus sign and a number.
+// The prefix of the permits' keys. The host, a plus sign and a number follow it.
 const std::string kPermits = std::string("+sem/") + kSemaphore + "/h/";
 
 // The value has one "name=value" a line.

@@ -41,14 +41,14 @@ class Child {
   void pause();
   // False once the process has ended.
   bool is_running();
-  // Of a process that has ended; 128 and its number for a signal.
+  // Valid once the process has ended. If a signal killed it: 128 plus the signal's number.
   int exit_status() const { return exit_status_; }
 
  private:
   Child(std::string name, pid_t pid, Descriptor output)
       : name_(std::move(name)), pid_(pid), output_(std::move(output)) {}
 
-  // Takes the end of the process from the system. False: it has not ended.
+  // Collects the exit status with waitpid(). Returns false if the process has not ended.
   bool reap(int options);
 
   std::string name_;

@@ -26,13 +26,13 @@ class Director {
   int perform();
 
  protected:
-  // True: every step came about.
+  // Returns true if every step succeeded.
   virtual bool play() = 0;
   // Prints what happened, and whether it was safe. True: it was.
   virtual bool sum_up() = 0;
   // Takes a line that a process has printed on its standard output.
   virtual void hear(const std::string& who, const std::string& line) = 0;
-  // Called after each look at what the processes print, every 0.1 s at least.
+  // Called after each poll of the processes' output, at least every 0.1 s.
   virtual void update() = 0;
   // Called for a process that has ended and was not removed from the stage. True: that was
   // expected, and the process has been removed. False: the play ends.
@@ -41,7 +41,7 @@ class Director {
   bool start_server() { return start_servers(1); }
   // The members of one cluster.
   bool start_servers(int count);
-  // Kills the member of the cluster that leads. The `conclave` beside this program says which.
+  // Kills the cluster's leader, which it finds with the `conclave` binary beside this program.
   bool kill_leading_server();
   bool wait_for(const std::string& what, const std::function<bool()>& has_come);
   // Waits for new lines until `timeout` has passed, and gives each to hear().
@@ -72,11 +72,11 @@ class Director {
   Stage stage_;
 };
 
-// Where this program lies.
+// The directory that contains this program.
 std::string own_directory();
 
-// If standard output is closed, the next file that is opened would get its number and the output.
-// False: it is, and standard error says so.
+// Returns false, with a message on stderr, if standard output is closed. The next file to be opened
+// would then get descriptor 1 and receive the output.
 bool output_is_open();
 
 }  // namespace play

@@ -54,7 +54,7 @@ Descriptor connected_to(const std::string& address) {
 
 bool send_line(int fd, std::string line) {
   line += '\n';
-  // The lines are far smaller than any socket buffer: a send that takes a part of one has failed.
+  // Lines are far smaller than any socket buffer, so a partial send counts as a failure.
   return ::send(fd, line.data(), line.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(line.size());
 }
 

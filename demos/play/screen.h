@@ -23,7 +23,7 @@ class Screen {
   void heading(std::string_view text);
   void event(StoryTime at, std::string_view who, std::string_view what, Tone tone = Tone::plain);
   void text(std::string_view text, Tone tone = Tone::plain);
-  // Cut to the terminal's width and height. Without lines, the status goes.
+  // Shows the lines, cut to the terminal's width and height. An empty list removes the status.
   void status(std::vector<std::string> lines);
 
   // The errno with which writing to standard output failed; 0 if it did not.

@@ -104,7 +104,7 @@ void Checker::check_held() {
     if (first == nullptr || first->create_revision != turn->fence().revision) {
       fail(turn->key() + " is held and valid at fence " + std::to_string(turn->fence().revision) +
            ", but the head of " + name + " is " + (first == nullptr ? "nobody" : first->key));
-      broken_.insert(turn->fence().revision);  // once is enough
+      broken_.insert(turn->fence().revision);  // reports each turn only once
     }
   }
 }

@@ -49,7 +49,7 @@ class Run {
 
   void advance(Duration length) {
     const Instant end = world_.now() + length;
-    // The first violation is the one to read.
+    // Stops at the first violation; later ones are mostly its consequences.
     while (checker_.violations().empty() && world_.step(end)) checker_.check_held();
   }
 
@@ -86,7 +86,7 @@ class Run {
     }
   }
 
-  // Puts data where only contenders belong.
+  // Puts a key that belongs to no contender below a queue's prefix.
   void put_stray(const std::string& key) {
     Txn txn;
     txn.success.emplace_back(Put{.key = key, .value = "data"});

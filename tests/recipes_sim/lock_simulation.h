@@ -114,8 +114,8 @@ class Process final : public RecipeProcess {
   std::vector<std::unique_ptr<Worker>> workers_;
 };
 
-// Contends as etcdctl and Go's concurrency package do: one key `<name>/<lease-hex>`, the lowest
-// create revision has it, erased by name.
+// Contends as etcdctl and Go's concurrency package do: it puts the key `<name>/<lease-hex>`, holds
+// the lock when that key has the lowest create revision, and deletes the key by name.
 class ForeignContender {
  public:
   ForeignContender(Setting& setting, LeaseId lease) : setting_(setting), lease_(lease) {}

@@ -89,7 +89,7 @@ void Process::on_result(Worker& worker, const Result<void>& result) {
 void Process::work(Worker& worker) {
   const Duration think = world_.between(0ms, world_.chance(1, 20) ? 3s : 300ms);
   executor_.run_at(executor_.now() + think, [this, &worker] {
-    // Half of them ask before they act; the others trust the guard alone.
+    // Half of the time the worker checks valid() first; otherwise it relies on the guard alone.
     if (worker.writes_left-- == 0 || (world_.chance(1, 2) && !worker.turn->valid())) {
       return release(worker);
     }

@@ -9,8 +9,8 @@
 
 namespace conclave::sim {
 
-// Faults of a kind that is the run's own: if every fault were always there, they would hide each
-// other.
+// Draws a random subset of network faults for a run. If every run had all faults, they would hide
+// each other.
 Weather draw_weather(World& world);
 
 // A process that uses recipes: a clock, a connection, and a session after the other.
@@ -27,7 +27,7 @@ class RecipeProcess {
   SimExecutor& executor() { return executor_; }
   ModelClient& client() { return client_; }
 
-  // One of the faults that strike a process alone: it stands still, or is cut off.
+  // Injects a fault into this process only: pauses it, or cuts it off from the store.
   void strike();
   void heal();
 

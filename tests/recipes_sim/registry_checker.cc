@@ -128,7 +128,7 @@ bool RegistryChecker::fits(const Shown& shown, const DirectoryView& view,
 void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> view) {
   ++tally.views;
   trace_view(shown, *view);
-  // A directory may notice late that the cluster is another one.
+  // After a restore, a directory may still show views of an earlier cluster for a while.
   std::size_t cluster = shown.cluster;
   while (cluster < histories_.size() && !fits(shown, *view, cluster)) ++cluster;
   if (cluster == histories_.size()) {
@@ -140,7 +140,8 @@ void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> v
                                [](const InstancePointer& known) { return *known; });
   });
   if (keeps) ++tally.kept;
-  // If a process stood still for long, nobody saw which instances it kept. Its clock may be fast.
+  // Skips the check if the last view is old, as after a pause: the directory may have kept and then
+  // dropped missing instances in between. The factor 9/10 allows for a fast clock.
   const Instant now = server_.world().now();
   if (shown.view && cluster == shown.cluster && now < shown.at + kKeepFor * 9 / 10) {
     check_not_emptied(shown, *view);
@@ -162,7 +163,7 @@ void RegistryChecker::check_not_emptied(const Shown& before, const DirectoryView
   }
 }
 
-// In the history of any cluster, since a view may fit to several.
+// Searches the histories of all clusters, since a view may match more than one.
 bool RegistryChecker::said_goodbye(const Instance& instance, std::int64_t after) const {
   const std::string begin = instance.service + "/" + instance.id + " ";
   for (const History& history : histories_) {

@@ -53,13 +53,13 @@ class RegistryChecker {
   // The operator deletes the key.
   void erase(const std::string& key);
   void shows(Shown& shown, std::shared_ptr<const DirectoryView> view);
-  // How long directories show what is missing.
+  // How long directories keep showing a missing instance.
   static constexpr Duration kKeepFor = std::chrono::seconds(5);
   void fail(const std::string& what) { report_(what); }
-  // Is told of each instance that has ended with its lease.
+  // Called for each instance that the store deletes because its lease has ended.
   std::function<void(const KeyValue&)> on_expired;
 
-  // One line for each instance in the store that can be read, with what an operator has decided.
+  // One line for each decodable instance in the store, with the operator's overrides applied.
   std::set<std::string> in_store(const std::string& service) const;
   RegistryTally tally;
 

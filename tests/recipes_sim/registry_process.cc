@@ -56,7 +56,7 @@ void AnnouncingProcess::announce() {
   for (const Offer& offer : offers_) {
     if (offer.wanted.service == instance.service && offer.wanted.id == instance.id) return;
   }
-  // An address of its own, by which one sees whose announcement it is.
+  // A random address lets the checks tell announcements of the same id apart.
   instance.address = "h" + std::to_string(world_.random().below(1'000'000)) + ":80";
   const auto registration = registry_->make_registration(instance, world_.random().next());
   offers_.push_back({instance, registration});
@@ -98,7 +98,8 @@ void ObservingProcess::look() {
   const std::uint64_t version = directory_->version();
   if (executor_.crashed() || version == version_) return;
   version_ = version;
-  // Instances that only an old copy had are no loss.
+  // The first live view may drop the instances of an old copy, so the checker must not compare the
+  // two.
   if (live() && !copy_recent_) shown_.view = nullptr;
   copy_recent_ = copy_recent_ || live();
   setting_.checker.shows(shown_, directory_->view());

@@ -55,7 +55,7 @@ class ObservingProcess final : public RecipeProcess {
                    std::optional<registry::DirectoryCopy> copy);
 
   void start();
-  // Shows the checker what is new.
+  // Passes the directory's view to the checker if it has changed.
   void look();
   const Shown& shown() const { return shown_; }
   bool live() const { return directory_->state().live; }

@@ -70,7 +70,7 @@ class Simulation {
 
   void advance(Duration length) {
     const Instant end = world_.now() + length;
-    // The first violation is the one to read.
+    // Stops at the first violation; later ones are mostly its consequences.
     while (violations_.empty() && world_.step(end)) {
       for (const auto& observer : observers_) observer->look();
     }
@@ -116,7 +116,7 @@ class Simulation {
     }
   }
 
-  // An operator decides something about an instance, or leaves it to itself again.
+  // An operator sets or removes an override of an instance's status.
   void decide() {
     const std::string key = registry::override_key(world_.chance(2, 3) ? "a" : "b", "host-1");
     Txn txn;
@@ -153,11 +153,11 @@ class Simulation {
     if (process.live() && !keeps_id_ && world_.chance(3, 4)) copy = process.copy();
     const std::string service = process.shown().service;
     process.executor().crash();
-    // The copy may be older than the last store.
+    // The store may be restored during this delay, so the copy may come from an earlier cluster.
     world_.after(world_.between(0ms, 8s), [this, service, copy] { add_observer(service, copy); });
   }
 
-  // A fault of the store, or a dead rack.
+  // Revokes all leases at once, as if the store or a whole rack had failed.
   void end_all_leases() {
     const auto leases = server_.store().leases();
     for (const auto& [id, expires_at] : leases) static_cast<void>(server_.store().revoke(id));
@@ -179,8 +179,8 @@ class Simulation {
     for (const auto& process : observers_) process->heal();
   }
 
-  // A process that believes its instance to be registered on its present lease must not lose it
-  // with another lease. A restored store has former leases again.
+  // Once a process reports its instance as registered, the key must be on its current lease, not on
+  // an earlier one. The check is off after a restore, which brings earlier leases back.
   void check_expired(const KeyValue& kv) {
     if (checker_.tally.restored > 0) return;
     for (const auto& process : announcers_) {
@@ -219,8 +219,8 @@ class Simulation {
     for (const auto& process : observers_) check_observer(*process);
   }
 
-  // A restored store that nobody can tell from the former one has what was withdrawn since the
-  // backup, for as long as its process renews the lease.
+  // A restore under the same cluster id may go unnoticed. It brings back instances that were
+  // withdrawn after the backup, and they stay for as long as their process renews the lease.
   bool came_back(const KeyValue& kv) const {
     return keeps_id_ && checker_.tally.restored > 0 &&
            std::ranges::any_of(announcers_, [&](const auto& process) {
@@ -231,7 +231,7 @@ class Simulation {
   void check_registered(const std::string& key, const AnnouncingProcess::Offer& offer) {
     const KeyValue* kv = server_.store().find(key);
     if (kv == nullptr) return checker_.fail(key + " is not announced again");
-    // An instance that has come back keeps its id against those that began earlier.
+    // An instance that a restore brought back still wins over older registrations of its id.
     if (came_back(*kv) && offer.registration->announcer() < registry::announcer_of(*kv)) return;
     const auto stored = registry::decode_instance(*registry::parse_key(key), *kv);
     if (!stored || *stored != offer.wanted) {

@@ -56,7 +56,7 @@ class Simulation {
 
   void advance(Duration length) {
     const Instant end = world_.now() + length;
-    // The first violation is the one to read.
+    // Stops at the first violation; later ones are mostly its consequences.
     while (violations_.empty() && world_.step(end)) checker_.check_held();
   }
 
@@ -128,8 +128,8 @@ class Simulation {
     release_abandoned({});
   }
 
-  // An operator releases the durable permits that nobody will: their processes have crashed, or got
-  // no answer to the release, and do not come back.
+  // An operator releases abandoned durable permits: their processes have crashed, or got no
+  // response to the release, and do not come back.
   void release_abandoned(const std::set<std::int64_t>& before) {
     std::set<std::int64_t> durable;
     std::vector<semaphore::Holder> abandoned;
@@ -149,7 +149,7 @@ class Simulation {
     erase(holder.key);
   }
 
-  // But for the limit and unfinished runs.
+  // Only the limit and the records of unfinished runs may remain in the store.
   void check_nothing_left() {
     if (!violations_.empty()) return;
     const semaphore::Keys& keys = checker_.keys();

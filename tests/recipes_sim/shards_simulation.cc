@@ -39,8 +39,8 @@ class SharingProcess final : public RecipeProcess {
     executor_.post([this] { act(); });
   }
   const std::string& name() const { return name_; }
-  // Whether it would write now. A process that stands still writes when it goes on, and looks at
-  // its session before.
+  // Whether the process would write to the shard now. A paused process counts while its session is
+  // valid, because it checks only the session when it resumes.
   bool works_on(std::int64_t shard) const {
     return !executor_.crashed() && session_ && session_->valid() && works_.contains(shard);
   }

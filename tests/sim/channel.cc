@@ -20,8 +20,8 @@ CallStatus status_of(api::Refusal refusal) {
 
 }  // namespace
 
-// The place for the answer of one unary call. It is destroyed without an answer if the process that
-// was to give it is gone.
+// Delivers the response of one unary call. If the member's process ends without responding, the
+// destructor reports a lost connection.
 struct SimChannels::Answer {
   SimChannels& channels;
   std::shared_ptr<bool> alive;
@@ -118,7 +118,7 @@ class SimChannels::MemberChannel final : public Channel {
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-// The base of both kinds of stream: a way back to the client that keeps its order.
+// The base of both kinds of stream. It delivers responses to the client in order.
 class SimChannels::MemberStream : public Stream,
                                   public std::enable_shared_from_this<SimChannels::MemberStream> {
  public:

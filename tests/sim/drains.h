@@ -34,8 +34,8 @@ class Drains {
   Cluster& cluster_;
   const Operator& keeper_;
   std::uint64_t disturbances_ = 0;
-  raft::NodeId watched_ = 0;         // drains while nothing else is wrong, as far as is known
-  std::uint64_t watched_since_ = 0;  // the number of disturbances then
+  raft::NodeId watched_ = 0;         // the member whose drain began in a healthy cluster; 0: none
+  std::uint64_t watched_since_ = 0;  // disturbances_ when that drain began
   std::uint64_t count_ = 0;
   std::uint64_t calm_count_ = 0;
 };

@@ -49,7 +49,7 @@ void Faults::strike() {
 void Faults::strike(Fault fault) {
   World& world = cluster_.world();
   SimNode* leader = cluster_.leader();
-  // Faults of leaders have the most consequences.
+  // Picks the leader more often, because its faults have the most consequences.
   SimNode& node = leader != nullptr && world.chance(1, 3) ? *leader : cluster_.any_node();
   cluster_.trace().note("fault: ", name_of(fault), " at ", node.id());
   drains_.disturbed();

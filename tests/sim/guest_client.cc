@@ -110,7 +110,7 @@ void GuestClient::change_something() {
       request.set_key(kKey);
       return ask<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>(request, next);
     }
-    AuthUserChangePasswordRequest request;  // to the same one; but his token ends
+    AuthUserChangePasswordRequest request;  // keeps the password, but invalidates the token
     request.set_name(kGuest);
     request.set_password(kGuest);
     ask<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse>(request, next);

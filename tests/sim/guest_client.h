@@ -22,8 +22,8 @@ class GuestClient {
  public:
   GuestClient(Cluster& cluster, ClientNetwork& network);
 
-  // Has the users made and authentication switched on; after that begins his work. No other client
-  // may work before is_ready(), for it would be refused then.
+  // Creates the users, enables authentication, and then starts the guest's requests. Other clients
+  // must wait for is_ready(), or the cluster would refuse their requests.
   void start();
   bool is_ready() const { return is_ready_; }
   void stop() { stopped_ = true; }
@@ -35,7 +35,7 @@ class GuestClient {
  private:
   void set_up(int step);
   void change_something();
-  // Asks as root until it is carried out.
+  // Sends the request as root, and retries until it has taken effect.
   template <class Request, class Response>
   void ask(Request request, std::function<void()> next);
   void act();
@@ -50,7 +50,7 @@ class GuestClient {
   Cluster& cluster_;
   ClientNetwork& network_;
   std::map<raft::Index, bool> rights_{{0, false}};  // by the entry that changed them
-  std::string token_;                               // empty: he shows a certificate
+  std::string token_;                               // empty: the guest uses a certificate
   std::set<std::string> refused_;                   // values
   Instant last_answer_{};
   int count_ = 0;

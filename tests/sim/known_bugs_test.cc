@@ -74,8 +74,8 @@ void elections_prolong_leases(Stage& stage) {
   EXPECT_LT(stage.world().now() - granted, 5500ms);
 }
 
-// etcd 20418, and every leader that serves reads without asking: a leader that was replaced while
-// it was paused answers with what it knew.
+// etcd 20418, and any leader that serves reads without confirming its leadership: a leader that was
+// replaced while it was paused returns stale data.
 void deposed_leader_reads(Stage& stage) {
   SimNode& old = stage.leader();
   ASSERT_GT(stage.put(old, "k", "before"), 0);
@@ -137,7 +137,7 @@ void snapshot_replays_events(Stage& stage) {
   EXPECT_EQ(next, last + 1);
 }
 
-// etcd 18089, 19179: a deletion at the very revision of a compaction was never told.
+// etcd 18089, 19179: watchers missed a deletion at exactly the revision of a compaction.
 void deletion_at_compaction(Stage& stage) {
   fill(stage, 3);
   DeleteRangeRequest erase;
@@ -170,8 +170,8 @@ void deletion_at_compaction(Stage& stage) {
   }
 }
 
-// etcd 18667: whether a transaction could read an old revision depended on how far each member had
-// removed what a compaction left over.
+// etcd 18667: whether a transaction could read an old revision depended on each member's progress
+// in deleting compacted revisions.
 void members_compact_apart(Stage& stage) {
   fill(stage, 30);
   const std::int64_t old = stage.cluster().ledger().revision() - 10;

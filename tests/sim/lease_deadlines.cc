@@ -13,8 +13,8 @@ constexpr Duration kLook = 20ms;
 constexpr Duration kPromised = 1s;
 // Messages that a disturbance held back are sent at the leader's next tick.
 constexpr Duration kSettling = SimNode::kTick;
-// A leader logs its time every half second, at a tick. The time that it led after that is lost with
-// it.
+// The leader logs a timestamp every 500 ms, at a tick. A change of leader loses the time since the
+// last timestamp.
 constexpr Duration kUnstamped = 500ms + SimNode::kTick;
 // A renewal whose client has given up may still travel to the leader for this long after the last
 // link has ceased to stall.

@@ -9,14 +9,13 @@
 
 namespace conclave::sim {
 
-// The true time during which there surely was a leader that could commit. In doubt it counts too
-// little. Apart from the drift of the leaders' clocks, the cluster time never runs slower than
-// this.
+// A lower bound on the true time during which the cluster had a leader that could commit. Apart
+// from the drift of the leaders' clocks, the cluster time advances at least this fast.
 class ServedTime {
  public:
   explicit ServedTime(Cluster& cluster) : cluster_(cluster) {}
 
-  // Counts the time since the last call, `pause` ago.
+  // Adds the time since the last call, which is `pause`, if a leader could commit during it.
   void look(Duration pause);
   Duration total() const { return total_; }
 
@@ -28,7 +27,7 @@ class ServedTime {
   raft::LogPosition leader_;  // the last one that served: its term, and its id as `index`
   bool served_ = false;
   Duration settling_{};  // the part of this leader's time that does not count
-  Duration lost_{};      // counted for former leaders, though their time was lost with them
+  Duration lost_{};      // time that leader changes may have lost, yet to be deducted
   Duration total_{};
 };
 

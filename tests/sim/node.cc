@@ -56,7 +56,7 @@ void SimNode::step() {
   site_.ledger.observe(id(), *replica_, seen_);
   if (!processed) {
     removed_ = replica_->is_removed();
-    // The others tell a member whose data was wiped that it has lost something.
+    // A wiped member is expected to fail when its peers tell it that it has lost data.
     return fail(processed.error(), removed_ || wiped_);
   }
   if (repairing_ && replica_->is_repaired()) {

@@ -123,10 +123,10 @@ class SimNode {
   bool add_snapshot_piece(std::uint64_t stream, const std::string& bytes);
   bool end_snapshot(std::uint64_t stream, std::uint64_t data_incarnation);
 
-  // What a client shows unless it is to be somebody else. It counts while authentication is on.
+  // The default credentials of clients. They matter only while authentication is on.
   static api::Credentials as_root() { return {"", "root"}; }
-  // Calls of clients. If the process is gone, there is no answer. Returns what the client does when
-  // it stops waiting.
+  // Submits a client's request. If the process is gone, there is no response. Returns a function
+  // that the client calls when it stops waiting.
   template <class Request, class Response>
   std::function<void()> call(Request request, Done<Response> done,
                              api::Credentials credentials = as_root()) {
@@ -137,7 +137,7 @@ class SimNode {
     ticket->request = std::move(request);
     ticket->done = std::move(done);
     ticket->credentials = std::move(credentials);
-    // A process that is about to end says that it did nothing.
+    // A process that is about to exit refuses the request, so the client knows it had no effect.
     if (drain_ && drain_->ends) {
       ticket->finish(api::Refusal::no_leader);
       return [] {};

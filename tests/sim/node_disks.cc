@@ -85,7 +85,8 @@ Result<void> SimNode::do_log_job() {
   return {};
 }
 
-// A start that finds the store exchanged, and the log not, begins the log anew.
+// If the process dies after it has swapped the stores but before it has reset the log, the next
+// start resets the log.
 void SimNode::exchange_stores(const raft::LogPosition& position) {
   CONCLAVE_CHECK(arrived_storage_ != nullptr, "only a snapshot that has arrived is installed");
   site_.trace.note("node ", id(), " installs the snapshot of ", position.index);
@@ -139,7 +140,7 @@ void SimNode::finish_store_job() {
   finish_drain();
 }
 
-// When the process ends, the jobs under way have done any part of their work.
+// Simulates the end of the process: each job in flight has done none, some or all of its work.
 void SimNode::cut_jobs_short() {
   if (log_busy_ && !log_job_.empty() && site_.world.chance(2, 3)) {
     const auto how = site_.world.chance(1, 2) ? test::SimulatedDisk::Fault::short_write

@@ -65,7 +65,7 @@ std::string_view name_of(Fault fault) {
 Plan draw_plan(World& world, int nodes) {
   Plan plan;
   plan.nodes = nodes != 0 ? nodes : world.chance(2, 3) ? 3 : 5;
-  const std::uint64_t share = 1 + world.random().below(4);  // of five kinds
+  const std::uint64_t share = 1 + world.random().below(4);  // each fault's chance, in fifths
   for (int kind = 0; kind < kFaultKinds; ++kind) {
     if (world.chance(share, 5)) plan.faults.insert(static_cast<Fault>(kind));
   }
@@ -82,7 +82,7 @@ Plan draw_plan(World& world, int nodes) {
   plan.pause_min = world.between(50ms, 500ms);
   plan.pause_max = plan.pause_min + world.between(200ms, 4s);
   plan.kept_log_entries = plan.has(Fault::compaction) ? 5 + world.random().below(100) : 20000;
-  if (world.random().below(4) == 0) plan.batch_age = 1s;  // what follows the store waits long
+  if (world.random().below(4) == 0) plan.batch_age = 1s;  // the store commits late
   if (plan.has(Fault::little_space)) {
     plan.quota_bytes = (20 + world.random().below(150)) << 10;
     if (world.chance(1, 2)) plan.history = world.between(500ms, 3s);

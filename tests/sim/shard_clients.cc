@@ -64,7 +64,7 @@ void ShardClients::start() {
 
 void ShardClients::begins(const SharingProcess& process, std::int64_t shard) {
   ++begun_count_;
-  // If clocks jump, the fence alone excludes.
+  // If clocks jump, two members may both believe they own a shard; only the fence protects it.
   if (cluster_.plan().has(Fault::clock_jump)) return;
   for (const SharingProcess* other : members_) {
     if (other == &process || other->fence_of(shard) == 0) continue;

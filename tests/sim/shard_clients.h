@@ -22,7 +22,7 @@ class SharingProcess final : public UserProcess {
       : UserProcess(cluster), all_(all), name_(std::move(name)) {}
 
   const std::string& name() const { return name_; }
-  // Under which fence it would write now; 0: it would not.
+  // The fence with which the process would write to the shard now; 0 if it would not write.
   std::int64_t fence_of(std::int64_t shard) const;
 
  private:

@@ -60,7 +60,7 @@ void TurnCallClient::lock() {
     if (attempt != attempt_) return;
     is_waiting_ = false;
     const bool repeats = cluster_.world().chance(1, 2);
-    // The member may hear of the broken connection after another one has the next call.
+    // The member may notice the broken connection only after the retry has reached another member.
     cluster_.world().after(cluster_.world().between(0ms, 200ms), give_up);
     if (repeats && !stopped_) return lock();
     ++attempt_;
@@ -74,8 +74,8 @@ void TurnCallClient::take(std::uint64_t attempt, std::optional<api::Refusal> ref
   if (attempt != attempt_) return;
   ++attempt_;
   is_waiting_ = false;
-  // A call that is over may come late and, when it ends, take the key along that it shares with the
-  // next one.
+  // Checks only the first call with a lease. Retries share one key, and an abandoned call that ends
+  // late may delete it.
   if (refusal == api::Refusal::turn_lost && calls_with_lease_ == 1 &&
       cluster_.ledger().witness().lessor().exists(lease_)) {
     cluster_.trace().violation("lease ", lease_, " lives, and its place in the queue was lost");

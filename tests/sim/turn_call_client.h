@@ -44,7 +44,7 @@ class TurnCallClient {
   int calls_with_lease_ = 0;
   std::uint64_t attempt_ = 0;  // the call that the client waits for; others are over
   bool is_waiting_ = false;
-  int looks_at_head_ = 0;  // for how many checks it has been there, and waited
+  int looks_at_head_ = 0;  // consecutive checks that found it waiting at the queue's head
   std::uint64_t turn_count_ = 0;
 };
 

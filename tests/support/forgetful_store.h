@@ -13,7 +13,7 @@
 
 namespace conclave::test {
 
-// Another store that carries out what it is asked for, and can lose the answers to transactions.
+// Forwards requests to another store, and can drop the responses to transactions.
 class ForgetfulStore final : public Store {
  public:
   explicit ForgetfulStore(Store& store) : store_(store) {}

@@ -94,7 +94,7 @@ void ModelClient::mutate(Instant deadline, std::function<Result<T>()> at_server,
   const Error unknown{Errc::unknown_outcome, "no answer"};
   answer->timer =
       executor_.run_at(deadline, [this, answer, unknown] { answer->give(executor_, unknown); });
-  // Requests under way to a cluster end with it.
+  // A restore drops the requests that are in flight to the former cluster.
   const std::uint64_t sent_to = server_.identity().incarnation;
   if (unlucky(weather_.stray)) {
     world().after(world().between(0ms, 6s), [this, sent_to, at_server = std::move(at_server)] {
@@ -256,7 +256,7 @@ struct ModelClient::WatchState {
   Watch watch;
   std::function<void(const WatchNotice&)> sink;
   std::int64_t next = 0;
-  ModelIdentity made_by;  // or who had answered last before; zeros: not known yet
+  ModelIdentity made_by;  // the store that the watch last knew of; zeros: none yet
   bool scheduled = false;
   bool ended = false;
   std::shared_ptr<std::function<void()>> on_revision;
@@ -306,9 +306,9 @@ void ModelClient::schedule(const std::shared_ptr<WatchState>& state) {
   });
 }
 
-// A restored store has another id, or fewer revisions than the client has seen: a client connects
-// again long before the store has as many. If the client has seen no more than the backup has, the
-// watch can go on.
+// The client detects a restore by a new cluster id, or by a revision below one that it has seen.
+// The model assumes that it reconnects before the store reaches that revision again. If the id is
+// the same and the client has seen nothing newer than the backup, the watch continues.
 bool ModelClient::has_gone_back(WatchState& state) {
   const ModelIdentity present = server_.identity();
   if (state.made_by.cluster_id == 0) state.made_by = present;

@@ -49,7 +49,7 @@ class ModelServer {
   // `same_id`: its id is that of the former one, as when etcd's members are restored as they were.
   void restore(const ModelStore& backup, bool same_id = false);
   ModelIdentity identity() const { return identity_; }
-  // The revision with which the present one began.
+  // The revision at which the current cluster started.
   std::int64_t restored_revision() const { return restored_revision_; }
   // Called after each revision.
   std::function<void(const std::vector<Event>&)> on_change;

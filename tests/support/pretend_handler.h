@@ -129,10 +129,10 @@ class PretendHandler : public front::RequestHandler {
     watches_.clear();
   }
 
-  // From now on the front gathers who calls.
+  // Makes the front pass the caller's credentials with all later requests.
   void ask_who() { needs_credentials_ = true; }
   bool needs_credentials() const override { return needs_credentials_; }
-  // What the client of the last call has shown: "token/certificate name"; "nobody" if nothing.
+  // The credentials of the last call, as "token/certificate name"; "nobody" if it had none.
   std::string last_caller() {
     const std::lock_guard lock(mutex_);
     return last_caller_;
@@ -176,7 +176,7 @@ class PretendHandler : public front::RequestHandler {
   }
 
  private:
-  // What is special in the answer to a request; most have nothing.
+  // Fills in the response fields that are specific to a request type. Most types have none.
   template <class Request, class Response>
   static void fill(const Request&, Response&) {}
   static void fill(const etcdserverpb::RangeRequest& request,

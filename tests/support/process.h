@@ -53,22 +53,22 @@ inline bool can_listen_on(std::uint16_t port) {
 }
 
 // Claims the port for this process until it ends. Returns false if another test process has it. The
-// claim is a name that the kernel forgets with the process, so nothing stays behind after a crash.
+// claim is an abstract Unix socket, so the kernel releases it even after a crash.
 inline bool claim_port(std::uint16_t port) {
   const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   sockaddr_un name{};
   name.sun_family = AF_UNIX;
   const std::string words = "conclave-test-port-" + std::to_string(port);
-  words.copy(name.sun_path + 1, words.size());  // a first byte of 0: no file
+  words.copy(name.sun_path + 1, words.size());  // a leading 0 makes the name abstract
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + words.size());
   const bool claimed = fd >= 0 && bind(fd, reinterpret_cast<const sockaddr*>(&name), size) == 0;
   if (!claimed) close(fd);
   return claimed;
 }
 
-// A port that was free just now, another one at each call and in each test process. It is none of
-// those that the kernel gives to outgoing connections, or one of another test could take it before
-// the server does. Thread-safe.
+// Returns a port that was free just now, a different one for each call and each test process. It is
+// below the ephemeral range, so that no outgoing connection takes it before the server binds it.
+// Thread-safe.
 inline std::uint16_t free_port() {
   static std::mutex mutex;
   static std::random_device random;
@@ -165,7 +165,8 @@ class Process {
   // async-signal-safe functions may be called.
   [[noreturn]] static void become(char* const* argv, const char* output, pid_t parent,
                                   int error_fd) {
-    // A group of its own: the kernel may send SIGHUP to one with a stopped process in it.
+    // The child gets its own process group, because the kernel sends SIGHUP to a whole group that
+    // becomes orphaned while one of its processes is stopped.
     setpgid(0, 0);
     const int in = open("/dev/null", O_RDONLY | O_CLOEXEC);
     const int out = open(output, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);

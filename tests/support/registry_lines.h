@@ -9,13 +9,13 @@
 
 namespace conclave::sim {
 
-// A registry as text, to compare what directories show with what the store has: for each instance
-// that can be read a line "service/id address status weight", with what an operator has decided.
+// A registry as text, to compare directories' views with the store. Each decodable instance gives a
+// line "service/id address status weight", with the operator's overrides applied.
 
 // `service`: only that one; empty: all.
 std::set<std::string> instance_lines(const std::map<std::string, KeyValue>& keys,
                                      const std::string& service = "");
-// Without those that are missing.
+// Leaves out the instances that the view marks as missing.
 std::set<std::string> instance_lines(const DirectoryView& view);
 std::string instance_line(const Instance& instance);
 

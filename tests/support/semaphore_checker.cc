@@ -55,7 +55,8 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
     if (waiters_.contains(key.substr(key.rfind('+') + 1))) fail(key + " waits and holds");
   }
   for (const Holder& holder : admitted) {
-    // A durable permit that goes over to its next process takes no more than it had.
+    // A takeover of a durable permit with the same weight is no new admission, so it is not
+    // checked.
     const auto earlier = left.find(holder.run);
     if (earlier == left.end() || earlier->second != holder.weight) check_admission(holder);
   }
@@ -143,7 +144,7 @@ void SemaphoreChecker::check_held() {
     const auto own = holders_.find(permit->key());
     if (own != holders_.end() && own->second.create_revision == permit->fence().revision) continue;
     fail(permit->key() + " is valid and not in the store");
-    no_longer_held(permit->fence().revision);  // once is enough
+    no_longer_held(permit->fence().revision);  // reports each permit only once
   }
 }
 

@@ -35,7 +35,7 @@ Duration World::between(Duration from, Duration to) {
                     random_.below(static_cast<std::uint64_t>((to - from).count()) + 1)));
 }
 
-// To the nanosecond: a clock that is slow must not go back now and then.
+// Computes the drift to the nanosecond: coarser rounding would make a slow clock step backwards.
 Instant SimExecutor::local(Instant truth) const {
   constexpr int kMillion = 1'000'000;
   const Duration since = truth.time_since_epoch();
