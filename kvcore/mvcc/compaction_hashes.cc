@@ -57,6 +57,7 @@ Result<void> CompactionHashes::restore(std::string_view stored) {
     const auto taken = reader.le<std::uint8_t>();
     const auto hash = reader.le<std::uint32_t>();
     if (!hash) return Error{Errc::corrupt, "the stored hashes of compactions cannot be read"};
+    if (*revision == 0) continue;  // Store::compact() says why it has no hash
     compactions_.push_back({*revision, *previous, *taken != 0 ? hash : std::nullopt});
   }
   return {};

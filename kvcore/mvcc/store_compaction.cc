@@ -61,7 +61,8 @@ api::Reply<etcdserverpb::CompactionResponse> Store::compact(
     const etcdserverpb::CompactionRequest& request) {
   if (request.revision() <= compacted_) return api::Refusal::compacted;
   if (request.revision() > current_) return api::Refusal::future_revision;
-  hashes_.add(request.revision(), compacted_);
+  // Revision 0 has no hash: to HashKV it means the current revision.
+  if (request.revision() > 0) hashes_.add(request.revision(), compacted_);
   compacted_ = request.revision();
   overlay_.add_write(revision_write(kCompactRevisionKey, compacted_));
   overlay_.add_write({Table::meta, std::string(kHashesKey), hashes_.encode()});

@@ -53,6 +53,18 @@ TEST(Hash, EqualsEtcds) {
 }
 
 // Members are compared with each other, or with their own earlier hash, also after a compaction.
+TEST(Hash, ACompactionAtZeroHoldsUpNothing) {
+  StoreUnderTest store;
+  for (int i = 0; i < 50; ++i) store.put("a", std::to_string(i));
+  ASSERT_TRUE(store->compact(compaction_request(0)));
+  ASSERT_TRUE(store->compact(compaction_request(40)));
+  for (int step = 0; step < 1000 && store->compaction_pending(); ++step) store->compaction_step(3);
+  EXPECT_FALSE(store->compaction_pending());
+  const std::uint32_t before = store->hash_kv(0)->hash();
+  store.put("b", "1");
+  EXPECT_NE(store->hash_kv(0)->hash(), before);
+}
+
 TEST(Hash, StaysTheSameAfterACompaction) {
   Random random(1);
   StoreUnderTest store;
