@@ -32,14 +32,14 @@ void append_be(std::string& out, T value) {
 }
 
 // Reads what the functions above have written. Every read returns nullopt if too few bytes are
-// left.
+// left. So do all reads after it, so a caller need check only the last one.
 class ByteReader {
  public:
   explicit ByteReader(std::string_view bytes) : rest_(bytes) {}
 
   template <std::integral T>
   std::optional<T> le() {
-    if (rest_.size() < sizeof(T)) return std::nullopt;
+    if (!has(sizeof(T))) return std::nullopt;
     T value{};
     std::memcpy(&value, rest_.data(), sizeof(T));
     rest_.remove_prefix(sizeof(T));
@@ -47,7 +47,7 @@ class ByteReader {
   }
   template <std::integral T>
   std::optional<T> be() {
-    if (rest_.size() < sizeof(T)) return std::nullopt;
+    if (!has(sizeof(T))) return std::nullopt;
     std::make_unsigned_t<T> value = 0;
     for (std::size_t i = 0; i < sizeof(T); ++i) {
       value = static_cast<std::make_unsigned_t<T>>((static_cast<std::uint64_t>(value) << 8) |
@@ -57,7 +57,7 @@ class ByteReader {
     return static_cast<T>(value);
   }
   std::optional<std::string_view> take(std::size_t size) {
-    if (rest_.size() < size) return std::nullopt;
+    if (!has(size)) return std::nullopt;
     const std::string_view taken = rest_.substr(0, size);
     rest_.remove_prefix(size);
     return taken;
@@ -65,7 +65,13 @@ class ByteReader {
   std::string_view rest() const { return rest_; }
 
  private:
+  bool has(std::size_t size) {
+    failed_ = failed_ || rest_.size() < size;
+    return !failed_;
+  }
+
   std::string_view rest_;
+  bool failed_ = false;
 };
 
 // Lower-case hexadecimal without leading zeros, as etcd writes lease and member ids; 0 is "0".

@@ -32,6 +32,14 @@ TEST(Bytes, TakeRefusesMoreThanThereIs) {
   EXPECT_EQ(reader.rest(), "c");
 }
 
+TEST(Bytes, NoReadSucceedsAfterOneHasFailed) {
+  ByteReader reader("abc");
+  EXPECT_EQ(reader.le<std::uint64_t>(), std::nullopt);
+  EXPECT_EQ(reader.le<std::uint8_t>(), std::nullopt);
+  EXPECT_EQ(reader.be<std::uint8_t>(), std::nullopt);
+  EXPECT_EQ(reader.take(1), std::nullopt);
+}
+
 TEST(Bytes, HexHasNoLeadingZeros) {
   EXPECT_EQ(hex(0), "0");
   EXPECT_EQ(hex(0x694d7f05a3b1c20eULL), "694d7f05a3b1c20e");
