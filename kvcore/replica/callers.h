@@ -34,7 +34,7 @@ class Callers {
   // Calls `go_on` as soon as this member has applied the login behind the token, or when the
   // request times out; at once if too many wait already.
   struct Waiter {
-    std::optional<RequestId> id;  // none: it is no call, but creates a watcher
+    std::optional<RequestId> id;  // none: it is no call, but creates or cancels a watcher
     const google::protobuf::Message* response;
     std::function<void(Instant)> go_on;
   };

@@ -443,6 +443,13 @@ void Replica::watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest req
   callers_.wait(*kept, {std::nullopt, nullptr, go_on}, now);
 }
 
+void Replica::cancel_watch(watch::StreamId stream, std::int64_t watch_id,
+                           const api::Credentials* credentials, Instant now) {
+  const auto cancel = [this, stream, watch_id](Instant) { watches_.cancel(stream, watch_id); };
+  if (!needs_credentials() || !callers_.is_ahead(credentials)) return cancel(now);
+  callers_.wait(*credentials, {std::nullopt, nullptr, cancel}, now);
+}
+
 void Replica::watch_if_allowed(watch::StreamId stream,
                                const etcdserverpb::WatchCreateRequest& request,
                                const api::Credentials* credentials, Instant now) {

@@ -134,6 +134,9 @@ class Replica {
   // its client loses that right.
   void watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request,
              const api::Credentials* credentials, Instant now);
+  // Cancels a watcher, after any watch() of the stream that still waits for the client's login.
+  void cancel_watch(watch::StreamId stream, std::int64_t watch_id,
+                    const api::Credentials* credentials, Instant now);
   // Everything else about watches.
   watch::Streams& watches() { return watches_; }
   const watch::Streams& watches() const { return watches_; }

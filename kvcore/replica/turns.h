@@ -80,8 +80,7 @@ class Turns {
     std::int64_t lease = 0;
     Place own;                  // without a revision until it is in the queue
     std::int64_t revision = 0;  // at which this call wrote the key
-    std::int64_t entry_revision = 0;
-    Place ahead;  // the next older key, when this contender last looked
+    Place ahead;                // the next older key, when this contender last looked
     bool is_parked = false;
   };
 

@@ -28,8 +28,9 @@ class CoreThread::Stream final : public WatchStream {
     });
   }
   void cancel(std::int64_t watch_id) override {
-    core_.post(
-        [&core = core_, id = id_, watch_id] { core.replica_->watches().cancel(id, watch_id); });
+    core_.post([&core = core_, id = id_, sink = sink_, watch_id] {
+      core.replica_->cancel_watch(id, watch_id, sink->credentials(), BootClock::now());
+    });
   }
   void request_progress() override {
     core_.post([&core = core_, id = id_] { core.replica_->watches().request_progress(id); });

@@ -114,6 +114,23 @@ TEST_F(MemberAccountsTest, ACallWaitsForItsToken) {
   EXPECT_EQ(put(), Refusal::invalid_auth_token);
 }
 
+TEST_F(MemberAccountsTest, ACancelDoesNotOvertakeAWatchThatWaitsForItsToken) {
+  enable();
+  const api::Credentials later{"token." + std::to_string(member_->state().applied_index() + 1), ""};
+  Replica& replica = member_->replica();
+  replica.watches().open(1);
+  WatchCreateRequest watch;
+  watch.set_key("a");
+  for (const std::int64_t id : {5, 6}) {
+    watch.set_watch_id(id);
+    replica.watch(1, watch, &later, member_->now());
+  }
+  replica.cancel_watch(1, 5, &later, member_->now());
+  EXPECT_EQ(log_in("secret"), std::nullopt);
+  ASSERT_TRUE(member_->step());
+  EXPECT_EQ(replica.watches().watcher_count(), 1U);
+}
+
 // Each step of the member looks at all that wait.
 TEST_F(MemberAccountsTest, FewCallsWaitForTokensThatAreMadeUp) {
   enable();
