@@ -85,6 +85,7 @@ class Store {
   std::int64_t current_revision() const { return current_; }
   // The oldest revision that can be read or watched. -1 before the first compaction, as in etcd.
   std::int64_t compact_revision() const { return compacted_; }
+  const Storage& storage() const { return *storage_; }
   const CompactionHashes& compaction_hashes() const { return hashes_; }
   // Includes deleted keys that are not compacted yet.
   std::size_t key_count() const { return index_.size(); }

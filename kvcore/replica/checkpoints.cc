@@ -90,13 +90,17 @@ raft::Index Checkpoints::compactable(raft::Index proven) const {
   return index;
 }
 
-void Checkpoints::pause() {
+void Checkpoints::pause(const mvcc::Storage& next) {
   paused_ = true;
+  next_size_bytes_ = next.size_bytes();
+  next_size_in_use_bytes_ = next.size_in_use_bytes();
 }
 
 void Checkpoints::restart() {
   CONCLAVE_CHECK(!batch_out_, "a batch for a store that is replaced");
   paused_ = false;
+  size_bytes_ = next_size_bytes_;
+  size_in_use_bytes_ = next_size_in_use_bytes_;
   entry_count_ = 0;
   applied_in_batch_ = applied_in_committed_ = core_.state.applied_index();
 }

@@ -39,8 +39,8 @@ class Checkpoints {
   std::uint64_t size_bytes() const { return size_bytes_; }
   std::uint64_t size_in_use_bytes() const { return size_in_use_bytes_; }
 
-  // A snapshot is about to replace the store: it gets no batch until restart().
-  void pause();
+  // The snapshot in `next` is about to replace the store, which gets no batch until restart().
+  void pause(const mvcc::Storage& next);
   void restart();
 
   // Replaces the file of this member's store by a copy without free pages. A call that comes while
@@ -67,6 +67,9 @@ class Checkpoints {
   raft::Index applied_in_committed_ = 0;  // by the last one that was committed
   std::uint64_t size_bytes_ = 0;
   std::uint64_t size_in_use_bytes_ = 0;
+  // The sizes of the snapshot that is being installed.
+  std::uint64_t next_size_bytes_ = 0;
+  std::uint64_t next_size_in_use_bytes_ = 0;
 
   std::vector<RequestId> defragmentations_;
   bool defragmentation_out_ = false;

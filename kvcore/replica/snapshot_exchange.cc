@@ -65,7 +65,7 @@ void SnapshotExchange::install(const raft::Ready& ready) {
   CONCLAVE_CHECK(arrived_ != nullptr && ready.snapshot->index == arrived_->applied_index(),
                  "only a snapshot whose bytes are here is offered");
   installing_ = ready.number;
-  checkpoints_.pause();
+  checkpoints_.pause(arrived_->store().storage());
   core_.output.log_writes.push_back(
       {ready.number, ready.entries, ready.hard_state, true,
        raft::LogPosition{ready.snapshot->term, ready.snapshot->index}});
