@@ -46,6 +46,21 @@ bool answers_health(const Error& error, Response& response) {
   return true;
 }
 
+// Whether a response proves that the store has gone back from the revision that the proxy had seen
+// before the request. Other calls prove nothing, since a lagging member may answer them.
+template <class ApiCall>
+bool shows_restore(const ApiCall& call, std::int64_t seen_before) {
+  const std::int64_t revision = call.response->header().revision();
+  if (revision == 0) return false;
+  if constexpr (std::same_as<ApiCall, api::PutCall>) {
+    return revision <= seen_before;  // a put makes a new revision
+  } else if constexpr (std::same_as<ApiCall, api::RangeCall>) {
+    return !call.request->serializable() && revision < seen_before;
+  } else {
+    return call.writes(*call.request) && revision < seen_before;
+  }
+}
+
 // Evicts cached responses that are older than the response the client is about to get.
 template <class Request>
 void invalidate_reads(const Request& request, std::int64_t revision, ReadCache& reads) {
@@ -236,11 +251,7 @@ void Core::pass_on(const ApiCall& call, Done done) {
                memory_.logins.clear();
              }
              const auto& header = call.response->header();
-             // A lagging member may answer a read with an older revision, but never a write.
-             if (call.writes(*call.request) && header.revision() > 0 &&
-                 header.revision() < seen_before) {
-               memory_.start_over(header);
-             }
+             if (shows_restore(call, seen_before)) memory_.start_over(header);
              memory_.note(header);
              invalidate_reads(*call.request, header.revision(), memory_.reads);
              finish(id, {});

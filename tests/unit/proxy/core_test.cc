@@ -202,7 +202,7 @@ TEST_F(CoreTest, AReadIsNoOlderThanAWriteAfterARestore) {
   }
   submit(reads[0]);
   RangeResponse before;
-  before.mutable_header()->set_revision(100);
+  before.mutable_header()->set_revision(7);
   network_.take_call().answer(before);
   executor_.run();
   Asked<api::PutCall> put;
