@@ -47,8 +47,9 @@ void Claim::release(Instant deadline, Done done) {
   grace_timer_ = executor().run_at(deadline, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) {
       self->grace_timer_ = 0;
-      self->finish_release(
-          Error{Errc::unknown_outcome, "no answer to the release; the key goes with the session"});
+      const std::string effect = self->outlives_session_ ? self->key_ + " may still be held"
+                                                         : "the key goes with the session";
+      self->finish_release(Error{Errc::unknown_outcome, "no answer to the release; " + effect});
     }
   });
   machine_->release();
