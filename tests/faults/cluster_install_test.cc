@@ -89,6 +89,16 @@ class ClusterInstall : public ::testing::Test {
   std::map<std::string, int> stages_;
 };
 
+TEST_F(ClusterInstall, AnIdleMemberReportsTheSizeOfItsSnapshot) {
+  ASSERT_NO_FATAL_FAILURE(make_victim_lag());
+  cluster_.start(victim_);
+  ASSERT_TRUE(wait_until([&] { return is_installed(); })) << cluster_.log(victim_);
+  EXPECT_TRUE(wait_until([&] {
+    const auto status = cluster_.status(victim_);
+    return status && status->dbsizeinuse() > 20'000'000;  // a thousand values of 20 kB
+  }));
+}
+
 // Each start continues with the state that the one before has left.
 TEST_F(ClusterInstall, AMemberKilledLaterEachTimeCatchesUp) {
   const std::chrono::milliseconds step{rounds(50, 10)};
