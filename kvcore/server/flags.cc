@@ -11,6 +11,7 @@
 
 #include "conclave/client/endpoint.h"
 #include "conclave/server/flag_list.h"
+#include "conclave/server/flag_reader.h"
 #include "conclave/server/flag_values.h"
 #include "conclave/server/jwt.h"
 #include "conclave/tls/cipher_suites.h"
@@ -64,90 +65,6 @@ std::string help_text() {
   return text.str();
 }
 
-// Reads the values of flags. error() keeps the first error, which names the origin of the value.
-class Values {
- public:
-  explicit Values(const GivenFlags& given) {
-    for (const FlagGroup& group : flag_groups()) {
-      for (const Flag& flag : group.flags) {
-        const auto found = given.values.find(flag.name);
-        const bool is_given = found != given.values.end();
-        values_[flag.name] = is_given ? Value{found->second.text, found->second.origin, true}
-                                      : Value{flag.fallback, std::string("--") + flag.name, false};
-      }
-    }
-  }
-
-  const std::optional<Error>& error() const { return error_; }
-  // The first error in flags that only a member without data needs.
-  const std::optional<Error>& bootstrap_error() const { return bootstrap_error_; }
-  void fail(Error error) {
-    if (!error_) error_ = std::move(error);
-  }
-  // The error message consists of flag, value and `what`.
-  void fail_flag(const std::string& name, std::string_view what) {
-    const Value& value = values_.at(name);
-    fail(invalid_flag(value.origin + "=" + value.text + ": " + std::string(what)));
-  }
-  void fail_bootstrap(const std::string& name, std::string_view what) {
-    const Value& value = values_.at(name);
-    if (bootstrap_error_) return;
-    bootstrap_error_ = invalid_flag(value.origin + "=" + value.text + ": " + std::string(what));
-  }
-  void note_flag(const std::string& name, std::string_view what) {
-    notices_.push_back(values_.at(name).origin + " " + std::string(what));
-  }
-  std::vector<std::string> take_notices() { return std::move(notices_); }
-
-  bool given(const std::string& name) const { return values_.at(name).given; }
-  const std::string& text(const std::string& name) const { return values_.at(name).text; }
-
-  std::uint64_t number(const std::string& name, std::uint64_t min, std::uint64_t max) {
-    const auto value = parse_number(text(name), max);
-    if (value && *value >= min) return *value;
-    fail_flag(name, "not a number from " + std::to_string(min) + " to " + std::to_string(max));
-    return min;
-  }
-  bool boolean(const std::string& name) {
-    const auto value = parse_bool(text(name));
-    if (!value) fail_flag(name, "neither true nor false");
-    return value.value_or(false);
-  }
-  std::chrono::milliseconds duration(const std::string& name) {
-    const auto value = parse_duration(text(name));
-    if (!value) fail_flag(name, "not a time such as 10m or 500ms");
-    return value.value_or(std::chrono::milliseconds(0));
-  }
-  using ParseUrls = Result<std::vector<Url>>(std::string_view);
-  std::vector<Url> urls(const std::string& name, ParseUrls* parse = parse_urls) {
-    Result<std::vector<Url>> parsed = parse(text(name));
-    if (parsed) return *std::move(parsed);
-    fail_flag(name, parsed.error().message);
-    return {};
-  }
-  template <class Choice>
-  Choice one_of(const std::string& name, const std::map<std::string, Choice>& choices) {
-    const auto found = choices.find(text(name));
-    if (found != choices.end()) return found->second;
-    std::string names;
-    for (const auto& [choice, value] : choices) names += (names.empty() ? "" : ", ") + choice;
-    fail_flag(name, "not one of: " + names);
-    return choices.begin()->second;
-  }
-
- private:
-  struct Value {
-    std::string text;
-    std::string origin;
-    bool given = false;
-  };
-
-  std::map<std::string, Value> values_;
-  std::optional<Error> error_;
-  std::optional<Error> bootstrap_error_;
-  std::vector<std::string> notices_;
-};
-
 std::vector<std::string> texts(const std::vector<Url>& urls) {
   std::vector<std::string> result;
   result.reserve(urls.size());
@@ -156,7 +73,7 @@ std::vector<std::string> texts(const std::vector<Url>& urls) {
 }
 
 // URLs that this server listens on, if any are given.
-std::vector<Url> listen_urls(Values& values, const char* name) {
+std::vector<Url> listen_urls(FlagReader& values, const char* name) {
   if (values.text(name).empty()) return {};
   std::vector<Url> urls = values.urls(name, parse_client_urls);
   for (const Url& url : urls) {
@@ -167,7 +84,7 @@ std::vector<Url> listen_urls(Values& values, const char* name) {
   return urls;
 }
 
-void read_client_port(Values& values, front::FrontOptions& front) {
+void read_client_port(FlagReader& values, front::FrontOptions& front) {
   front.http_urls = listen_urls(values, "listen-client-http-urls");
   front.metrics_urls = listen_urls(values, "listen-metrics-urls");
   front.access.has_api = values.boolean("enable-grpc-gateway");
@@ -213,7 +130,7 @@ constexpr TlsFlags kPeerTls{
     "peer-auto-tls"};
 
 // Returns whether this server has to make its own certificate.
-bool read_tls(Values& values, const TlsFlags& names, bool is_used, tls::Files& tls) {
+bool read_tls(FlagReader& values, const TlsFlags& names, bool is_used, tls::Files& tls) {
   for (const char* name :
        {names.certificate, names.private_key, names.trusted_ca, names.require_certificate,
         names.revoked, names.allowed_names, names.allowed_hosts, names.makes_own}) {
@@ -247,7 +164,7 @@ bool read_tls(Values& values, const TlsFlags& names, bool is_used, tls::Files& t
   return makes_own;
 }
 
-void read_client_tls(Values& values, Config& config, bool is_used) {
+void read_client_tls(FlagReader& values, Config& config, bool is_used) {
   using Version = tls::Files::Version;
   tls::Files& tls = config.front.tls;
   config.auto_tls = read_tls(values, kClientTls, is_used, tls);
@@ -272,7 +189,7 @@ void read_client_tls(Values& values, Config& config, bool is_used) {
   }
 }
 
-void read_listening(Values& values, Config& config) {
+void read_listening(FlagReader& values, Config& config) {
   config.front.listen_urls = listen_urls(values, "listen-client-urls");
   if (config.front.listen_urls.empty()) values.fail_flag("listen-client-urls", "names no URL");
   read_client_port(values, config.front);
@@ -298,7 +215,7 @@ void read_listening(Values& values, Config& config) {
   config.front.ping_timeout = values.duration("grpc-keepalive-timeout");
 }
 
-void read_member(Values& values, Config& config) {
+void read_member(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   node.name = values.text("name");
   node.data_dir = values.given("data-dir") ? values.text("data-dir") : node.name + ".conclave";
@@ -329,7 +246,7 @@ void read_member(Values& values, Config& config) {
   }
 }
 
-void read_compaction(Values& values, Config& config) {
+void read_compaction(FlagReader& values, Config& config) {
   constexpr std::uint64_t kHoursMax = 24 * 365 * 100;
   const bool by_age =
       values.one_of<bool>("auto-compaction-mode", {{"periodic", true}, {"revision", false}});
@@ -355,7 +272,7 @@ void read_compaction(Values& values, Config& config) {
   }
 }
 
-void read_initial_cluster(Values& values, Config& config) {
+void read_initial_cluster(FlagReader& values, Config& config) {
   if (!values.given("initial-cluster")) return;
   const auto named = parse_named_urls(values.text("initial-cluster"));
   if (!named) return values.fail_bootstrap("initial-cluster", named.error().message);
@@ -374,7 +291,7 @@ void read_initial_cluster(Values& values, Config& config) {
 }
 
 // Reads the flags for the checks that find a member with different data.
-void read_checks(Values& values, Config& config) {
+void read_checks(FlagReader& values, Config& config) {
   config.node.corrupt_check_interval = values.duration("corrupt-check-time");
   config.node.initial_corrupt_check = values.boolean("initial-corrupt-check");
   for (const std::string& gate : split_list(values.text("feature-gates"))) {
@@ -391,7 +308,7 @@ void read_checks(Values& values, Config& config) {
   }
 }
 
-void read_cluster(Values& values, Config& config) {
+void read_cluster(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   const std::vector<Url> listen = values.urls("listen-peer-urls");
   node.peer_urls = texts(values.urls("initial-advertise-peer-urls"));
@@ -423,7 +340,7 @@ void read_cluster(Values& values, Config& config) {
   }
 }
 
-void read_accounts(Values& values, Config& config) {
+void read_accounts(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   config.front.certificates_name_users = values.boolean("client-cert-auth");
   node.bcrypt_cost = static_cast<int>(values.number("bcrypt-cost", 4, 31));
@@ -435,7 +352,7 @@ void read_accounts(Values& values, Config& config) {
   node.signed_tokens = *std::move(tokens);
 }
 
-void read_proxy(Values& values, Config& config) {
+void read_proxy(FlagReader& values, Config& config) {
   // etcd 2 had the value "off".
   const std::string& endpoints = values.text("proxy");
   if (endpoints.empty() || endpoints == "off") return;
@@ -452,7 +369,7 @@ void read_proxy(Values& values, Config& config) {
                .key_file = values.text("proxy-key-file")};
 }
 
-void read_log(Values& values, Config& config) {
+void read_log(FlagReader& values, Config& config) {
   // etcd's levels above error are for messages after which it exits.
   config.log.level = values.one_of<LogLevel>("log-level", {{"debug", LogLevel::debug},
                                                            {"info", LogLevel::info},
@@ -483,7 +400,7 @@ Result<CommandLine> parse_command_line(const std::vector<std::string>& arguments
   if (given->asks_for_version) {
     return CommandLine{std::nullopt, "conclaved " CONCLAVE_VERSION "\nAPI: etcd v3\n"};
   }
-  Values values(*given);
+  FlagReader values(*given);
   Config config;
   read_listening(values, config);
   read_member(values, config);
