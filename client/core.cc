@@ -1,6 +1,8 @@
 #include "conclave/client/core.h"
 
+#include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/convert.h"
@@ -8,6 +10,25 @@
 namespace conclave::client {
 
 namespace {
+
+// The store may have carried out the request, but its reply does not say how.
+Error malformed_reply(CallKind kind) {
+  return {kind == CallKind::write ? Errc::unknown_outcome : Errc::unavailable,
+          "the reply is malformed"};
+}
+
+// True if `result` has a result of the right type for each operation of the branch that it names.
+// Callers of Store::txn rely on that when they index the results.
+bool is_result_of(const Txn& txn, const TxnResult& result) {
+  return std::ranges::equal(result.succeeded ? txn.success : txn.failure, result.results,
+                            [](const Op& op, const OpResult& op_result) {
+                              // Both variants list their types in the same order.
+                              if (op.index() != op_result.index()) return false;
+                              const Txn* nested = std::get_if<Txn>(&op);
+                              return nested == nullptr ||
+                                     is_result_of(*nested, std::get<TxnResult>(op_result));
+                            });
+}
 
 // Makes the call, parses the reply as `Reply`, and gives `convert`'s result to `done`.
 template <class Reply, class Request, class Done, class Convert>
@@ -25,10 +46,7 @@ void call(StoreCore& core, std::string_view method, const Request& request, Call
                          core.endpoints().answered_by(reply.header().cluster_id());
                          return done(convert(reply));
                        }
-                       // The store has carried out the request, but its answer cannot be read.
-                       const Errc code =
-                           kind == CallKind::write ? Errc::unknown_outcome : Errc::unavailable;
-                       done(Error{code, "the reply is malformed"});
+                       done(malformed_reply(kind));
                      });
 }
 
@@ -75,8 +93,14 @@ void StoreCore::erase(Delete erase, Instant deadline, Done<DeleteResult> done) {
 
 void StoreCore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
-  call<etcdserverpb::TxnResponse>(*this, "/etcdserverpb.KV/Txn", to_wire(txn), kind, deadline,
-                                  std::move(done), [](auto& reply) { return from_wire(reply); });
+  const etcdserverpb::TxnRequest request = to_wire(txn);
+  call<etcdserverpb::TxnResponse>(*this, "/etcdserverpb.KV/Txn", request, kind, deadline,
+                                  std::move(done),
+                                  [txn = std::move(txn), kind](auto& reply) -> Result<TxnResult> {
+                                    TxnResult result = from_wire(reply);
+                                    if (!is_result_of(txn, result)) return malformed_reply(kind);
+                                    return result;
+                                  });
 }
 
 void StoreCore::compact(std::int64_t revision, bool physical, Instant deadline,

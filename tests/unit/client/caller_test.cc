@@ -242,6 +242,34 @@ TEST_F(CallerTest, ReadOnlyTransactionIsARead) {
   EXPECT_EQ(done->error().code, Errc::unknown_outcome);
 }
 
+TEST_F(CallerTest, AReplyThatDoesNotMatchItsTransactionIsAnUnknownOutcome) {
+  open({"a:1"});
+  const Txn txn{
+      .success = {Get{.key = "k"}, Put{.key = "k"}, Txn{.failure = {Delete{.key = "l"}}}}};
+  const auto error_after = [&](const etcdserverpb::TxnResponse& reply) -> std::optional<Errc> {
+    std::optional<Result<TxnResult>> done;
+    core_->txn(txn, in(kSecond), into(done));
+    answer(reply);
+    if (done.value()) return std::nullopt;
+    return done->error().code;
+  };
+  etcdserverpb::TxnResponse reply;
+  reply.set_succeeded(true);
+  reply.add_responses()->mutable_response_range();
+  reply.add_responses()->mutable_response_put();
+  EXPECT_EQ(error_after(reply), Errc::unknown_outcome) << "a result is missing";
+
+  auto& nested = *reply.add_responses()->mutable_response_txn()->add_responses();
+  nested.mutable_response_put();
+  EXPECT_EQ(error_after(reply), Errc::unknown_outcome) << "a nested result has the wrong type";
+
+  nested.mutable_response_delete_range();
+  EXPECT_EQ(error_after(reply), std::nullopt);
+
+  reply.set_succeeded(false);
+  EXPECT_EQ(error_after(reply), Errc::unknown_outcome) << "the results are the other branch's";
+}
+
 TEST_F(CallerTest, DestroyedWithCallsUnderWay) {
   open({"a:1"}, {.user = "u", .password = "p"});
   get();
