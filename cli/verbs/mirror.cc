@@ -21,8 +21,6 @@
 namespace conclave::cli {
 namespace {
 
-using namespace std::chrono_literals;
-
 bool names_directory(const std::string& to) {
   if (to.find("://") != std::string::npos) return false;
   std::error_code unknown;  // on an error, `to` does not count as a directory
@@ -40,13 +38,17 @@ Patience patience_of(const Arguments& arguments) {
   return arguments.duration("command-timeout");
 }
 
+// A cheap read that needs no right beyond the prefix.
+Get probe_of(const std::string& prefix) {
+  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .count_only = true};
+}
+
 // Blocks until the source has answered.
 Result<MirrorOrigin> origin_of(const Arguments& arguments, Client& source,
                                const std::stop_token& stop) {
   const std::string& prefix = arguments.operands.at(0);
-  const Get any{.key = prefix.empty() ? std::string(1, '\0') : prefix, .count_only = true};
   const auto answer = patiently("the store", patience_of(arguments), stop,
-                                [&] { return source.get(any, {.stop = stop}); });
+                                [&] { return source.get(probe_of(prefix), {.stop = stop}); });
   if (!answer) return answer.error();
   Store& store = source.store();
   const auto cluster_id = session::await<Result<std::uint64_t>>(
@@ -123,17 +125,23 @@ class Copying {
     const auto source =
         std::make_shared<MirrorSource>(client.store(), arguments_.operands.at(0), *from);
     executor.post([source] { source->start(); });
-    const int status = follow(*source, once, stop);
+    const int status = follow(client, *source, once, stop);
     executor.post([source] { source->stop(); });
     return status;
   }
 
  private:
-  int follow(MirrorSource& source, bool once, const std::stop_token& stop) {
-    const std::chrono::milliseconds patience = once ? arguments_.duration("command-timeout") : 1h;
+  int follow(Client& client, MirrorSource& source, bool once, const std::stop_token& stop) {
+    const std::chrono::milliseconds patience = arguments_.duration("command-timeout");
     while (!stop.stop_requested()) {
       const auto step = source.next(stop, patience);
-      if (!step && !once && step.error().code == Errc::timed_out) continue;
+      if (!step && !once && step.error().code == Errc::timed_out) {
+        // A watch is just as silent when nothing changes as when the source is down.
+        const auto answer = client.get(probe_of(arguments_.operands.at(0)), {.stop = stop});
+        if (!stop.stop_requested()) set_away(!answer && machine::is_transient(answer.error().code));
+        continue;
+      }
+      if (step) set_away(false);
       Result<void> done = step ? check_source(*step) : step.error();
       if (done) done = target_.take(*step, stop);
       if (stop.stop_requested()) break;
@@ -163,6 +171,11 @@ class Copying {
             "; the copy stays as it is. Should it follow, start again with --replace"};
   }
 
+  void set_away(bool is_away) {
+    if (std::exchange(is_away_, is_away) == is_away) return;
+    say(is_away ? "the source does not answer; the copy may be out of date" : "the source is back");
+  }
+
   void tell_of(const MirrorStep& step) {
     const std::set<std::string>& left_out = target_.left_out();
     for (const std::string& name : left_out) {
@@ -187,6 +200,7 @@ class Copying {
   std::optional<MirrorPoint> known_;  // the revision that the target had before
   std::set<std::string> named_;       // left-out keys that were already reported
   bool is_first_ = true;
+  bool is_away_ = false;  // the source
 };
 
 }  // namespace

@@ -55,6 +55,22 @@ TEST_F(MirrorCommandTest, ADirectoryFollowsAPrefix) {
   })) << second.output();
 }
 
+TEST_F(MirrorCommandTest, ASourceThatDoesNotAnswerIsReported) {
+  put("limit", "7");
+  Process& mirror =
+      conclave({"mirror", name_ + "/", "--to", file("copy/"), "--command-timeout", "500ms"});
+  const auto says = [&](const char* what) {
+    return wait_until([&] { return mirror.output().find(what) != std::string::npos; });
+  };
+  ASSERT_TRUE(says("has all")) << mirror.output();
+  server_->kill(SIGSTOP);
+  EXPECT_TRUE(says("the source does not answer")) << mirror.output();
+  server_->kill(SIGCONT);
+  EXPECT_TRUE(says("the source is back")) << mirror.output();
+  put("limit", "8");
+  EXPECT_TRUE(wait_until([&] { return contents("copy/limit") == "8"; })) << mirror.output();
+}
+
 TEST_F(MirrorCommandTest, AClusterFollowsAPrefix) {
   put("a", "1");
   EXPECT_EQ(run({"put", name_ + "-copy/strange", "x"}).status, 0);
