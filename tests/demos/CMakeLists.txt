@@ -2,7 +2,7 @@
 # broken. They run conclaved and conclave, which lie beside them.
 add_test(NAME master_slave_demo COMMAND master_slave)
 add_test(NAME os_upgrade_demo COMMAND os_upgrade)
-add_test(NAME api_gateway_demo COMMAND api_gateway)
+add_test(NAME api_gateway_demo COMMAND api_gateway --nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
 set_tests_properties(master_slave_demo os_upgrade_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 120)
 
 # A host that ignores the limits must not pass.

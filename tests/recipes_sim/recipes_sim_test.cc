@@ -6,12 +6,6 @@
 #include "tests/recipes_sim/lock_simulation.h"
 #include "tests/recipes_sim/seeds.h"
 
-// After a simulated crash the objects of a process still refer to each other. That is no leak: a
-// real crash would free them.
-extern "C" const char* __asan_default_options() {  // NOLINT(bugprone-reserved-identifier)
-  return "detect_leaks=0";
-}
-
 namespace conclave::sim {
 namespace {
 

@@ -7,11 +7,6 @@
 #include "tests/recipes_sim/seeds.h"
 #include "tests/recipes_sim/shards_simulation.h"
 
-// See registry_sim_test.cc.
-extern "C" const char* __asan_default_options() {  // NOLINT(bugprone-reserved-identifier)
-  return "detect_leaks=0";
-}
-
 namespace conclave::sim {
 namespace {
 
