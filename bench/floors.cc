@@ -35,6 +35,8 @@ constexpr Floor kFloors[] = {
     {"W16/190", kRate, times_better, 2.5},
     {"W16/190", kServerCpu, times_better, kHalf},
     {"W17", kTail, ours_at_most, 100'000},
+    {"W17", "dead shown", ours_at_most, 100},
+    {"W17", "p99 afterwards", ours_at_most, 100'000},
     {"W18", "to first read", ours_at_most, 2},
     {"W19", "resident", times_better, 2},
     {"W20/1", kRate, times_better, 1.3},

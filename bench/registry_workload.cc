@@ -155,7 +155,8 @@ class Services {
       const std::size_t turn = static_cast<std::size_t>(made) / processes_.size();
       const auto& registration = process.registrations[turn % process.registrations.size()];
       Instance instance = registration->instance();
-      instance.version = std::to_string(++made);
+      instance.version = std::to_string(++version_);
+      ++made;
       open.push_back({instance.service, instance.id, instance.version, Clock::now(),
                       std::vector<bool>(followers_.size()), followers_.size()});
       static_cast<void>(registration->change(std::move(instance)));
@@ -221,6 +222,7 @@ class Services {
   Rig& rig_;
   RequestCount requests_;
   std::uint64_t seed_ = 0;
+  std::int64_t version_ = 0;  // of the last change
   std::vector<Process> processes_;
   std::vector<std::pair<std::unique_ptr<RecipeClient>, std::shared_ptr<Follower>>> followers_;
 };
@@ -244,6 +246,11 @@ Result<std::vector<Row>> run_registry(Rig& rig) {
   if (!changed) return changed.error();
   const Result<double> overdue = services.die();
   if (!overdue) return overdue.error();
+  // The directories now remember the dead instances, which must not slow them down.
+  LatencyHistogram after_death;
+  const Result<void> changed_again = services.change(
+      std::max<std::int64_t>(changes / 4, 1), rig.parameter("w17-changes-per-second"), after_death);
+  if (!changed_again) return changed_again.error();
   const Result<std::int64_t> left = rig.count(registry::registry_prefix());
   if (!left) return left.error();
   if (*left != static_cast<std::int64_t>(services.instances())) {
@@ -256,7 +263,8 @@ Result<std::vector<Row>> run_registry(Rig& rig) {
   row.metrics = {{kMedian, "µs", latencies.percentile_us(0.5), Better::lower},
                  {kTail, "µs", latencies.percentile_us(0.99), Better::lower},
                  {"first views", "s", *first_views, Better::lower},
-                 {"dead shown", "ms", std::max(*overdue * 1e3, 1.0), Better::lower}};
+                 {"dead shown", "ms", std::max(*overdue * 1e3, 1.0), Better::lower},
+                 {"p99 afterwards", "µs", after_death.percentile_us(0.99), Better::lower}};
   add_usage(row, usage, static_cast<double>(changes), "change");
   return std::vector<Row>{std::move(row)};
 }

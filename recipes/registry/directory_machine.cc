@@ -139,7 +139,7 @@ void DirectoryMachine::on_txn(Instant now, std::uint64_t request, const Result<T
   heard(std::max(heard_at_, probed_at_));
   probe_at_ = now + kProbeInterval;
   const auto count = std::get<GetResult>(answer->results.at(0)).count;
-  if (count == std::ssize(state_.keys())) {
+  if (count == state_.key_count()) {
     suspected_.reset();
   } else if (suspected_ == state_.revision()) {
     mirror_.reload(now);
@@ -166,11 +166,10 @@ Instant DirectoryMachine::timer() const {
 }
 
 DirectoryCopy DirectoryMachine::copy() const {
-  DirectoryCopy copy{
-      .prefix = prefix_, .cluster_id = state_cluster_id_, .revision = state_.revision()};
-  copy.kvs.reserve(state_.keys().size());
-  for (const auto& [key, kv] : state_.keys()) copy.kvs.push_back(kv);
-  return copy;
+  return {.prefix = prefix_,
+          .cluster_id = state_cluster_id_,
+          .revision = state_.revision(),
+          .kvs = state_.sorted_keys()};
 }
 
 std::vector<DirectoryAction> DirectoryMachine::take_actions() {

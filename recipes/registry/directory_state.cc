@@ -9,18 +9,33 @@
 namespace conclave::registry {
 namespace {
 
-KnownInstance known(const Instance& instance, const std::optional<InstanceOverride>& decided,
-                    std::int64_t revision, bool missing) {
-  KnownInstance shown{instance, decided, revision, missing};
-  if (decided && decided->status) shown.instance.status = *decided->status;
-  if (decided && decided->weight) shown.instance.weight = *decided->weight;
-  return shown;
+KnownInstance overridden(KnownInstance known) {
+  if (!known.decided) return known;
+  known.instance.status = known.decided->status.value_or(known.instance.status);
+  known.instance.weight = known.decided->weight.value_or(known.instance.weight);
+  return known;
 }
 
 }  // namespace
 
 bool DirectoryState::Entry::gets_requests() const {
-  return announced && known(*announced, decided, revision, false).gets_requests();
+  if (!announced) return false;
+  const Instance standing{.status = announced->status, .weight = announced->weight};
+  return overridden({standing, decided}).gets_requests();
+}
+
+InstancePointer DirectoryState::Service::known(const std::string& id) const {
+  static const Entry none;
+  const auto found = entries.find(id);
+  const Entry& entry = found == entries.end() ? none : found->second;
+  if (entry.announced) {
+    return std::make_shared<const KnownInstance>(
+        overridden({*entry.announced, entry.decided, entry.revision}));
+  }
+  const auto gone = missing.find(id);
+  if (gone == missing.end() || !gone->second.kept) return nullptr;
+  return std::make_shared<const KnownInstance>(
+      overridden({gone->second.instance, entry.decided, gone->second.revision, /*missing=*/true}));
 }
 
 void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs) {
@@ -30,6 +45,8 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const auto& [key, kv] : keys_) {
     if (!present.contains(key) && !CONCLAVE_PLANTED(keep_after_gap)) gone.push_back(key);
   }
+  // In the store's order: an instance then goes before its override, which says how it left.
+  std::ranges::sort(gone);
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
     const auto old = keys_.find(kv.key);
@@ -52,6 +69,58 @@ void DirectoryState::apply(Instant now, std::int64_t revision, const std::vector
   changed_ = true;
 }
 
+std::vector<KeyValue> DirectoryState::sorted_keys() const {
+  std::vector<KeyValue> kvs;
+  kvs.reserve(keys_.size());
+  for (const auto& [key, kv] : keys_) kvs.push_back(kv);
+  std::ranges::sort(kvs, {}, &KeyValue::key);
+  return kvs;
+}
+
+template <class Predicate>
+void DirectoryState::forget_missing_if(Service& service, Predicate predicate) {
+  for (auto next = service.missing.begin(); next != service.missing.end();) {
+    const auto one = next++;
+    if (!predicate(one->second)) continue;
+    missing_since_.erase(missing_since_.find(one->second.since));
+    service.stale.insert(one->first);
+    service.missing.erase(one);
+  }
+}
+
+template <class Change>
+void DirectoryState::update(Instant now, const EntryName& name, Change change) {
+  Service& service = services_[name.service];
+  Entry& entry = service.entries[name.id];
+  Entry before = entry;
+  change(entry);
+  service.stale.insert(name.id);
+
+  const bool got = before.gets_requests();
+  const bool gets = entry.gets_requests();
+  const std::int64_t missing = std::ssize(service.missing);
+  if (got && !entry.announced) {
+    service.missing.emplace(name.id, Missing{*std::move(before.announced), before.revision, now,
+                                             service.available + missing});
+    missing_since_.insert(missing_since_.end(), now);
+  } else if (got && !gets) {
+    for (auto& [id, other] : service.missing) {
+      // Never below the number of missing ones: an instance may leave, come back and leave again.
+      if (other.of > missing) --other.of;
+    }
+  }
+  service.available += static_cast<int>(gets) - static_cast<int>(got);
+
+  if (entry.announced) {
+    forget_missing_if(service, [&](const Missing& other) {
+      return other.instance.id == name.id || other.instance.address == entry.announced->address;
+    });
+  } else if (!entry.decided) {
+    service.entries.erase(name.id);
+    if (service.empty()) services_.erase(name.service);
+  }
+}
+
 void DirectoryState::put(Instant now, const KeyValue& kv) {
   keys_[kv.key] = kv;
   unreadable_.erase(kv.key);
@@ -60,10 +129,6 @@ void DirectoryState::put(Instant now, const KeyValue& kv) {
     unreadable_[kv.key] = "cannot read " + kv.key + ": the registry has no such keys";
     return;
   }
-  Service& service = services_[name->service];
-  Entry& entry = service.entries[name->id];
-  const Entry before = entry;
-  entry.revision = kv.mod_revision;
   const auto read = [&](auto result, auto& into) {
     into.reset();
     if (result) {
@@ -72,13 +137,15 @@ void DirectoryState::put(Instant now, const KeyValue& kv) {
       unreadable_[kv.key] = result.error().message;
     }
   };
-  if (name->kind == EntryName::Kind::instance) {
-    read(decode_instance(*name, kv), entry.announced);
-    if (CONCLAVE_PLANTED(forget_override)) entry.decided.reset();
-  } else {
-    read(decode_override(kv), entry.decided);
-  }
-  follow(now, service, entry, before);
+  update(now, *name, [&](Entry& entry) {
+    entry.revision = kv.mod_revision;
+    if (name->kind == EntryName::Kind::instance) {
+      read(decode_instance(*name, kv), entry.announced);
+      if (CONCLAVE_PLANTED(forget_override)) entry.decided.reset();
+    } else {
+      read(decode_override(kv), entry.decided);
+    }
+  });
 }
 
 void DirectoryState::erase(Instant now, const std::string& key) {
@@ -86,91 +153,37 @@ void DirectoryState::erase(Instant now, const std::string& key) {
   unreadable_.erase(key);
   const std::optional<EntryName> name = parse_key(key);
   if (!name) return;
-  Service& service = services_[name->service];
-  Entry& entry = service.entries[name->id];
-  const Entry before = entry;
-  if (name->kind == EntryName::Kind::instance) {
-    entry.announced.reset();
-  } else {
-    entry.decided.reset();
-  }
-  follow(now, service, entry, before);
-  if (!entry.announced && !entry.decided && !entry.missing) service.entries.erase(name->id);
-  if (service.entries.empty()) services_.erase(name->service);
-}
-
-// Updates what depends on an instance after its keys have changed.
-void DirectoryState::follow(Instant now, Service& service, Entry& entry, const Entry& before) {
-  service.shown.reset();
-  entry.shown.reset();
-  const bool got = before.gets_requests();
-  const bool gets = entry.gets_requests();
-  if (got && !entry.announced) {
-    entry.missing =
-        Missing{*before.announced, before.revision, now, service.available + service.missing};
-    ++service.missing;
-  } else if (got && !gets && service.missing > 0) {
-    for (auto& [id, other] : service.entries) {
-      // Never below the number of missing ones: an instance may leave, come back and leave again.
-      if (other.missing && other.missing->of > service.missing) --other.missing->of;
+  update(now, *name, [&](Entry& entry) {
+    if (name->kind == EntryName::Kind::instance) {
+      entry.announced.reset();
+    } else {
+      entry.decided.reset();
     }
-  }
-  service.available += static_cast<int>(gets) - static_cast<int>(got);
-  if (!entry.announced || service.missing == 0) return;
-  for (auto next = service.entries.begin(); next != service.entries.end();) {
-    const auto one = next++;
-    Entry& other = one->second;
-    if (!other.missing) continue;
-    if (&other != &entry && other.missing->instance.address != entry.announced->address) continue;
-    other.missing.reset();
-    --service.missing;
-    if (!other.announced && !other.decided) service.entries.erase(one);
-  }
+  });
 }
 
 void DirectoryState::expire(Instant now) {
-  if (CONCLAVE_PLANTED(keep_for_ever)) return;
-  for (auto next = services_.begin(); next != services_.end();) {
-    const auto service = next++;
-    if (service->second.missing > 0) expire(now, service->second);
-    if (service->second.entries.empty()) services_.erase(service);
+  if (now < next_expiry()) return;
+  for (auto& [name, service] : services_) {
+    forget_missing_if(service,
+                      [&](const Missing& one) { return now >= one.since + rule_.keep_for; });
   }
-}
-
-void DirectoryState::expire(Instant now, Service& service) {
-  for (auto next = service.entries.begin(); next != service.entries.end();) {
-    const auto one = next++;
-    Entry& entry = one->second;
-    if (!entry.missing || now < entry.missing->since + rule_.keep_for) continue;
-    entry.missing.reset();
-    --service.missing;
-    service.shown.reset();
-    changed_ = true;
-    if (!entry.announced && !entry.decided) service.entries.erase(one);
-  }
+  std::erase_if(services_, [](const auto& named) { return named.second.empty(); });
+  changed_ = true;
 }
 
 Instant DirectoryState::next_expiry() const {
-  Instant next = Instant::max();
-  if (CONCLAVE_PLANTED(keep_for_ever)) return next;
-  for (const auto& [name, service] : services_) {
-    if (service.missing == 0) continue;
-    for (const auto& [id, entry] : service.entries) {
-      if (entry.missing) next = std::min(next, entry.missing->since + rule_.keep_for);
-    }
-  }
-  return next;
+  if (missing_since_.empty() || CONCLAVE_PLANTED(keep_for_ever)) return Instant::max();
+  return *missing_since_.begin() + rule_.keep_for;
 }
 
 bool DirectoryState::keeps_missing(const Service& service) const {
-  if (service.missing < std::max<std::int64_t>(rule_.min, 1) ||
+  if (std::ssize(service.missing) < std::max<std::int64_t>(rule_.min, 1) ||
       CONCLAVE_PLANTED(believe_emptiness)) {
     return false;
   }
   std::int64_t of = 0;
-  for (const auto& [id, entry] : service.entries) {
-    if (entry.missing) of = std::max(of, entry.missing->of);
-  }
+  for (const auto& [id, one] : service.missing) of = std::max(of, one.of);
   return service.available * 100 <= (100 - rule_.percent) * of;
 }
 
@@ -179,32 +192,40 @@ void DirectoryState::keep(const std::string& key) {
   if (!name || CONCLAVE_PLANTED(believe_emptiness)) return;
   const auto service = services_.find(name->service);
   if (service == services_.end()) return;
-  const auto entry = service->second.entries.find(name->id);
-  if (entry == service->second.entries.end() || !entry->second.missing) return;
-  entry->second.missing->kept = true;
+  const auto one = service->second.missing.find(name->id);
+  if (one != service->second.missing.end()) one->second.kept = true;
 }
 
-std::shared_ptr<const ServiceView> DirectoryState::show(Service& service) const {
-  const bool keeps = keeps_missing(service);
-  std::vector<InstancePointer> instances;
-  for (auto& [id, entry] : service.entries) {
-    if (entry.missing && keeps) entry.missing->kept = true;
-    const bool missing = !entry.announced && entry.missing && entry.missing->kept;
-    if (!entry.announced && !missing) continue;
-    if (!entry.shown || entry.shown->missing != missing) {
-      entry.shown = std::make_shared<const KnownInstance>(
-          known(missing ? entry.missing->instance : *entry.announced, entry.decided,
-                missing ? entry.missing->revision : entry.revision, missing));
+// Merges the stale instances into the last view; both are sorted by id.
+void DirectoryState::refresh(Service& service) const {
+  if (keeps_missing(service)) {
+    for (auto& [id, one] : service.missing) {
+      if (!std::exchange(one.kept, true)) service.stale.insert(id);
     }
-    instances.push_back(entry.shown);
   }
-  return std::make_shared<const ServiceView>(std::move(instances));
+  const auto id_of = [](const InstancePointer& known) -> const std::string& {
+    return known->instance.id;
+  };
+  const auto old = service.shown->instances();
+  std::vector<InstancePointer> instances;
+  instances.reserve(old.size() + service.stale.size());
+  auto next = old.begin();
+  for (const std::string& id : service.stale) {
+    const auto place = std::ranges::lower_bound(next, old.end(), id, {}, id_of);
+    instances.insert(instances.end(), next, place);
+    next = place != old.end() && id_of(*place) == id ? place + 1 : place;
+    if (InstancePointer known = service.known(id)) instances.push_back(std::move(known));
+  }
+  instances.insert(instances.end(), next, old.end());
+  service.shown = std::make_shared<const ServiceView>(std::move(instances));
+  service.stale.clear();
 }
 
 std::shared_ptr<const DirectoryView> DirectoryState::view() {
   DirectoryView::Services shown;
+  shown.reserve(services_.size());
   for (auto& [name, service] : services_) {
-    if (!service.shown) service.shown = show(service);
+    if (!service.stale.empty()) refresh(service);
     if (!service.shown->instances().empty()) shown.emplace(name, service.shown);
   }
   std::vector<std::string> unreadable;

@@ -4,7 +4,9 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -45,7 +47,8 @@ class DirectoryState {
   Instant next_expiry() const;  // Instant::max(): nothing is missing
 
   std::int64_t revision() const { return revision_; }
-  const std::map<std::string, KeyValue>& keys() const { return keys_; }
+  std::int64_t key_count() const { return std::ssize(keys_); }
+  std::vector<KeyValue> sorted_keys() const;
 
   // Whether the last view() is out of date.
   bool changed() const { return changed_; }
@@ -65,32 +68,40 @@ class DirectoryState {
     std::optional<Instance> announced{};
     std::optional<InstanceOverride> decided{};
     std::int64_t revision = 0;
-    std::optional<Missing> missing{};
-    mutable InstancePointer shown{};  // nullptr: out of date
 
     bool gets_requests() const;
   };
+  // All by instance id. The work for a change depends on what changed and what is missing, so
+  // nothing iterates over `entries`.
   struct Service {
-    std::map<std::string, Entry> entries;  // by id
-    std::int64_t available = 0;            // how many announced instances get requests
-    std::int64_t missing = 0;
-    std::shared_ptr<const ServiceView> shown;  // nullptr: out of date
+    std::unordered_map<std::string, Entry> entries;
+    std::map<std::string, Missing> missing;
+    std::int64_t available = 0;  // how many announced instances get requests
+    std::shared_ptr<const ServiceView> shown = std::make_shared<const ServiceView>();
+    std::set<std::string> stale;  // the instances for which `shown` is out of date
+
+    bool empty() const { return entries.empty() && missing.empty(); }
+    InstancePointer known(const std::string& id) const;  // nullptr: the views do not show it
   };
 
   void put(Instant now, const KeyValue& kv);
   void erase(Instant now, const std::string& key);
-  void follow(Instant now, Service& service, Entry& entry, const Entry& before);
-  void expire(Instant now, Service& service);
+  // Lets `change` edit the entry, and updates what depends on it.
+  template <class Change>
+  void update(Instant now, const EntryName& name, Change change);
+  template <class Predicate>
+  void forget_missing_if(Service& service, Predicate predicate);
   bool keeps_missing(const Service& service) const;
   void keep(const std::string& key);
-  std::shared_ptr<const ServiceView> show(Service& service) const;
+  void refresh(Service& service) const;
 
   KeepRule rule_;
   Instant doubts_until_ = Instant::min();
   std::int64_t revision_ = 0;
-  std::map<std::string, KeyValue> keys_;
+  std::unordered_map<std::string, KeyValue> keys_;
   std::map<std::string, std::string> unreadable_;  // the parse error of each key
   std::map<std::string, Service> services_;
+  std::multiset<Instant> missing_since_;  // Missing::since of all services
   bool changed_ = true;
 };
 

@@ -1,6 +1,7 @@
 #include "conclave/registry/directory_view.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -9,6 +10,10 @@ namespace {
 
 std::string_view id_of(const InstancePointer& known) {
   return known->instance.id;
+}
+
+std::string_view zone_of(const InstancePointer& known) {
+  return known->instance.zone;
 }
 
 void add_changes(const ServiceView& before, const ServiceView& after,
@@ -36,14 +41,21 @@ void add_changes(const ServiceView& before, const ServiceView& after,
 
 ServiceView::ServiceView(std::vector<InstancePointer> instances)
     : instances_(std::move(instances)) {
-  for (const InstancePointer& known : instances_) {
-    if (!known->gets_requests()) continue;
-    available_.push_back(known);
-    zones_[known->instance.zone].push_back(known);
+  const auto gets_requests = [](const InstancePointer& known) { return known->gets_requests(); };
+  if (!std::ranges::all_of(instances_, gets_requests)) {
+    std::ranges::copy_if(instances_, std::back_inserter(available_.emplace()), gets_requests);
   }
+  const auto all = available();
+  const auto in_first_zone = [&](const InstancePointer& known) {
+    return zone_of(known) == zone_of(all.front());
+  };
+  if (std::ranges::all_of(all, in_first_zone)) return;
+  for (const InstancePointer& known : all) zones_[known->instance.zone].push_back(known);
 }
 
 std::span<const InstancePointer> ServiceView::available_in(std::string_view zone) const {
+  const auto all = available();
+  if (zones_.empty() && !all.empty() && zone_of(all.front()) == zone) return all;
   const auto found = zones_.find(zone);
   if (found == zones_.end()) return {};
   return found->second;

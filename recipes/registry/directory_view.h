@@ -51,14 +51,17 @@ class ServiceView {
 
   std::span<const InstancePointer> instances() const { return instances_; }  // by id
   // Those that get requests, by id.
-  std::span<const InstancePointer> available() const { return available_; }
+  std::span<const InstancePointer> available() const {
+    return available_ ? *available_ : instances_;
+  }
   std::span<const InstancePointer> available_in(std::string_view zone) const;
   // nullptr: there is none.
   InstancePointer find(std::string_view id) const;
 
  private:
   std::vector<InstancePointer> instances_;
-  std::vector<InstancePointer> available_;
+  std::optional<std::vector<InstancePointer>> available_;  // nullopt: all instances are
+  // Empty unless the available instances are in several zones.
   std::unordered_map<std::string, std::vector<InstancePointer>, TextHash, std::equal_to<>> zones_;
 };
 

@@ -189,6 +189,28 @@ TEST(DirectoryState, WhatCannotBeReadIsNamedAndLeftOut) {
   EXPECT_TRUE(story.state().view()->unreadable().empty());
 }
 
+TEST(DirectoryState, AViewMergesAllChangesSinceTheLast) {
+  Story story;
+  for (const char* id : {"b", "d", "f", "h"}) story.says(id);
+  EXPECT_EQ(story.available(), "b d f h");
+  for (const char* id : {"i", "a", "e", "c", "f"}) story.says(id);
+  for (const char* id : {"c", "d"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "a b e f h i");
+}
+
+TEST(ServiceView, AZoneHasItsAvailableInstancesOnly) {
+  const auto in = [](const char* zone, InstanceStatus status = InstanceStatus::up) {
+    return std::make_shared<const KnownInstance>(KnownInstance{{.status = status, .zone = zone}});
+  };
+  const ServiceView one_zone({in("west", InstanceStatus::down), in("east"), in("east")});
+  EXPECT_EQ(one_zone.available_in("east").size(), 2U);
+  EXPECT_TRUE(one_zone.available_in("west").empty());
+  const ServiceView two_zones({in("west"), in("east"), in("east")});
+  EXPECT_EQ(two_zones.available().size(), 3U);
+  EXPECT_EQ(two_zones.available_in("west").size(), 1U);
+  EXPECT_TRUE(ServiceView({in("west", InstanceStatus::down)}).available_in("west").empty());
+}
+
 TEST(DirectoryState, ViewsShareWhatHasNotChanged) {
   Story story;
   for (const char* id : {"a", "b"}) story.says(id);
