@@ -12,6 +12,7 @@ namespace {
 using api::Refusal;
 
 constexpr std::size_t kExpiriesPerEntry = 1000;
+constexpr std::int64_t kExpiryWaitMaxMs = 60'000;
 // If a leader dies, the cluster time since its last timestamp may be lost, so leases can expire
 // this much later.
 constexpr std::int64_t kTimestampIntervalMs = 500;
@@ -25,6 +26,7 @@ void LeaseDriver::tick(Instant now) {
 }
 
 void LeaseDriver::propose_due(Instant now) {
+  expiry_check_at_.reset();
   if (!core_.may_send()) return;
   if (auto renew = keeper_.begin_renewal(proposals_.next_sequence(), now)) {
     Proposal proposal;
@@ -35,12 +37,25 @@ void LeaseDriver::propose_due(Instant now) {
   // Until a new leader has applied all entries of earlier terms, it may not know of a renewal.
   if (!keeper_.may_expire() || !core_.is_ready() || core_.draining) return;
   if (core_.state.alarms().any(etcdserverpb::CORRUPT)) return;
+  core_.clock.advance(now);
   log_timestamp(now);
+  propose_expiries(now);
+}
+
+void LeaseDriver::propose_expiries(Instant now) {
+  const std::optional<std::int64_t> first_ms = core_.state.lessor().next_expiry_ms();
+  if (!first_ms) return;
   // Timestamps are rounded down to milliseconds, so a lease may have been granted up to a
   // millisecond after the timestamp of its entry. Wait that long, or it could expire early.
+  const std::int64_t passed_ms = core_.clock.now_ms() - 1;
+  if (*first_ms > passed_ms) {
+    // The longest TTL would overflow an Instant.
+    expiry_check_at_ =
+        now + std::chrono::milliseconds(std::min(*first_ms - passed_ms, kExpiryWaitMaxMs));
+    return;
+  }
   const std::vector<std::int64_t> due = core_.state.lessor().due(
-      core_.clock.now_ms() - 1, CONCLAVE_PLANTED(expires_one_by_one) ? 1 : kExpiriesPerEntry);
-  if (due.empty()) return;
+      passed_ms, CONCLAVE_PLANTED(expires_one_by_one) ? 1 : kExpiriesPerEntry);
   Proposal proposal;
   proposal.mutable_lease_expire()->mutable_ids()->Add(due.begin(), due.end());
   if (const auto sequence = proposals_.propose_own(std::move(proposal), now)) {
@@ -59,7 +74,10 @@ void LeaseDriver::log_timestamp(Instant now) {
 }
 
 std::optional<Instant> LeaseDriver::next_deadline() const {
-  return core_.may_send() ? keeper_.next_renewal() : std::nullopt;
+  if (!core_.may_send()) return std::nullopt;
+  const std::optional<Instant> renewal = keeper_.next_renewal();
+  if (!renewal) return expiry_check_at_;
+  return std::min(*renewal, expiry_check_at_.value_or(Instant::max()));
 }
 
 void LeaseDriver::leader_changed() {
@@ -114,6 +132,7 @@ void LeaseDriver::refused(std::uint64_t sequence) {
 
 void LeaseDriver::applied(const Proposal& proposal, const StateMachine::Outcome& outcome) {
   keeper_.finish_expiry(proposal.sequence());
+  if (proposal.has_lease_expire()) expiry_check_at_ = Instant{};  // at once: more may be due
   if (!proposal.has_lease_renew()) return;
   const std::vector<LeaseKeeper::Renewal> renewals = keeper_.finish_renewal(proposal.sequence());
   for (std::size_t i = 0; i < renewals.size(); ++i) {

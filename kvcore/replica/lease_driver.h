@@ -23,7 +23,7 @@ class LeaseDriver {
   void tick(Instant now);
   // Puts renewals, timestamps and expiries that are due into the log.
   void propose_due(Instant now);
-  // When the waiting renewals are to be proposed.
+  // When propose_due() next has work: waiting renewals, or a lease that ends between two ticks.
   std::optional<Instant> next_deadline() const;
 
   // Requeues the renewals in flight, since the leader change may have lost their entry.
@@ -48,6 +48,7 @@ class LeaseDriver {
     friend auto operator<=>(const LeaderTime&, const LeaderTime&) = default;
   };
 
+  void propose_expiries(Instant now);
   void log_timestamp(Instant now);
   std::int64_t time_before_leading() const;
 
@@ -55,6 +56,7 @@ class LeaseDriver {
   Proposals& proposals_;
   LeaseKeeper keeper_;
   LeaderTime leader_time_;
+  std::optional<Instant> expiry_check_at_;
   std::int64_t logged_ms_ = 0;  // the time in the last timestamp-only proposal
 };
 

@@ -74,6 +74,23 @@ TEST_F(LeaseTest, KeysGoWithTheirLeaseInOneRevision) {
   EXPECT_EQ(remaining_s(5), -1);
 }
 
+TEST_F(LeaseTest, ExpiryDoesNotWaitForATick) {
+  std::vector<Instant> ends;
+  for (const std::int64_t id : {1, 2}) {
+    ASSERT_TRUE(member_->advance(milliseconds(30)));
+    grant(id, 2);
+    ends.push_back(member_->now() + seconds(2));
+  }
+  std::size_t leases = ends.size();
+  for (const Instant end : ends) {
+    ASSERT_TRUE(member_->advance(end - member_->now()));
+    EXPECT_EQ(member_->state().lessor().size(), leases);
+    EXPECT_EQ(member_->replica().next_deadline(), end + milliseconds(1));
+    ASSERT_TRUE(member_->advance(milliseconds(1)));
+    EXPECT_EQ(member_->state().lessor().size(), --leases);
+  }
+}
+
 TEST_F(LeaseTest, KeptAliveItStays) {
   grant(5, 2);
   ASSERT_TRUE(member_->put("a", "1", 5)->acknowledged());
