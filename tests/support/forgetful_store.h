@@ -9,6 +9,8 @@
 #include <variant>
 #include <vector>
 
+#include "conclave/base/check.h"
+#include "conclave/session/await.h"
 #include "conclave/store/store.h"
 
 namespace conclave::test {
@@ -17,6 +19,11 @@ namespace conclave::test {
 class ForgetfulStore final : public Store {
  public:
   explicit ForgetfulStore(Store& store) : store_(store) {}
+  // Waits for the tasks that recipes have left on the executor; they still use this store.
+  ~ForgetfulStore() override {
+    CONCLAVE_CHECK(session::await<Result<void>>(executor(), [](auto set) { set(Result<void>()); }),
+                   "a ForgetfulStore is destroyed in a forked child");
+  }
 
   // Loses the answers to the next `count` transactions that put or delete a key with this prefix.
   void lose_answers(std::string prefix, int count = 1) {
