@@ -73,6 +73,9 @@ struct LeaseInfo {
 // Threads: call it from the executor's tasks only. Every callback is a task of its own: it runs
 // once, after the call has returned, and at `deadline` at the latest.
 //
+// Lifetime: a recipe may leave a last task on the executor when it is destroyed. If you implement a
+// Store, keep it alive until the tasks posted so far have run, as Client does.
+//
 // Errors of a mutation (put, erase, txn with a write, compact, grant, revoke): Errc::unavailable
 // means that it was surely not carried out; Errc::unknown_outcome that it was sent and no answer
 // came. A mutation is sent again only if it is proven that the first sending was not carried out.
