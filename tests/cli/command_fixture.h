@@ -54,6 +54,10 @@ class CommandTest : public ::testing::Test {
     process.wait();
     return process.output();
   }
+  // Waits until the output of the process contains `text`.
+  static bool says(const Process& process, const std::string& text) {
+    return wait_until([&] { return process.output().find(text) != std::string::npos; });
+  }
   static int status_of(Process& process) {
     const int status = process.wait();
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);

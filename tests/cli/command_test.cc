@@ -125,14 +125,11 @@ TEST_F(CommandTest, AWaiterOutlivesTheStoresAbsence) {
   ASSERT_NO_FATAL_FAILURE(queue_other_contender());
   Process& waiter = lock({"--ttl", "2", "--command-timeout", "1s"}, {"sh", "-c", "exit 7"});
   ASSERT_TRUE(wait_until([&] { return has_contender("2nd"); }));
-  const auto says = [&](const char* what) {
-    return wait_until([&] { return waiter.output().find(what) != std::string::npos; });
-  };
   server_->kill(SIGSTOP);
-  const bool told = says("the store is away");
+  const bool told = says(waiter, "the store is away");
   server_->kill(SIGCONT);
   EXPECT_TRUE(told) << waiter.output();
-  EXPECT_TRUE(says("the store is back; queueing")) << waiter.output();
+  EXPECT_TRUE(says(waiter, "the store is back; queueing")) << waiter.output();
   ASSERT_TRUE(wait_until([&] { return run({"del", name_ + "/squatter"}).output == "1\n"; }));
   EXPECT_EQ(status_of(waiter), 7) << waiter.output();
 }

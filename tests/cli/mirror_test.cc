@@ -59,14 +59,11 @@ TEST_F(MirrorCommandTest, ASourceThatDoesNotAnswerIsReported) {
   put("limit", "7");
   Process& mirror =
       conclave({"mirror", name_ + "/", "--to", file("copy/"), "--command-timeout", "500ms"});
-  const auto says = [&](const char* what) {
-    return wait_until([&] { return mirror.output().find(what) != std::string::npos; });
-  };
-  ASSERT_TRUE(says("has all")) << mirror.output();
+  ASSERT_TRUE(says(mirror, "has all")) << mirror.output();
   server_->kill(SIGSTOP);
-  EXPECT_TRUE(says("the source does not answer")) << mirror.output();
+  EXPECT_TRUE(says(mirror, "the source does not answer")) << mirror.output();
   server_->kill(SIGCONT);
-  EXPECT_TRUE(says("the source is back")) << mirror.output();
+  EXPECT_TRUE(says(mirror, "the source is back")) << mirror.output();
   put("limit", "8");
   EXPECT_TRUE(wait_until([&] { return contents("copy/limit") == "8"; })) << mirror.output();
 }

@@ -351,9 +351,6 @@ class AwayStoreTest : public RegistryCommandTest {
     words.insert(words.end(), {"--endpoints", store_->endpoint(), "--command-timeout", "1s"});
     return conclave(std::move(words));
   }
-  static bool says(const Process& process, const std::string& text) {
-    return wait_until([&] { return process.output().find(text) != std::string::npos; });
-  }
 
   std::optional<test::StoreServer> store_;
 };
