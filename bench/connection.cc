@@ -37,6 +37,10 @@ std::string_view view(const std::uint8_t* bytes, std::size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
 }
 
+std::string authority_of(std::uint16_t port) {
+  return "127.0.0.1:" + std::to_string(port);
+}
+
 }  // namespace
 
 class Connection::Stream {
@@ -111,8 +115,7 @@ struct Connection::Callbacks {
   }
 };
 
-Result<std::unique_ptr<Connection>> Connection::open(EventLoop& loop, std::uint16_t port,
-                                                     const Access& access) {
+Result<std::unique_ptr<Socket>> connect_to(std::uint16_t port, bool has_tls) {
   const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) {
     return Error{Errc::io, std::string("no socket can be made: ") + std::strerror(errno)};
@@ -121,7 +124,7 @@ Result<std::unique_ptr<Connection>> Connection::open(EventLoop& loop, std::uint1
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  const std::string authority = "127.0.0.1:" + std::to_string(port);
+  const std::string authority = authority_of(port);
   if (connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) != 0) {
     const int failure = errno;
     close(fd);
@@ -130,11 +133,18 @@ Result<std::unique_ptr<Connection>> Connection::open(EventLoop& loop, std::uint1
   }
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-  std::unique_ptr<Socket> begun = access.has_tls ? begin_tls(fd) : std::make_unique<Socket>(fd);
+  std::unique_ptr<Socket> begun = has_tls ? begin_tls(fd) : std::make_unique<Socket>(fd);
   if (begun == nullptr) return Error{Errc::unavailable, authority + " refuses TLS"};
   fcntl(fd, F_SETFL, O_NONBLOCK);
+  return begun;
+}
+
+Result<std::unique_ptr<Connection>> Connection::open(EventLoop& loop, std::uint16_t port,
+                                                     const Access& access) {
+  Result<std::unique_ptr<Socket>> socket = connect_to(port, access.has_tls);
+  if (!socket) return socket.error();
   return std::unique_ptr<Connection>(
-      new Connection(loop, std::move(begun), authority, access.token));
+      new Connection(loop, std::move(*socket), authority_of(port), access.token));
 }
 
 Connection::Connection(EventLoop& loop, std::unique_ptr<Socket> socket, std::string authority,
@@ -254,7 +264,7 @@ void Connection::wake() {
 
 void Connection::on_ready(std::uint32_t events) {
   if (broken_) return;
-  if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) read_some();
+  if (reads_ && (events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) read_some();
   if ((events & EPOLLOUT) != 0 && held_sent_ < held_.size()) wake();
 }
 

@@ -27,6 +27,9 @@ struct Access {
   std::string token;  // empty: authentication is off
 };
 
+// Connects to a port of this machine. Blocks until connected.
+Result<std::unique_ptr<Socket>> connect_to(std::uint16_t port, bool has_tls);
+
 // Receives the answers to a call. Both functions may begin new calls on the same connection.
 class StreamHandler {
  public:
@@ -59,6 +62,9 @@ class Connection : private Pollable {
   // The connection calls the handler's on_end() after it has sent the cancellation.
   void cancel(Stream* stream);
 
+  // From now on it only sends, like a client that hangs.
+  void stop_reading() { reads_ = false; }
+
   bool is_broken() const { return broken_; }
 
  private:
@@ -86,6 +92,7 @@ class Connection : private Pollable {
   std::size_t held_sent_ = 0;
   bool marked_ = false;
   bool broken_ = false;
+  bool reads_ = true;
   std::vector<std::unique_ptr<Stream>> streams_;  // those that have ended are used again
   std::vector<Stream*> idle_;
 };

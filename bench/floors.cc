@@ -1,5 +1,7 @@
 #include "conclave/bench/floors.h"
 
+#include <string_view>
+
 #include "conclave/bench/statistics.h"
 #include "conclave/bench/workload.h"
 
@@ -42,6 +44,9 @@ constexpr Floor kFloors[] = {
     {"W20/1", kRate, times_better, 1.3},
     {"W20/100", kRate, times_better, 1.3},
     {"W24", "resident", ours_at_most, 95},  // MiB, which is 100 MB
+    {"W25/", "growth", ours_at_most, 512},
+    {"W25/", "worst read", ours_at_most, 100},
+    {"W25/", "elections", ours_at_most, 0},
 };
 
 }  // namespace
@@ -52,7 +57,9 @@ std::span<const Floor> all_floors() {
 
 const Floor* find_floor(const std::string& row, const std::string& metric) {
   for (const Floor& floor : kFloors) {
-    if (row == floor.row && metric == floor.metric) return &floor;
+    const std::string_view name = floor.row;
+    const bool is_of_row = name.ends_with('/') ? row.starts_with(name) : row == name;
+    if (is_of_row && metric == floor.metric) return &floor;
   }
   return nullptr;
 }

@@ -12,7 +12,7 @@ struct Floor {
     ours_at_most,  // regardless of etcd
   };
 
-  const char* row;
+  const char* row;  // if it ends in '/', all rows that begin so
   const char* metric;
   Kind kind;
   double bound;

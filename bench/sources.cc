@@ -182,7 +182,7 @@ CallSource::Call LoadSource::next(int) {
     etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
     put.set_key(key_of(prefix_, done_));
     put.set_value(value_);
-    if (first_lease_ != 0) put.set_lease(first_lease_ + done_);
+    if (first_lease_ != 0) put.set_lease(first_lease_ + done_ * lease_step_);
   }
   framed_ = framed(request);
   return {kTxnPath, framed_};
@@ -192,9 +192,10 @@ bool LoadSource::accept(int, std::string_view message) {
   return !message.empty();
 }
 
-Result<void> load(Rig& rig, char prefix, std::int64_t keys, std::int64_t first_lease) {
+Result<void> load(Rig& rig, char prefix, std::int64_t keys, std::int64_t first_lease,
+                  std::int64_t lease_step) {
   LoadSource source(prefix, keys, rig.parameter("value-bytes"));
-  source.attach_leases(first_lease);
+  source.attach_leases(first_lease, lease_step);
   const FloodPlan plan{.clients = kLoadClients, .connections = 4, .operations = source.calls()};
   const Result<FloodOutcome> loaded = run_flood(rig, source, plan);
   if (!loaded) return loaded.error();

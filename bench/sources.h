@@ -98,9 +98,11 @@ class LoadSource : public CallSource {
 
   LoadSource(char prefix, std::int64_t keys, std::int64_t value_bytes)
       : prefix_(prefix), keys_(keys), value_(static_cast<std::size_t>(value_bytes), 'v') {}
-  // Attaches each key to a lease of its own: the first key to `first_lease`, the next to the next
-  // id.
-  void attach_leases(std::int64_t first_lease) { first_lease_ = first_lease; }
+  // Attaches the first key to `first_lease`, and each further one to an id that is `step` higher.
+  void attach_leases(std::int64_t first_lease, std::int64_t step) {
+    first_lease_ = first_lease;
+    lease_step_ = step;
+  }
   std::int64_t calls() const { return (keys_ + kPutsPerTxn - 1) / kPutsPerTxn; }
 
   Call next(int client) override;
@@ -111,12 +113,14 @@ class LoadSource : public CallSource {
   std::int64_t keys_;
   std::int64_t done_ = 0;
   std::int64_t first_lease_ = 0;
+  std::int64_t lease_step_ = 1;
   std::string value_;
   std::string framed_;
 };
 
 // Puts `keys` keys, and checks that the store then has as many.
-Result<void> load(Rig& rig, char prefix, std::int64_t keys, std::int64_t first_lease = 0);
+Result<void> load(Rig& rig, char prefix, std::int64_t keys, std::int64_t first_lease = 0,
+                  std::int64_t lease_step = 1);
 
 // Grants leases `first` to first+count-1, without keys.
 Result<void> grant_leases(Rig& rig, std::int64_t first, std::int64_t count,

@@ -25,6 +25,7 @@ constexpr Workload kWorkloads[] = {
     {"W22", "over TLS: puts and ranges", "w22-", kAnyNumber, run_over_tls},
     {"W23", "with authentication: puts and ranges", "w23-", kAnyNumber, run_with_authentication},
     {"W24", "memory for idle connections with a watch each", "w24-", 1, run_idle_watches},
+    {"W25", "one client's costly requests, beside another's", "w25-", 1, run_costly_requests, 3},
 };
 
 }  // namespace

@@ -72,5 +72,6 @@ Result<std::vector<Row>> run_three_members(Rig& rig);
 Result<std::vector<Row>> run_over_tls(Rig& rig);
 Result<std::vector<Row>> run_with_authentication(Rig& rig);
 Result<std::vector<Row>> run_idle_watches(Rig& rig);
+Result<std::vector<Row>> run_costly_requests(Rig& rig);
 
 }  // namespace conclave::bench
