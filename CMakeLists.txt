@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(conclave VERSION 0.1.0 LANGUAGES CXX)
+project(conclave VERSION 0.2.0 LANGUAGES CXX)
 
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"
@@ -32,6 +32,12 @@ conclave_add_rooms(
   recipes/registry
   recipes/shards
 )
+# Users link a recipe alone, and get the client with it. Here the recipes do without, so that their tests need no gRPC.
+if(PROJECT_IS_TOP_LEVEL)
+  target_link_libraries(conclave_session INTERFACE $<INSTALL_INTERFACE:Conclave::client>)
+else()
+  target_link_libraries(conclave_session INTERFACE conclave_client)
+endif()
 if(CONCLAVE_SERVER)
   conclave_add_rooms(
     kvcore/raft

@@ -2,4 +2,4 @@ conclave_room(client
   SOURCES caller.cc client.cc convert.cc core.cc dialer.cc endpoint.cc endpoints.cc grpc_channel.cc loop.cc raw.cc renewer.cc txn.cc verdict.cc watch_hub.cc
   DEPENDS base api store
   LIBRARIES gRPC::grpc++
-  PUBLIC_HEADERS call_kind.h client.h raw.h tls_options.h txn.h)
+  PUBLIC_HEADERS call_kind.h client.h executor.h raw.h store.h tls_options.h txn.h types.h)

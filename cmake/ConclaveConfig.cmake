@@ -1,20 +1,30 @@
 # find_package(Conclave) for programs that use an install gives Conclave::lock, Conclave::election, Conclave::semaphore,
-# Conclave::once, Conclave::registry, Conclave::shards, Conclave::session and Conclave::client. With COMPONENTS embedded
-# there is also Conclave::embedded, a server inside the program, which needs LMDB, OpenSSL, libnghttp2, libcrypt and zlib.
+# Conclave::once, Conclave::registry, Conclave::shards, Conclave::session and Conclave::client. There is also
+# Conclave::embedded, a server inside the program, if its packages are installed: LMDB, OpenSSL, libnghttp2, libcrypt and
+# zlib. COMPONENTS embedded makes the lack of one an error.
 include(CMakeFindDependencyMacro)
 find_dependency(Threads)
 find_dependency(Protobuf)
 find_dependency(gRPC CONFIG)
 include(${CMAKE_CURRENT_LIST_DIR}/ConclaveClient.cmake)
 
-if("embedded" IN_LIST Conclave_FIND_COMPONENTS AND EXISTS ${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
-  find_dependency(OpenSSL)
-  find_dependency(ZLIB)
-  find_dependency(PkgConfig)
-  pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libxcrypt)
-  pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
-  pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
-  include(${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
+if(EXISTS ${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
+  set(conclave_server_packages QUIET)
+  if(Conclave_FIND_REQUIRED AND Conclave_FIND_REQUIRED_embedded)
+    set(conclave_server_packages REQUIRED)
+  endif()
+  find_package(OpenSSL ${conclave_server_packages})
+  find_package(ZLIB ${conclave_server_packages})
+  find_package(PkgConfig ${conclave_server_packages})
+  if(OpenSSL_FOUND AND ZLIB_FOUND AND PkgConfig_FOUND)
+    pkg_check_modules(CRYPT ${conclave_server_packages} IMPORTED_TARGET libxcrypt)
+    pkg_check_modules(LMDB ${conclave_server_packages} IMPORTED_TARGET lmdb)
+    pkg_check_modules(NGHTTP2 ${conclave_server_packages} IMPORTED_TARGET libnghttp2)
+    if(CRYPT_FOUND AND LMDB_FOUND AND NGHTTP2_FOUND)
+      include(${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
+    endif()
+  endif()
+  unset(conclave_server_packages)
 endif()
 
 foreach(component IN LISTS Conclave_FIND_COMPONENTS)
@@ -22,6 +32,6 @@ foreach(component IN LISTS Conclave_FIND_COMPONENTS)
     set(Conclave_${component}_FOUND TRUE)
   elseif(Conclave_FIND_REQUIRED_${component})
     set(Conclave_FOUND FALSE)
-    set(Conclave_NOT_FOUND_MESSAGE "this install of Conclave has no component ${component}")
+    set(Conclave_NOT_FOUND_MESSAGE "this install of Conclave has no component ${component}, or its packages are missing")
   endif()
 endforeach()

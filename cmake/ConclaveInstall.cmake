@@ -17,7 +17,7 @@ if(CONCLAVE_SERVER)
   install(TARGETS conclaved conclave RUNTIME DESTINATION bin COMPONENT programs)
 endif()
 
-# Before 1.0 a minor version may change what programs are written against.
-write_basic_package_version_file(${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+# What was written against a release builds with every later one.
+write_basic_package_version_file(${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_SOURCE_DIR}/cmake/ConclaveConfig.cmake ${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake
         DESTINATION lib/cmake/Conclave COMPONENT library)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Two projects of users: one that only locks, which gets Conclave in each of the three ways that the README names, and
-# one with a server of its own, on which the others then run the README's example.
+# one with a server of its own, on which the others then run the README's example. Then the programs that were written
+# against earlier releases.
 set -euo pipefail
 build=$1
 source=$2
@@ -34,9 +35,11 @@ make_project() {
 make_project embedder embedder-install -DCMAKE_PREFIX_PATH="$work/prefix"
 for way in install subdirectory fetch; do
   # A project that only locks must build without the packages of a server.
+  without=()
+  [ "$way" != install ] || without=(-DPKG_CONFIG_EXECUTABLE=/bin/false)
   make_project locker "locker-$way" -DCONCLAVE_FROM=$way -DCMAKE_PREFIX_PATH="$work/prefix" \
     -DCONCLAVE_TREE="$source" -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON \
-    -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON
+    -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON "${without[@]}"
   if objdump -p "$work/locker-$way/locker" | grep -E 'NEEDED.*(lmdb|boost|spdlog|jemalloc)'; then
     echo "a program that only locks needs what a server does" >&2
     exit 1
@@ -48,3 +51,9 @@ for way in install subdirectory fetch; do
   fi
 done
 "$work/embedder-install/embedder" "$work/data" "$work"/locker-*/locker
+
+cp -r "$source/tests/releases/0.1/program" "$source/tests/releases/0.1/early_programs" "$work"
+make_project program program-install -DCMAKE_PREFIX_PATH="$work/prefix"
+"$work/program-install/program" "$work/program-data"
+make_project early_programs early-install -DCMAKE_PREFIX_PATH="$work/prefix"
+"$work/early-install/embedder" "$work/early-data"

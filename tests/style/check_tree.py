@@ -111,7 +111,8 @@ def check_version(findings, files):
     changelog = re.search(r"^## (\d+\.\d+)\.\d+", (ROOT / "CHANGELOG.md").read_text(), re.M)
     copies = [("CHANGELOG.md", changelog[1])]
     for path in files:
-        if path.suffix in {".md", ".txt", ".cmake"}:
+        # The programs of earlier releases ask for the version that they were written against.
+        if path.suffix in {".md", ".txt", ".cmake"} and ROOT / "tests/releases" not in path.parents:
             found = re.findall(r"find_package\(Conclave (\d+\.\d+) REQUIRED", path.read_text())
             copies += [(path.relative_to(ROOT), each) for each in found]
     for path, copy in copies:
