@@ -97,6 +97,10 @@ class ConclaveCluster {
     member.paused = member.killed = false;
     network_->started(index, member.process->pid());
   }
+  // Later starts of the member run the `conclaved` in this folder.
+  void use_programs(std::size_t index, const std::string& folder) {
+    members_.at(index).programs = folder;
+  }
   // Sets additional flags for all later starts.
   void add_flags(std::vector<std::string> flags) { additional_flags_ = std::move(flags); }
   void kill(std::size_t index) {
@@ -285,6 +289,7 @@ class ConclaveCluster {
     std::string listen_peer_url;
     std::string peer_url;  // the URL that it advertises
     std::string initial_cluster;
+    std::string programs = CONCLAVE_BIN_DIR;
     bool joins = false;
     std::uint64_t id = 0;  // set if it was added later
     bool paused = false;
@@ -294,7 +299,7 @@ class ConclaveCluster {
 
   std::vector<std::string> command(const Member& member, const std::string& token) const {
     return {
-        CONCLAVE_BIN_DIR "/conclaved",
+        member.programs + "/conclaved",
         "--name",
         member.name,
         "--data-dir",

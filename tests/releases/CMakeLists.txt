@@ -1,0 +1,19 @@
+# What earlier releases stored and ran goes on working: see README.md.
+conclave_test(release_samples_test
+  SOURCES samples_test.cc
+  LINKS conclave_client conclave_shards nlohmann_json::nlohmann_json
+  LABELS processes
+  TIMEOUT 300)
+target_compile_definitions(release_samples_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
+  CONCLAVE_SAMPLES_DIR="${CMAKE_CURRENT_SOURCE_DIR}/0.1" CONCLAVE_CMAKE="${CMAKE_COMMAND}")
+add_dependencies(release_samples_test conclaved conclave)
+
+set(released ${PROJECT_BINARY_DIR}/releases/0.1)
+add_test(NAME release_build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 0f885f3 ${released})
+set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
+
+conclave_test(release_upgrade_test SOURCES upgrade_test.cc LINKS conclave_faults_support LABELS long TIMEOUT 900)
+target_compile_definitions(release_upgrade_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
+  CONCLAVE_RELEASED_DIR="${released}")
+add_dependencies(release_upgrade_test conclaved conclave)
+set_tests_properties(release_upgrade_test PROPERTIES FIXTURES_REQUIRED release)

@@ -1,0 +1,125 @@
+#!/usr/bin/env bash
+# Has a release store a little of everything, and records what its command then answers. See README.md.
+#
+#   tests/releases/record_samples.sh PROGRAMS SHARD_HOLDER FOLDER
+#
+# PROGRAMS has the release's conclave and conclaved. FOLDER gets samples.tar.gz and answers.txt.
+set -euo pipefail
+if [ "$(hostname)" != sample ]; then
+  # Holders write the name of their machine. In a network of its own, the usual ports are free.
+  exec unshare --map-root-user --uts --net sh -c 'hostname sample && ip link set lo up && exec "$@"' - "$0" "$@"
+fi
+PATH=$(realpath "$1"):$PATH
+shard_holder=$(realpath "$2")
+folder=$(realpath "$3")
+work=$(mktemp -d)
+# shellcheck disable=SC2046  # a word for each process
+trap 'kill -9 $(jobs -p) 2> /dev/null || true; rm -rf "$work"' EXIT
+cd "$work"
+
+await() {
+  for _ in $(seq 300); do
+    if "$@" > /dev/null 2>&1; then return; fi
+    sleep 0.1
+  done
+  echo "record_samples: this does not succeed: $*" >&2
+  exit 1
+}
+# shows TEXT WORD...: the command's output has the text.
+shows() { conclave "${@:2}" | grep -F -- "$1"; }
+serve() {
+  conclaved --data-dir "$1" >> server.log 2>&1 &
+  server=$!
+  await conclave get any
+}
+# in_background TEXT WORD...: starts the command, and waits until the store has a key or value with the text.
+in_background() {
+  conclave "$2" --ttl 24h "${@:3}" > /dev/null 2>&1 &
+  await shows "$1" get --from-key ''
+}
+
+store_keys() {
+  for i in $(seq 12); do conclave put "key$((i % 5))" "value$i"; done
+  conclave del key3
+  conclave put $'bytes\xff\x01' $'\xfe\n\x02'
+  conclave put empty ''
+  printf '%9000s' 'longer than a page' | conclave put "$(printf 'long%0600d' 0)"
+  printf '\nput one 1\nput two 2\ndel key4\n\n\n' | conclave txn
+  lease=$(conclave lease grant 86400 | cut -d ' ' -f 2)
+  conclave put --lease "$lease" leased yes
+  conclave compaction 6
+}
+
+store_recipes() {
+  in_background holder lock deploy --label holder
+  in_background waiter lock deploy --label waiter
+  in_background leader elect master leader
+  in_background candidate elect master candidate
+  local upgrades=(upgrades --limit 50% --fleet 4 --zone-limit 1 --failure-budget 5)
+  conclave semaphore "${upgrades[@]}" --id failed --zone rack-1 -- sh -c 'conclave checkpoint put early; exit 3' || true
+  in_background rebooting semaphore "${upgrades[@]}" --id durable --zone rack-2 --durable --deadline 876000h -- \
+    sh -c 'conclave checkpoint put rebooting; sleep 60'
+  in_background leased-permit semaphore "${upgrades[@]}" --zone rack-3 --label leased-permit -- sleep 60
+  in_background next-in-line semaphore "${upgrades[@]}" --zone rack-3 --label next-in-line -- sleep 60
+  conclave semaphore backups --limit 3 -- true
+  conclave semaphore backups --freeze --reason 'disk is full'
+  conclave once report --every 1h -- false || true
+  conclave once report --every 1h -- true
+  in_background 127.0.0.1:81 register web 127.0.0.1:81 --zone rack-1 --weight 7 --version 2 --meta colour=blue
+  in_background 127.0.0.1:82 register web 127.0.0.1:82 --id second --go-naming go --skydns example.internal
+  conclave override web second --status down --reason 'bad disk'
+  "$shard_holder" 127.0.0.1:2379 > shards.log &
+  await grep '4 shards' shards.log
+  conclave mirror key --to 127.0.0.1:2379 --dest-prefix copy/ --once
+  conclave mirror key --to ./mirrored/ --once
+}
+
+store_accounts() {
+  conclave user add root:secret
+  conclave user add ann:secret
+  conclave role add deployer
+  conclave role grant-permission deployer readwrite deploy/ --prefix
+  conclave user grant-role ann deployer
+  conclave auth enable
+  export CONCLAVE_USER=root:secret
+}
+
+# Two lines: the command, and what it prints.
+record() {
+  echo "$*"
+  conclave "$@" -w json
+}
+
+serve killed
+for part in keys recipes accounts; do "store_$part" > /dev/null; done
+conclave snapshot save snapshot > /dev/null
+revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
+{
+  record get --from-key '!'
+  record get --prefix key --rev 8
+  record lease list
+  record lease timetolive "$lease" --keys
+  record endpoint hashkv --rev "$revision"
+  record user get ann
+  record role get deployer
+  record auth status
+  record lock --list deploy
+  record elect --list master
+  record semaphore upgrades --status
+  record semaphore backups --status
+  record once --list
+  record discover web
+} > "$folder/answers.txt"
+# The log has this write, and the store not yet. Its key is before those that were recorded.
+conclave put ' late' yes > /dev/null
+kill -9 "$server"
+# shellcheck disable=SC2046  # a word for each process
+kill -9 $(jobs -p)
+wait 2> /dev/null
+
+cp -r killed stopped
+serve stopped
+kill "$server"
+wait "$server"
+
+tar --create --gzip --numeric-owner --file "$folder/samples.tar.gz" killed stopped snapshot mirrored
