@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a Debian 12 machine; see scripts/setup.sh.
-.PHONY: help build demo dist test sim mutants bench check-long asan tsan tidy format clean
+.PHONY: help build demo dist test sim mutants bench check-long asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -15,7 +15,7 @@ help:
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
 	@echo "make bench       build, then measure against etcd (three quarters of an hour on a quiet machine)"
 	@echo "make check-long  the tests that take longer: many seeds, sanitizers"
-	@echo "make asan | tsan the tests under a sanitizer;  make tidy | format   style"
+	@echo "make asan | tsan the tests under a sanitizer;  make lint | tidy | format   style"
 
 # Two cores need some minutes when nothing is cached.
 $(BUILD)/build.ninja:
@@ -73,6 +73,10 @@ check-long:
 	@cd $(BUILD) && $(CTEST) -L long
 	@scripts/sanitize.sh asan all
 	@scripts/sanitize.sh tsan
+
+lint:
+	@scripts/setup.sh lint
+	@scripts/lint.sh
 
 tidy: $(BUILD)/build.ninja
 	@scripts/setup.sh tidy

@@ -7,6 +7,7 @@
 #   scripts/setup.sh demo     also nginx
 #   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
 #   scripts/setup.sh bench    packages for the build and the benchmarks, and every etcd
+#   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
 #   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7
@@ -32,6 +33,10 @@ case "$what" in
     packages+=(clang-14 libclang-rt-14-dev)
     peers=()
     ;;
+  lint)
+    packages+=(clang-format clang-tidy-22 shellcheck)
+    peers=()
+    ;;
   tidy)
     packages+=(clang-format clang-tidy)
     peers=()
@@ -45,7 +50,7 @@ case "$what" in
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, demo, test, bench, tidy, fuzz nor peers" >&2
+    echo "setup: '$what' is neither build, demo, test, bench, lint, tidy, fuzz nor peers" >&2
     exit 2
     ;;
 esac

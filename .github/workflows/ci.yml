@@ -21,6 +21,8 @@ jobs:
       # Git comes first: without it, checkout leaves no repository, which the style check needs.
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # the linters ask the history which files are new
       # The files belong to the runner's user, and git refuses them to the container's without this.
       - run: git config --global --add safe.directory "$PWD"
       # Builds the current etcd, which the tests compare with beside Debian's.
