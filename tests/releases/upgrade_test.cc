@@ -162,7 +162,8 @@ TEST_F(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
 TEST_F(Upgrade, TheReleaseRefusesTheDirectoryOnceAllAreUpgraded) {
   for (std::size_t i = 0; i < cluster_.size(); ++i) ASSERT_NO_FATAL_FAILURE(restart(i, kCurrent));
   ASSERT_TRUE(cluster_.client().put("kept", "yes"));
-  ASSERT_TRUE(wait_until([&] { return cluster_.says(0, "LEVEL"); })) << cluster_.log(0);
+  ASSERT_TRUE(wait_until([&] { return cluster_.says(0, "the cluster has level 3"); }))
+      << cluster_.log(0);
   ASSERT_EQ(cluster_.terminate(0), 0);
   cluster_.use_programs(0, kReleased);
   cluster_.start(0);
