@@ -296,9 +296,10 @@ Result<Recovered> Log::open(Disk& disk, const std::string& directory, const Opti
 
 Result<void> Log::rewrite_tail(const Recovery& recovery) {
   // Remove segment files that have no valid header of their own. A torn write may have left records
-  // in them, which would become valid once the header is written.
-  for (const std::uint64_t id : recovery.not_started) {
-    if (Result<void> removed = disk_.remove(path_of(id)); !removed) return removed;
+  // in them, which would become valid once the header is written. The newest goes first, since a
+  // gap would look like a lost segment.
+  for (auto id = recovery.not_started.rbegin(); id != recovery.not_started.rend(); ++id) {
+    if (Result<void> removed = disk_.remove(path_of(*id)); !removed) return removed;
   }
   // The file names that were read may exist only in the cache.
   if (Result<void> synced = disk_.sync_directory(directory_); !synced) return synced;

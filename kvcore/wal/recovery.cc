@@ -24,6 +24,11 @@ std::optional<std::uint64_t> segment_id(std::string_view name) {
   return id;
 }
 
+Error unknown_version(const std::string& path, std::uint32_t version) {
+  return {Errc::refused, path + " has version " + std::to_string(version) +
+                             " of the log's format, which this program does not know"};
+}
+
 // One pass over the segments, oldest first.
 class Reader {
  public:
@@ -39,6 +44,11 @@ class Reader {
     }
     if (proven_ > recovery_.end) {
       return damaged(recovery_.end, "a later sync proves that there was more");
+    }
+    // Files are prepared in order, so one that waits for its turn proves the one before it.
+    const std::uint64_t next = recovery_.segments.empty() ? 1 : recovery_.end.segment + 1;
+    if (!recovery_.not_started.empty() && recovery_.not_started.front() > next) {
+      return damaged({recovery_.not_started.front(), 0}, "the segment before it is missing");
     }
     return check_reach(applied_index);
   }
@@ -65,8 +75,7 @@ class Reader {
 
     const HeaderRead read = decode_header(*bytes);
     if (read.state == HeaderRead::State::unknown_version) {
-      return Error{Errc::refused, path_of(id) + " has version " + std::to_string(read.version) +
-                                      " of the log's format, which this program does not know"};
+      return unknown_version(path_of(id), read.version);
     }
     // A file with another segment's header was recycled but not used yet.
     if (read.state == HeaderRead::State::invalid || read.header.segment != id) {
@@ -221,6 +230,28 @@ class Reader {
 std::string segment_name(std::uint64_t id) {
   const std::string digits = hex(id);
   return std::string(kIdDigits - digits.size(), '0') + digits + std::string(kSuffix);
+}
+
+Result<std::optional<std::string>> read_metadata(Disk& disk, const std::string& directory) {
+  constexpr std::size_t kHeaderBytesMax = 65 << 10;
+  const Result<std::vector<std::string>> names = disk.list(directory);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    if (!segment_id(name)) continue;
+    const std::string path = (directory + "/").append(name);
+    const Result<std::unique_ptr<File>> file = disk.open(path);
+    if (!file) return file.error();
+    const Result<std::string> bytes = (*file)->read(0, kHeaderBytesMax);
+    if (!bytes) return bytes.error();
+    HeaderRead read = decode_header(*bytes);
+    if (read.state == HeaderRead::State::unknown_version) {
+      return unknown_version(path, read.version);
+    }
+    if (read.state == HeaderRead::State::valid) {
+      return std::optional(std::move(read.header.metadata));
+    }
+  }
+  return std::optional<std::string>();
 }
 
 Result<Recovery> read_log(Disk& disk, const std::string& directory,

@@ -42,6 +42,10 @@ struct Recovery {
 Result<Recovery> read_log(Disk& disk, const std::string& directory,
                           std::optional<raft::Index> applied_index);
 
+// Reads only Options::metadata, and changes nothing. Empty if no segment in `directory` has a valid
+// header. The directory must exist. Errors: Errc::refused: a later version wrote it; Errc::io.
+Result<std::optional<std::string>> read_metadata(Disk& disk, const std::string& directory);
+
 // "00000000000000ff.log"
 std::string segment_name(std::uint64_t id);
 

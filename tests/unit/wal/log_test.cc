@@ -274,6 +274,22 @@ TEST_F(DamagedLogTest, AMissingLogOrSegmentIsCorrupt) {
   expect_corrupt(options, "there is no log");
 }
 
+TEST_F(DamagedLogTest, TheNewestSegmentIsMissedBeforeAPreparedOne) {
+  std::size_t count = 0;
+  {
+    Recovered recovered = open();
+    append_and_sync(*recovered.log, entries_between(1, 60, 1));
+    ASSERT_TRUE(recovered.log->prepare_next_segment().has_value());
+    count = recovered.log->segment_count();
+  }
+  EXPECT_EQ(*read_metadata(disk_, "/log"), "member 7");
+  for (; count > 0; --count) {
+    ASSERT_TRUE(disk_.remove("/log/" + segment_name(count)).has_value());
+    expect_corrupt(small_segments(), "the segment before it is missing");
+  }
+  EXPECT_EQ(*read_metadata(disk_, "/log"), std::nullopt);
+}
+
 TEST_F(DamagedLogTest, ARecordOfAnUnknownTypeIsRefusedNotCut) {
   {
     Recovered recovered = open();
