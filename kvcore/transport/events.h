@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "conclave/base/level.h"
 #include "conclave/transport/snapshot_stream.h"
 
 namespace conclave::transport {
@@ -52,6 +53,11 @@ class Events {
   // A link to or from the peer was established.
   virtual void reached(MemberId peer) = 0;
 
+  // The level that the peer has shown on such a link. Called before the link's first packet.
+  virtual void greeted(MemberId /*peer*/, Level /*level*/) {}
+  // The last link to or from the peer has closed.
+  virtual void parted(MemberId /*peer*/) {}
+
   // Packets to the peer were certainly or probably lost. Called after every loss, but at most a few
   // times a second for each peer.
   virtual void unreachable(MemberId peer) = 0;
@@ -75,6 +81,10 @@ class Events {
   // refusal, which the other side reports by refused(). The transport has already checked that
   // `from` is of this cluster and that `to` is this member.
   virtual std::optional<LinkRefusal> refuse(const Identity& from, MemberId to) = 0;
+  // The same for a link that refuse() has accepted, by the level that the peer shows.
+  virtual std::optional<LinkRefusal> refuse_level(MemberId /*peer*/, Level /*level*/) {
+    return std::nullopt;
+  }
 
   // Returns the sink for a snapshot that `from` sends, or nullptr if none is wanted now.
   virtual std::unique_ptr<SnapshotSink> snapshot_begins(const Identity& from) = 0;

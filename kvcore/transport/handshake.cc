@@ -1,7 +1,9 @@
 #include "conclave/transport/handshake.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <limits>
 
 #include "conclave/base/bytes.h"
 
@@ -13,6 +15,7 @@ constexpr char kMember[] = "conclave-member";
 constexpr char kIncarnation[] = "conclave-incarnation";
 constexpr char kTo[] = "conclave-to";
 constexpr char kLane[] = "conclave-lane";
+constexpr char kLevel[] = "conclave-level";
 
 using Metadata = std::multimap<grpc::string_ref, grpc::string_ref>;
 
@@ -37,6 +40,13 @@ std::optional<Lane> lane_of(std::optional<std::uint64_t> number) {
   return std::nullopt;
 }
 
+// `greets`: the member has sent the part of the handshake that came with kAccountsLevel.
+Level level_in(const Metadata& metadata, bool greets) {
+  const std::uint64_t stated = number_in(metadata, kLevel).value_or(kUnknownLevel);
+  if (stated == kUnknownLevel) return greets ? kAccountsLevel : kFirstLevel;
+  return static_cast<Level>(std::min<std::uint64_t>(stated, std::numeric_limits<Level>::max()));
+}
+
 }  // namespace
 
 void write_hello(const Hello& hello, grpc::ClientContext& context) {
@@ -45,6 +55,7 @@ void write_hello(const Hello& hello, grpc::ClientContext& context) {
   context.AddMetadata(kIncarnation, std::to_string(hello.from.incarnation));
   context.AddMetadata(kTo, std::to_string(hello.to));
   if (hello.lane) context.AddMetadata(kLane, std::to_string(static_cast<int>(*hello.lane)));
+  if (hello.level != kUnknownLevel) context.AddMetadata(kLevel, std::to_string(hello.level));
 }
 
 std::optional<Hello> read_hello(const Metadata& client_metadata) {
@@ -53,16 +64,21 @@ std::optional<Hello> read_hello(const Metadata& client_metadata) {
   const auto incarnation = number_in(client_metadata, kIncarnation);
   const auto to = number_in(client_metadata, kTo);
   if (!cluster_id || !member || !incarnation || !to) return std::nullopt;
-  return Hello{
-      {*cluster_id, *member, *incarnation}, *to, lane_of(number_in(client_metadata, kLane))};
+  const auto lane = number_in(client_metadata, kLane);
+  return Hello{{*cluster_id, *member, *incarnation},
+               *to,
+               lane_of(lane),
+               level_in(client_metadata, lane.has_value())};
 }
 
-void write_greeting(const Identity& self, grpc::ServerContext& context) {
-  context.AddInitialMetadata(kIncarnation, std::to_string(self.incarnation));
+void write_greeting(const Greeting& greeting, grpc::ServerContext& context) {
+  context.AddInitialMetadata(kIncarnation, std::to_string(greeting.incarnation));
+  context.AddInitialMetadata(kLevel, std::to_string(greeting.level));
 }
 
-std::uint64_t read_greeting(const grpc::ClientContext& context) {
-  return number_in(context.GetServerInitialMetadata(), kIncarnation).value_or(0);
+Greeting read_greeting(const Metadata& server_metadata) {
+  const auto incarnation = number_in(server_metadata, kIncarnation);
+  return {incarnation.value_or(0), level_in(server_metadata, incarnation.has_value())};
 }
 
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) {

@@ -18,6 +18,8 @@ struct Hello {
   // Set only for Link. By sending a lane, the dialling member declares that it also receives
   // packets on this link. Members that run the first protocol version send none.
   std::optional<Lane> lane{};
+  // Only for Link, too. If the caller states none, read_hello() tells it from the lane.
+  Level level = kUnknownLevel;
 };
 
 void write_hello(const Hello& hello, grpc::ClientContext& context);
@@ -26,11 +28,15 @@ void write_hello(const Hello& hello, grpc::ClientContext& context);
 std::optional<Hello> read_hello(
     const std::multimap<grpc::string_ref, grpc::string_ref>& client_metadata);
 
-// The handshake response: the accepting member sends the incarnation of its data directory. Call
-// read_greeting() after the first message has arrived. It returns 0 if the peer runs an older
-// version that sends no greeting.
-void write_greeting(const Identity& self, grpc::ServerContext& context);
-std::uint64_t read_greeting(const grpc::ClientContext& context);
+// The handshake response of the accepting member.
+struct Greeting {
+  std::uint64_t incarnation = 0;  // of its data directory; 0: it sends no greeting
+  Level level = kUnknownLevel;
+};
+void write_greeting(const Greeting& greeting, grpc::ServerContext& context);
+// Call it after the first message has arrived. A member that states no level has kAccountsLevel if
+// it greets at all, and otherwise the first.
+Greeting read_greeting(const std::multimap<grpc::string_ref, grpc::string_ref>& server_metadata);
 
 // Returns a refusal if the hello comes from another cluster or is addressed to another member.
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self);

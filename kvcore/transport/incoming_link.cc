@@ -49,11 +49,16 @@ IncomingLink::IncomingLink(Reception& reception)
 void IncomingLink::on_called(bool ok) {
   if (!ok) return;
   await(reception_);
-  if (const auto refusal = check_caller(context_, reception_, hello_)) {
+  std::optional<grpc::Status> refusal = check_caller(context_, reception_, hello_);
+  if (!refusal) {
+    const auto too_low = reception_.events.refuse_level(hello_.from.member, hello_.level);
+    if (too_low) refusal = refusal_status(*too_low);
+  }
+  if (refusal) {
     stream_.Finish(*refusal, finished_.begin(shared_from_this()));
     return;
   }
-  write_greeting(reception_.self, context_);
+  write_greeting({reception_.self.incarnation, reception_.options.level}, context_);
   writer_.emplace(reception_.options.waiting_bytes_max(hello_.lane.value_or(Lane::control)),
                   [this](LinkWriter::Batch batch) { write(std::move(batch)); });
   writer_->open();

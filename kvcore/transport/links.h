@@ -29,6 +29,7 @@ struct Peer {
 
 struct Options {
   Identity self;
+  Level level = kOwnLevel;               // stated in the handshake
   std::vector<std::string> listen_urls;  // https needs `tls`; port 0 takes a free one
   tls::Files tls;  // for the links that a member accepts and for those that it dials
   std::uint64_t packet_bytes_max = 16 * 1024 * 1024;  // the same for all members

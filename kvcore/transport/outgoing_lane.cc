@@ -42,8 +42,9 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     if (!ok) return end();
     if (!std::exchange(is_accepted_, true)) {
       const Hello& hello = lane_->settings_.hello;
-      peer_ = {hello.from.cluster_id, hello.to, read_greeting(context_)};
-      lane_->call_accepted(*this);
+      const Greeting greeting = read_greeting(context_.GetServerInitialMetadata());
+      peer_ = {hello.from.cluster_id, hello.to, greeting.incarnation};
+      lane_->call_accepted(*this, greeting.level);
       if (hello.lane == Lane::control) ask();
     }
     lane_->call_answered(peer_, answer_);
@@ -150,13 +151,13 @@ void OutgoingLane::close() {
   if (call_ != nullptr) call_->cancel();
 }
 
-void OutgoingLane::call_accepted(Call& call) {
+void OutgoingLane::call_accepted(Call& call, Level level) {
   was_accepted_ = true;
   was_refused_ = false;
   accepted_at_ = steady_clock::now();
   addresses_.reached();
   if (const auto owner = owner_.lock(); owner != nullptr && !closed_) {
-    owner->lane_opened(*settings_.hello.lane, call.writer(), url_, call.address());
+    owner->lane_opened(*settings_.hello.lane, call.writer(), url_, call.address(), level);
   }
 }
 

@@ -25,7 +25,7 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
    public:
     // `address` is where the peer was reached, in gRPC's form.
     virtual void lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
-                             const std::string& address) = 0;
+                             const std::string& address, Level level) = 0;
     virtual void lane_broken(const LinkWriter& writer) = 0;
     // The peer sent something on the lane that this member dialled.
     virtual void lane_answered(const Identity& from, LinkAnswer& answer) = 0;
@@ -63,7 +63,7 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   void dial();
   void dial_after(std::chrono::milliseconds pause);
 
-  void call_accepted(Call& call);
+  void call_accepted(Call& call, Level level);
   void call_answered(const Identity& from, LinkAnswer& answer);
   void call_ending(const LinkWriter& writer);  // nothing more may be written
   void call_ended(const grpc::Status& status, const std::string& address);

@@ -31,7 +31,7 @@ void PeerLinks::advertise(const std::vector<Url>& urls) {
     auto& dialled = lanes_.at(static_cast<std::size_t>(lane));
     if (dialled == nullptr) {
       const OutgoingLane::Settings settings{
-          .hello = {.from = options.self, .to = id_, .lane = lane},
+          .hello = {.from = options.self, .to = id_, .lane = lane, .level = options.level},
           .waiting_bytes_max = options.waiting_bytes_max(lane),
           .dial_timeout = options.dial_timeout,
           .pauses = {options.redial_pause_min, options.redial_pause_max, options.refused_pause}};
@@ -93,12 +93,13 @@ bool PeerLinks::has_links() const {
   return !open_.empty();
 }
 
-void PeerLinks::add(OpenLink link) {
+void PeerLinks::add(OpenLink link, Level level) {
   {
     const std::lock_guard lock(mutex_);
     open_.push_back(std::move(link));
   }
   presence_.link_opened();
+  if (!closed_) shared_.events.greeted(id_, level);
   if (!closed_) shared_.events.reached(id_);
   for (const auto& lane : lanes_) {
     if (lane != nullptr) lane->dial_now();
@@ -117,13 +118,16 @@ void PeerLinks::remove(const LinkWriter& writer) {
     open_.erase(found);
   }
   if (lane) note_loss();
-  if (!has_links()) shared_.offers.end_all(id_, {Errc::unavailable, "all links to it broke"});
+  if (!has_links()) {
+    shared_.offers.end_all(id_, {Errc::unavailable, "all links to it broke"});
+    if (!closed_) shared_.events.parted(id_);
+  }
   act_on(presence_.link_closed());
 }
 
 void PeerLinks::incoming_opened(IncomingLink& link) {
   link.count_in(traffic_);
-  add({link.hello().lane, link.writer(), &link});
+  add({link.hello().lane, link.writer(), &link}, link.hello().level);
 }
 
 void PeerLinks::incoming_broken(const IncomingLink& link) {
@@ -140,7 +144,7 @@ void PeerLinks::close_refused() {
 }
 
 void PeerLinks::lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
-                            const std::string& address) {
+                            const std::string& address, Level level) {
   not_reached_.clear();
   if (std::exchange(refusal_, {}) != LinkRefusal{} && !closed_) shared_.events.accepted(id_);
   if (auto reached = socket_address(address)) address_ = reached;
@@ -148,7 +152,7 @@ void PeerLinks::lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const
     const std::lock_guard lock(mutex_);
     url_ = url;
   }
-  add({lane, std::move(writer)});
+  add({lane, std::move(writer)}, level);
 }
 
 void PeerLinks::lane_broken(const LinkWriter& writer) {

@@ -80,13 +80,13 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   };
 
   void lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
-                   const std::string& address) override;
+                   const std::string& address, Level level) override;
   void lane_broken(const LinkWriter& writer) override;
   void lane_answered(const Identity& from, LinkAnswer& answer) override;
   void lane_not_opened(const std::string& reason) override;
   void lane_refused(const LinkRefusal& refusal, const std::string& address) override;
 
-  void add(OpenLink link);
+  void add(OpenLink link, Level level);
   void remove(const LinkWriter& writer);
   std::shared_ptr<LinkWriter> newest(Lane lane) const;
   void fetch_snapshot(const Identity& from, std::uint64_t number);

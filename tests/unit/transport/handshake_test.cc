@@ -33,6 +33,19 @@ TEST(Handshake, IgnoresUnknownLanes) {
   }
 }
 
+TEST(Handshake, TellsTheLevelsOfMembersThatStateNone) {
+  auto hello = whole();
+  EXPECT_EQ(read_hello(hello)->level, kFirstLevel);
+  hello.emplace("conclave-lane", "0");
+  EXPECT_EQ(read_hello(hello)->level, kAccountsLevel);
+  hello.emplace("conclave-level", "7");
+  EXPECT_EQ(read_hello(hello)->level, 7U);
+
+  EXPECT_EQ(read_greeting({}).level, kFirstLevel);
+  EXPECT_EQ(read_greeting({{"conclave-incarnation", "0"}}).level, kAccountsLevel);
+  EXPECT_EQ(read_greeting({{"conclave-incarnation", "5"}, {"conclave-level", "3"}}).level, 3U);
+}
+
 TEST(Handshake, RefusesIncompleteMetadata) {
   for (const char* key :
        {"conclave-cluster", "conclave-member", "conclave-incarnation", "conclave-to"}) {

@@ -30,6 +30,7 @@ class Recorder final : public Events {
   // Set before the links start.
   std::function<std::optional<LinkRefusal>(const Identity&, MemberId)> refusing;
   std::function<std::unique_ptr<SnapshotSink>(const Identity&)> sink_maker;
+  Level lowest_level = kFirstLevel;
 
   std::vector<std::string> packets;
   std::set<std::string> knocks;
@@ -92,6 +93,10 @@ class Recorder final : public Events {
   }
   std::optional<LinkRefusal> refuse(const Identity& from, MemberId to) override {
     return refusing ? refusing(from, to) : std::nullopt;
+  }
+  std::optional<LinkRefusal> refuse_level(MemberId, Level level) override {
+    if (level >= lowest_level) return std::nullopt;
+    return LinkRefusal{"level " + std::to_string(level)};
   }
   std::unique_ptr<SnapshotSink> snapshot_begins(const Identity& from) override {
     return sink_maker ? sink_maker(from) : nullptr;

@@ -34,6 +34,13 @@ TEST_F(RefusalTest, AnotherCluster) {
   EXPECT_EQ(a_.events.refusals.front().first, 2U);
 }
 
+TEST_F(RefusalTest, ALevelThatIsTooLow) {
+  a_.options.level = kAccountsLevel;
+  b_.events.lowest_level = kOwnLevel;
+  dial(2);
+  EXPECT_EQ(reason(), "level 2");
+}
+
 TEST_F(RefusalTest, AnotherMemberThanWasMeant) {
   dial(7);
   EXPECT_EQ(reason(), "this is the member 2, not 7");
