@@ -116,6 +116,8 @@ RefusalText text_of(Refusal refusal) {
       return {invalid_argument, "etcdserver: wrong downgrade target version format"};
     case Refusal::downgrade_version_invalid:
       return {invalid_argument, "etcdserver: invalid downgrade target version"};
+    case Refusal::upgrade_needed:
+      return {failed_precondition, "etcdserver: the request needs a higher cluster level"};
     case Refusal::root_user_missing:
       return {failed_precondition, "etcdserver: root user does not exist"};
     case Refusal::root_role_missing:

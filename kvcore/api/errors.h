@@ -73,8 +73,9 @@ enum class Refusal : std::uint8_t {
   leader_not_given,
   downgrade_version_malformed,
   downgrade_version_invalid,
+  upgrade_needed,  // the node adds the names of the members to the text
 };
-inline constexpr Refusal kLastRefusal = Refusal::downgrade_version_invalid;
+inline constexpr Refusal kLastRefusal = Refusal::upgrade_needed;
 
 // The same numbers as grpc::StatusCode, without gRPC.
 enum class StatusCode : int {

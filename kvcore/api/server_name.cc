@@ -2,29 +2,61 @@
 
 #include <google/protobuf/unknown_field_set.h>
 
+#include "conclave/base/bytes.h"
+
 namespace conclave::api {
 namespace {
 
 // Far above the numbers of etcd's own fields.
 constexpr int kServerField = 1000;
+constexpr int kLevelsField = 1001;  // cluster:u32 *( member:u64 level:u32 ), little-endian
 
-}  // namespace
-
-void set_server_name(etcdserverpb::StatusResponse& status) {
-  status.GetReflection()->MutableUnknownFields(&status)->AddLengthDelimited(
-      kServerField, "Conclave " CONCLAVE_VERSION);
+void add_field(etcdserverpb::StatusResponse& status, int number, const std::string& bytes) {
+  status.GetReflection()->MutableUnknownFields(&status)->AddLengthDelimited(number, bytes);
 }
 
-std::string server_name(const etcdserverpb::StatusResponse& status) {
+std::string field_of(const etcdserverpb::StatusResponse& status, int number) {
   const auto& fields = status.GetReflection()->GetUnknownFields(status);
   for (int i = 0; i < fields.field_count(); ++i) {
     const auto& field = fields.field(i);
-    if (field.number() != kServerField) continue;
+    if (field.number() != number) continue;
     if (field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) {
       return field.length_delimited();
     }
   }
   return {};
+}
+
+}  // namespace
+
+void set_server_name(etcdserverpb::StatusResponse& status) {
+  add_field(status, kServerField, "Conclave " CONCLAVE_VERSION);
+}
+
+std::string server_name(const etcdserverpb::StatusResponse& status) {
+  return field_of(status, kServerField);
+}
+
+void set_levels(const StatusLevels& levels, etcdserverpb::StatusResponse& status) {
+  std::string bytes;
+  append_le(bytes, levels.cluster);
+  for (const auto& [member, level] : levels.members) {
+    append_le(bytes, member);
+    append_le(bytes, level);
+  }
+  add_field(status, kLevelsField, bytes);
+}
+
+StatusLevels levels_of(const etcdserverpb::StatusResponse& status) {
+  const std::string bytes = field_of(status, kLevelsField);
+  ByteReader reader(bytes);
+  StatusLevels levels{.cluster = reader.le<Level>().value_or(kUnknownLevel)};
+  for (;;) {
+    const auto member = reader.le<std::uint64_t>();
+    const auto level = reader.le<Level>();
+    if (!member || !level) return levels;
+    levels.members.emplace(*member, *level);
+  }
 }
 
 }  // namespace conclave::api

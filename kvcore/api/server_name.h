@@ -1,8 +1,11 @@
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <string>
 
 #include "conclave/api/rpc.pb.h"
+#include "conclave/base/level.h"
 
 namespace conclave::api {
 
@@ -13,5 +16,14 @@ namespace conclave::api {
 void set_server_name(etcdserverpb::StatusResponse& status);
 // Reads that field; "" if the server is an etcd.
 std::string server_name(const etcdserverpb::StatusResponse& status);
+
+// The levels that a member knows, in another such field.
+struct StatusLevels {
+  Level cluster = kUnknownLevel;
+  std::map<std::uint64_t, Level> members{};  // itself, and those that it is linked with
+};
+void set_levels(const StatusLevels& levels, etcdserverpb::StatusResponse& status);
+// Empty if the server states none.
+StatusLevels levels_of(const etcdserverpb::StatusResponse& status);
 
 }  // namespace conclave::api

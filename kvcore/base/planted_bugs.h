@@ -54,6 +54,9 @@ struct PlantedBugs {
   bool wiped_member_heard = false;       // accepts messages from a member that lost its data
   bool progress_goes_back = false;       // tells a watcher a lower progress than another member did
   bool vote_back_too_early = false;      // a damaged member votes before it has caught up
+  bool lost_parts_taken_for_new = false;  // a member without log and store starts as a new one
+  bool level_ignores_absent = false;     // the cluster's level rises while a member is away
+  bool proposes_above_level = false;     // proposes an entry that an older member cannot apply
   bool snapshot_lacks_leases = false;    // a snapshot omits the leases
   bool snapshot_lacks_accounts = false;  // a snapshot omits users and rights
   bool entry_needs_no_right = false;     // applies entries without checking their user's rights

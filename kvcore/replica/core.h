@@ -9,6 +9,7 @@
 #include "conclave/replica/cluster_clock.h"
 #include "conclave/replica/options.h"
 #include "conclave/replica/output.h"
+#include "conclave/replica/peer_levels.h"
 #include "conclave/replica/state_machine.h"
 
 namespace conclave::replica {
@@ -22,6 +23,7 @@ struct Core {
   raft::Node raft;
   StateMachine state;
   ClusterClock clock;
+  PeerLevels peer_levels;
   Output output;
   std::vector<Answer> own_answers;  // see OwnCalls
   bool draining = false;  // new requests are refused, while those under way are still answered

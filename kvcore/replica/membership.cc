@@ -9,8 +9,6 @@
 namespace conclave::replica {
 namespace {
 
-constexpr std::uint32_t kMembershipVersion = 1;
-
 std::vector<std::string> texts(const google::protobuf::RepeatedPtrField<std::string>& field) {
   return {field.begin(), field.end()};
 }
@@ -23,6 +21,23 @@ void show(const Member& member, etcdserverpb::Member& shown) {
   for (const std::string& url : member.peer_urls) shown.add_peerurls(url);
   for (const std::string& url : member.client_urls) shown.add_clienturls(url);
   shown.set_islearner(member.learner);
+}
+
+MemberRecord record_of(const Member& member) {
+  MemberRecord record;
+  show(member, *record.mutable_member());
+  record.set_data_incarnation(member.data_incarnation);
+  return record;
+}
+
+Member member_of_record(const MemberRecord& record) {
+  Member member;
+  member.id = record.member().id();
+  member.name = record.member().name();
+  member.peer_urls = texts(record.member().peerurls());
+  member.client_urls = texts(record.member().clienturls());
+  member.data_incarnation = record.data_incarnation();
+  return member;
 }
 
 Membership::Membership(const std::vector<Member>& members) {
@@ -43,6 +58,12 @@ std::vector<Member> Membership::all() const {
   all.reserve(members_.size());
   for (const auto& [id, member] : members_) all.push_back(member);
   return all;
+}
+
+void Membership::raise_level(Level level) {
+  if (level <= level_) return;
+  level_ = level;
+  changed();
 }
 
 bool Membership::has_peer_url(std::string_view url, std::uint64_t except) const {
@@ -120,19 +141,18 @@ void Membership::changed() {
 void Membership::take_over(Membership&& other) {
   std::uint64_t version = std::max(version_, other.version_) + 1;
   if (CONCLAVE_PLANTED(snapshot_members_unnoticed)) version = other.version_;
+  const Level level = level_;
   *this = std::move(other);
   version_ = version;
+  raise_level(level);  // a leader that states no level sends none
 }
 
 std::string Membership::encode() const {
   MembershipRecord record;
-  record.set_version(kMembershipVersion);
+  record.set_version(format_version(level_));
+  if (level_ > kFirstLevel) record.set_level(level_);
   replica::encode(config_, *record.mutable_config());
-  for (const auto& [id, member] : members_) {
-    MemberRecord& stored = *record.add_members();
-    show(member, *stored.mutable_member());
-    stored.set_data_incarnation(member.data_incarnation);
-  }
+  for (const auto& [id, member] : members_) *record.add_members() = record_of(member);
   record.mutable_removed()->Add(removed_.begin(), removed_.end());
   return record.SerializeAsString();
 }
@@ -147,23 +167,18 @@ Result<void> Membership::restore(std::string_view stored) {
   if (!record.ParseFromArray(stored.data(), static_cast<int>(stored.size()))) {
     return Error{Errc::corrupt, "the stored membership cannot be read"};
   }
-  if (record.version() != kMembershipVersion) {
+  if (!is_known_format(record.version())) {
     return Error{Errc::refused, "the membership is stored in version " +
                                     std::to_string(record.version()) +
-                                    ", which this program does not know"};
+                                    ", which this program does not know: use a later release"};
   }
   members_.clear();
   for (const MemberRecord& each : record.members()) {
-    Member member;
-    member.id = each.member().id();
-    member.name = each.member().name();
-    member.peer_urls = texts(each.member().peerurls());
-    member.client_urls = texts(each.member().clienturls());
-    member.data_incarnation = each.data_incarnation();
-    members_.emplace(member.id, std::move(member));
+    members_.emplace(each.member().id(), member_of_record(each));
   }
   removed_ = {record.removed().begin(), record.removed().end()};
   config_ = decode(record.config());
+  level_ = std::max(kFirstLevel, record.level());
   changed();
   unsaved_ = false;
   return {};

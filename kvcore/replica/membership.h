@@ -10,6 +10,7 @@
 
 #include "conclave/api/errors.h"
 #include "conclave/api/rpc.pb.h"
+#include "conclave/base/level.h"
 #include "conclave/base/result.h"
 #include "conclave/raft/config.h"
 #include "conclave/replica/proposal.pb.h"
@@ -30,6 +31,8 @@ struct Member {
 };
 
 void show(const Member& member, etcdserverpb::Member& shown);
+MemberRecord record_of(const Member& member);
+Member member_of_record(const MemberRecord& record);
 
 // The members of the cluster, as replicated state: raft's configuration, and what the members have
 // published about themselves.
@@ -49,6 +52,9 @@ class Membership {
   const raft::ConfigState& config() const { return config_; }
   // Grows with every change.
   std::uint64_t version() const { return version_; }
+  // The level of the cluster, as far as an entry has recorded it; see LEVELS.md. It never falls.
+  Level level() const { return level_; }
+  void raise_level(Level level);
   bool has_peer_url(std::string_view url, std::uint64_t except = 0) const;
 
   // Whether to accept messages from member `id`. An unknown member is accepted, because the local
@@ -80,6 +86,7 @@ class Membership {
   std::map<std::uint64_t, Member> members_;
   std::set<std::uint64_t> removed_;
   raft::ConfigState config_;
+  Level level_ = kFirstLevel;
   std::uint64_t version_ = 0;
   bool unsaved_ = false;
 };

@@ -8,6 +8,7 @@
 
 #include "conclave/auth/signed_tokens.h"
 #include "conclave/base/clock.h"
+#include "conclave/base/level.h"
 #include "conclave/replica/auto_compactor.h"
 #include "conclave/replica/membership.h"
 #include "conclave/replica/read_walks.h"
@@ -27,6 +28,10 @@ struct Options {
   // This member's data was damaged and has been moved aside. The member does not vote until it has
   // caught up with the others; see recovery.h.
   bool repairs = false;
+  Level level = kOwnLevel;  // lower only in tests, to play an older member
+  // A member alone raises the cluster's level at once, instead of when its data need it. Not for a
+  // directory that an older program made, since that is its operator's only way back.
+  bool rises_alone = false;
   std::uint64_t incarnation = 0;  // of this run of the process; drawn by the driver
   bool pre_vote = true;
   // Refuse changes of the membership that would leave too few working members for a quorum.

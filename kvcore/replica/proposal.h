@@ -9,7 +9,7 @@
 
 namespace conclave::replica {
 
-// Increase it whenever an older server would apply a new entry wrongly.
+// The version of the entries that every level can apply. See LEVELS.md before you add to them.
 inline constexpr std::uint32_t kProposalVersion = 1;
 
 // Returns false if the bytes are no proposal. Read every payload with this function: protobuf's own

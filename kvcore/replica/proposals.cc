@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/planted_bugs.h"
+#include "conclave/replica/cluster_level.h"
 
 namespace conclave::replica {
 namespace {
@@ -24,6 +25,7 @@ std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Messag
                                           std::optional<Instant> deadline) {
   if (proposal.ByteSizeLong() > core_.options.max_request_bytes) return Refusal::request_too_large;
   if (auto refusal = core_.state.alarms().refusal_of(proposal)) return refusal;
+  if (auto refusal = refuse_for_level(core_, proposal)) return refusal;
   const Instant until = deadline.value_or(now + core_.options.request_timeout);
   return send({id, response, proposal, until}, now);
 }
@@ -32,7 +34,7 @@ std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Messag
 // renewed and expire however small the limit is.
 std::optional<std::uint64_t> Proposals::propose_own(Proposal proposal, Instant now) {
   const std::uint64_t sequence = next_sequence_;
-  proposal.set_by_member(true);
+  proposal.set_by_member(cluster_level(core_.state) >= kAccountsLevel);
   if (send({0, nullptr, proposal, now + core_.options.request_timeout}, now)) {
     return std::nullopt;
   }
@@ -69,7 +71,7 @@ void Proposals::begin_to_lead() {
 // there is none, parks it.
 std::optional<Refusal> Proposals::send(Write write, Instant now) {
   const std::uint64_t sequence = next_sequence_++;
-  write.proposal.set_version(kProposalVersion);
+  write.proposal.set_version(format_version(write.proposal.level()));
   write.proposal.set_member(core_.options.self.id);
   write.proposal.set_incarnation(core_.options.incarnation);
   write.proposal.set_sequence(sequence);
@@ -177,6 +179,7 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
     return refuse(Refusal::corrupt);
   }
   if (const auto refusal = core_.state.alarms().refusal_of(proposal)) return refuse(*refusal);
+  if (const auto refusal = refuse_for_level(core_, proposal)) return refuse(*refusal);
   // Only client writes are throttled. Members' own proposals are few, and leases depend on them.
   if (is_client_write(proposal)) {
     if (const auto refusal = refuse_for_growth()) return refuse(*refusal);

@@ -111,7 +111,8 @@ Replica::Replica(Options options, const mvcc::Storage& storage, raft::InitialSta
       turns_(core_, callers_, proposals_, own_calls_),
       corruption_(core_, proposals_, reads_),
       recovery_(core_, proposals_),
-      departure_(core_) {
+      departure_(core_),
+      level_rise_(core_, proposals_, checkpoints_) {
   watches_.set_progress_interval(core_.options.progress_interval);
 }
 
@@ -189,6 +190,7 @@ Result<void> Replica::process(Instant now) {
   publication_.propose_if_due(now);
   if (core_.draining) elections_.hand_over();
   recovery_.proceed(now);
+  level_rise_.proceed(now);
   // If this member learns of a leader in the first round, a second one sends the parked writes to
   // it.
   for (int round = 0; round == 0 || (round == 1 && core_.may_send() && proposals_.has_parked());
@@ -360,6 +362,7 @@ Result<void> Replica::apply_config(const raft::Entry& entry) {
 void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerContent content,
                       Instant now) {
   if (!core_.state.membership().accepts(from, data_incarnation)) return;
+  if (!level_rise_.accepts(from)) return;
   members_.contacts().heard(from, now);
   if (auto* message = std::get_if<raft::Message>(&content)) {
     // A snapshot comes with its bytes; see snapshot_arrived().

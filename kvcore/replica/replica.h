@@ -15,6 +15,7 @@
 #include "conclave/raft/node.h"
 #include "conclave/replica/callers.h"
 #include "conclave/replica/checkpoints.h"
+#include "conclave/replica/cluster_level.h"
 #include "conclave/replica/compactions.h"
 #include "conclave/replica/core.h"
 #include "conclave/replica/corruption_checks.h"
@@ -74,6 +75,9 @@ class Replica {
   void peer_unreachable(raft::NodeId peer);
   // To be called when a link to `peer` is established.
   void peer_reached(raft::NodeId peer, Instant now) { members_.contacts().heard(peer, now); }
+  // To be called with the level that `peer` shows when a link opens, and when its last one closes.
+  void peer_greeted(raft::NodeId peer, Level level) { level_rise_.greeted(peer, level); }
+  void peer_parted(raft::NodeId peer) { core_.peer_levels.parted(peer); }
   // To be called when the process of `peer` has certainly ended: if it led, another member takes
   // over at once.
   void peer_gone(raft::NodeId peer, Instant now);
@@ -182,6 +186,8 @@ class Replica {
   bool has_lost_log() const { return recovery_.has_lost_log(); }
   // Whether a member that began with Options::repairs has its vote back, durably.
   bool is_repaired() const { return !core_.raft.voteless() && outbox_.oldest_unsynced() == 0; }
+  // What to tell a client whose call is refused with upgrade_needed.
+  std::string upgrade_advice() const { return replica::upgrade_advice(core_); }
   const raft::Node& raft() const { return core_.raft; }
   const StateMachine& state() const { return core_.state; }
   // How many calls wait here for a lock or a leadership.
@@ -237,6 +243,7 @@ class Replica {
   CorruptionChecks corruption_;
   Recovery recovery_;
   Departure departure_;
+  LevelRise level_rise_;
 };
 
 }  // namespace conclave::replica

@@ -12,7 +12,6 @@
 namespace conclave::replica {
 namespace {
 
-constexpr std::uint32_t kVersion = 1;
 constexpr std::uint64_t kPieceBytes = 1 << 20;
 // The longest frame that a writer can make has one piece and one more record.
 constexpr std::uint32_t kFrameBytesMax = 1U << 31;
@@ -53,9 +52,7 @@ raft::Message message_of(const SnapshotHead& head) {
 }
 
 SnapshotWriter::SnapshotWriter(SnapshotState state, std::shared_ptr<const mvcc::Storage> storage)
-    : state_(std::move(state)), storage_(std::move(storage)) {
-  state_.head.set_version(kVersion);
-}
+    : state_(std::move(state)), storage_(std::move(storage)) {}
 
 void SnapshotWriter::add_frame(std::string& out, std::uint8_t kind, std::string_view payload) {
   const std::size_t begin = out.size();
@@ -178,9 +175,9 @@ Result<void> SnapshotReader::take_head(std::string_view payload) {
   if (!head.ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
     return corrupt("its head cannot be read");
   }
-  if (head.version() != kVersion) {
+  if (!is_known_format(head.version())) {
     return Error{Errc::refused, "the snapshot is of version " + std::to_string(head.version()) +
-                                    ", which this program does not know"};
+                                    ", which this program does not know: use a later release"};
   }
   head_ = std::move(head);
   return {};
@@ -219,7 +216,7 @@ Result<void> SnapshotReader::commit() {
 }
 
 // The quota alarms of the former members mean nothing to the new ones.
-Result<void> SnapshotReader::begin_anew(NewBeginning beginning) {
+Result<void> SnapshotReader::begin_anew(const NewBeginning& beginning) {
   if (!ended_) return corrupt("it is cut short");
   constexpr std::int64_t kRevisionMax = std::int64_t{1} << 62;
   if (beginning.revision_bump > kRevisionMax - head_->revision()) {
@@ -231,7 +228,14 @@ Result<void> SnapshotReader::begin_anew(NewBeginning beginning) {
   if (Result<void> restored = alarms.restore(head_->alarms()); !restored) return restored;
   alarms.forget_quotas();
   head_->set_alarms(alarms.encode());
-  head_->set_membership(std::move(beginning.membership));
+  // The data keep their level, and the first level knows no revisions that were skipped.
+  Membership former;
+  Membership members;
+  if (Result<void> restored = former.restore(head_->membership()); !restored) return restored;
+  if (Result<void> restored = members.restore(beginning.membership); !restored) return restored;
+  members.raise_level(former.level());
+  if (beginning.revision_bump > 0) members.raise_level(kAccountsLevel);
+  head_->set_membership(members.encode());
   if (beginning.revision_bump <= 0) return {};
   head_->set_revision(head_->revision() + beginning.revision_bump);
   head_->set_compact_revision(head_->revision());

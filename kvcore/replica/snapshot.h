@@ -86,7 +86,7 @@ class SnapshotReader {
 
   // Called before finish(), which writes the changed head. head() shows the result.
   // Errc::invalid_argument: the revisions would exceed 64 bits.
-  Result<void> begin_anew(NewBeginning beginning);
+  Result<void> begin_anew(const NewBeginning& beginning);
 
  private:
   Result<void> take_frame(std::uint8_t kind, std::string_view payload);

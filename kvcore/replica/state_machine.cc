@@ -95,11 +95,12 @@ Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
                                                   const Proposal& proposal,
                                                   google::protobuf::Message* response) {
   CONCLAVE_CHECK(entry.index == applied_index_ + 1, "entries are applied in order, each once");
-  if (proposal.version() != kProposalVersion) {
+  if (!is_known_format(proposal.version())) {
     return Error{Errc::corrupt, "log entry " + std::to_string(entry.index) + " has version " +
                                     std::to_string(proposal.version()) +
                                     ", which this program does not know"};
   }
+  membership_.raise_level(proposal.level());
   // The cluster time never runs backwards along the log.
   cluster_time_ms_ = std::max(cluster_time_ms_, proposal.cluster_time_ms());
   Result<Outcome> outcome = apply_request(proposal, response);
@@ -297,6 +298,7 @@ void StateMachine::take_over(StateMachine&& other) {
 
 SnapshotState StateMachine::snapshot_state(std::uint64_t cluster_id) const {
   SnapshotState state;
+  state.head.set_version(format_version(membership_.level()));
   state.head.set_cluster_id(cluster_id);
   state.head.mutable_place()->set_index(applied_index_);
   state.head.mutable_place()->set_term(applied_term_);

@@ -4,6 +4,7 @@
 
 #include "conclave/api/server_name.h"
 #include "conclave/api/version.h"
+#include "conclave/replica/cluster_level.h"
 
 namespace conclave::replica {
 
@@ -12,6 +13,13 @@ api::Reply<void> StateReader::read(const api::StatusCall& call, Instant) const {
   fill_header(response);
   response.set_version(std::string(api::kApiVersion));
   api::set_server_name(response);
+  api::StatusLevels levels{.cluster = cluster_level(core_.state),
+                           .members = {{core_.options.self.id, core_.options.level}}};
+  for (const Member& member : core_.state.membership().all()) {
+    const Level level = core_.peer_levels.present(member.id);
+    if (level != kUnknownLevel) levels.members.emplace(member.id, level);
+  }
+  api::set_levels(levels, response);
   response.set_storageversion(std::string(api::kStorageVersion));
   response.mutable_downgradeinfo()->set_enabled(false);
   response.set_dbsize(static_cast<std::int64_t>(checkpoints_.size_bytes()));

@@ -20,6 +20,8 @@ void CoreThread::answer(replica::Output& output) {
     count_until_sent(answer);
     if (is_encoded_apart(answer)) {
       answer_thread_->run_soon([done = std::move(done)] { done(std::nullopt); });
+    } else if (answer.refusal == api::Refusal::upgrade_needed) {
+      done(api::Outcome::said(api::StatusCode::failed_precondition, replica_->upgrade_advice()));
     } else {
       done(answer.refusal);
     }

@@ -11,12 +11,23 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/file.h"
 #include "conclave/wal/disk.h"
+#include "conclave/wal/recovery.h"
 
 namespace conclave::server {
 namespace {
 
 namespace fs = std::filesystem;
+
+// In a log that lies elsewhere: the file with the path of its data directory.
+constexpr char kOwnerFile[] = "data-directory";
+
+std::string full_path(const std::string& path) {
+  std::error_code error;
+  const fs::path full = fs::canonical(path, error);
+  return error ? path : full.string();
+}
 
 Error failed(const std::string& what, const std::error_code& why) {
   return {Errc::io, what + ": " + why.message()};
@@ -85,16 +96,64 @@ Result<void> DataDirectory::make() const {
   return {};
 }
 
-Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
+Result<bool> DataDirectory::has_log_directory() const {
   const Result<bool> is_there = exists(log());
+  std::error_code error;
+  if (!is_there || *is_there || !fs::is_symlink(log(), error)) return is_there;
+  return Error{Errc::io,
+               "the log of this member lies in " + fs::read_symlink(log(), error).string() +
+                   ", which does not exist: is its disk mounted? If the log is lost for " +
+                   "good, remove the link " + log()};
+}
+
+Result<std::optional<std::string>> DataDirectory::read_log_metadata() const {
+  const Result<bool> is_there = has_log_directory();
+  if (!is_there) return is_there.error();
+  if (!*is_there) return std::optional<std::string>();
+  wal::PosixDisk disk;
+  return wal::read_metadata(disk, log());
+}
+
+Result<bool> DataDirectory::has_store() const {
+  return exists(store() + "/data.mdb");
+}
+
+Result<bool> DataDirectory::has_later_files() const {
+  for (const std::string& file : {member(), store() + "/data.mdb", store() + "/data.mdb-lock",
+                                  installing(), repairing(), damaged(), removed(), alone()}) {
+    if (Result<bool> is_there = exists(file); !is_there || *is_there) return is_there;
+  }
+  return false;
+}
+
+Result<std::vector<DataDirectory::PlacedLog>> DataDirectory::logs_below(
+    const std::string& elsewhere) const {
+  std::vector<PlacedLog> logs;
+  const Result<bool> is_there = exists(elsewhere);
+  if (!is_there) return is_there.error();
+  if (!*is_there) return logs;
+  wal::PosixDisk disk;
+  const Result<std::vector<std::string>> names = disk.list(elsewhere);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    if (!name.starts_with("log-")) continue;
+    const fs::path place = fs::path(elsewhere) / name;
+    // One that cannot be read is another user's.
+    const Result<std::optional<std::string>> metadata = wal::read_metadata(disk, place);
+    const std::string bytes = metadata ? metadata->value_or("") : "";
+    if (bytes.empty()) continue;
+    const Result<std::string> owner = read_file(place / kOwnerFile);
+    logs.push_back(
+        {place, bytes, owner ? std::optional(*owner == full_path(path_)) : std::nullopt});
+  }
+  return logs;
+}
+
+Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
+  const Result<bool> is_there = has_log_directory();
   if (!is_there) return is_there.error();
   if (*is_there) return {};
   std::error_code error;
-  if (fs::is_symlink(log(), error)) {
-    return Error{Errc::io, "the log of this member lies in " +
-                               fs::read_symlink(log(), error).string() +
-                               ", which does not exist: is its disk mounted?"};
-  }
   const fs::path target = fs::absolute(elsewhere, error);
   if (error) return failed("cannot look at " + elsewhere, error);
   wal::PosixDisk disk;
@@ -107,6 +166,7 @@ Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
     if (fs::create_directory(place, error) || error) break;
   }
   if (error) return failed("cannot make " + place.string(), error);
+  if (Result<void> named = write_synced(place / kOwnerFile, full_path(path_)); !named) return named;
   if (Result<void> synced = disk.sync_directory(target); !synced) return synced;
   fs::create_directory_symlink(place, log(), error);
   if (error) return failed("cannot make the link " + log(), error);
@@ -247,12 +307,32 @@ Result<void> DataDirectory::unmark_alone() const {
   return remove_durably(alone());
 }
 
+Result<void> DataDirectory::begin_restore() const {
+  return write_durably(restoring(), "1\n");
+}
+
+Result<bool> DataDirectory::is_restoring() const {
+  return exists(restoring());
+}
+
+Result<void> DataDirectory::end_restore() const {
+  return remove_durably(restoring());
+}
+
+// A mark that is there stays, since writing it again would remove it for a moment.
+Result<void> DataDirectory::mark_repairing() const {
+  const Result<bool> is_marked = is_repairing();
+  if (!is_marked) return is_marked.error();
+  if (*is_marked) return wal::PosixDisk().sync_directory(path_);
+  return write_durably(repairing(), "1\n");
+}
+
 Result<bool> DataDirectory::is_repairing() const {
   return exists(repairing());
 }
 
 Result<std::string> DataDirectory::put_aside() const {
-  if (Result<void> marked = write_durably(repairing(), "1\n"); !marked) return marked.error();
+  if (Result<void> marked = mark_repairing(); !marked) return marked.error();
   int number = 1;
   for (;; ++number) {
     const Result<bool> is_taken = exists(path_ + "/damaged-" + std::to_string(number));

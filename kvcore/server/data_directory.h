@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/raft/log.h"
@@ -13,7 +14,8 @@ namespace conclave::server {
 //
 //   log/           the Raft log; a link if --wal-dir named another place
 //   store/         the LMDB store
-//   member         the identity of this member
+//   member         the identity of this member; a first start writes it after log and store
+//   restoring      a snapshot is being restored into this directory, which no member may use yet
 //   incoming/      the store that a snapshot from another member is written to
 //   replaced/      the store before the last snapshot, until the log is replaced, too
 //   installing     exists while a snapshot replaces store and log: the log's new beginning
@@ -36,6 +38,21 @@ class DataDirectory {
   // Returns the contents of `member`, if the file exists. Errc::corrupt: it is damaged.
   Result<std::optional<std::string>> read_member() const;
   Result<void> write_member(const std::string& bytes) const;
+
+  // Returns the metadata of the log, if there is one. Errc::io also if log/ is a link that leads
+  // nowhere, since its disk may only not be mounted.
+  Result<std::optional<std::string>> read_log_metadata() const;
+  Result<bool> has_store() const;
+  // Whether there is any file that a member writes only after its log.
+  Result<bool> has_later_files() const;
+
+  // The logs that place_log() has made below `elsewhere`, for any member.
+  struct PlacedLog {
+    std::string path;
+    std::string metadata;
+    std::optional<bool> is_of_this_directory;  // empty: the log does not say
+  };
+  Result<std::vector<PlacedLog>> logs_below(const std::string& elsewhere) const;
 
   // Makes the directory with mode 0700. No error if it exists.
   Result<void> make() const;
@@ -67,6 +84,11 @@ class DataDirectory {
   Result<void> unmark_alone() const;
   std::string alone() const { return path_ + "/alone"; }
 
+  Result<void> begin_restore() const;
+  Result<bool> is_restoring() const;
+  Result<void> end_restore() const;
+
+  Result<void> mark_repairing() const;
   Result<bool> is_repairing() const;
   // Moves log and store to damaged-N, durably, and returns its path. From then on is_repairing() is
   // true.
@@ -77,12 +99,14 @@ class DataDirectory {
   std::string replaced() const { return path_ + "/replaced"; }
   std::string installing() const { return path_ + "/installing"; }
   std::string repairing() const { return path_ + "/repairing"; }
+  std::string restoring() const { return path_ + "/restoring"; }
   std::string damaged() const { return path_ + "/damaged"; }
   std::string removed() const { return path_ + "/removed"; }
   std::string member() const { return path_ + "/member"; }
   Result<void> write_durably(const std::string& file, const std::string& bytes) const;
   Result<void> remove_durably(const std::string& file) const;
   Result<void> exchange_stores() const;
+  Result<bool> has_log_directory() const;
 
   const std::string path_;
 };

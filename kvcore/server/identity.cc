@@ -1,7 +1,6 @@
 #include "conclave/server/identity.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <optional>
 #include <random>
 #include <utility>
@@ -32,15 +31,14 @@ std::uint64_t member_id_of(const NodeOptions& options, const std::vector<std::st
   return id_of("member " + options.cluster_token + joined(peer_urls));
 }
 
-Identity identity_of_new(const NodeOptions& options) {
-  std::vector<std::string> all;
-  for (const auto& member : options.initial_cluster) {
-    all.insert(all.end(), member.peer_urls.begin(), member.peer_urls.end());
-  }
-  if (all.empty()) all = options.peer_urls;
+Identity read_identity(ByteReader& reader) {
   Identity identity;
-  identity.cluster_id = id_of("cluster " + options.cluster_token + joined(all));
-  identity.member_id = member_id_of(options, options.peer_urls);
+  identity.cluster_id = reader.le<std::uint64_t>().value_or(0);
+  identity.member_id = reader.le<std::uint64_t>().value_or(0);
+  identity.data_incarnation = reader.le<std::uint64_t>().value_or(0);
+  identity.joined = reader.le<std::uint8_t>().value_or(0) != 0;
+  identity.made_at = reader.le<Level>().value_or(kFirstLevel);
+  identity.given_up = reader.le<std::uint64_t>().value_or(0);
   return identity;
 }
 
@@ -53,7 +51,7 @@ std::optional<std::uint64_t> find_member(const ClusterDescription& description,
 }
 
 Result<Identity> identity_from_others(const NodeOptions& options) {
-  const Result<ClusterDescription> description = ask_others(options);
+  const Result<ClusterDescription> description = ask_others(options, urls_of_others(options));
   if (!description) return description.error();
   if (const auto own = find_member(*description, options.peer_urls)) {
     return Identity{description->cluster_id, *own, 0, true};
@@ -70,13 +68,27 @@ std::uint64_t drawn_from_system() {
   return (static_cast<std::uint64_t>(device()) << 32) | device();
 }
 
-Result<ClusterDescription> ask_others(const NodeOptions& options) {
+std::uint64_t founded_cluster_id(const NodeOptions& options) {
+  std::vector<std::string> all;
+  for (const auto& member : options.initial_cluster) {
+    all.insert(all.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  if (all.empty()) all = options.peer_urls;
+  return id_of("cluster " + options.cluster_token + joined(all));
+}
+
+std::vector<std::string> urls_of_others(const NodeOptions& options) {
   std::vector<std::string> others;
   for (const auto& member : options.initial_cluster) {
     if (member.name == options.name) continue;
     others.insert(others.end(), member.peer_urls.begin(), member.peer_urls.end());
   }
-  if (others.empty()) {
+  return others;
+}
+
+Result<ClusterDescription> ask_others(const NodeOptions& options,
+                                      const std::vector<std::string>& urls) {
+  if (urls.empty()) {
     return Error{Errc::invalid_argument,
                  "this member has to get its data from the others, so --initial-cluster has to "
                  "name them"};
@@ -91,7 +103,7 @@ Result<ClusterDescription> ask_others(const NodeOptions& options) {
     return knows;
   };
   const Result<void> asked =
-      transport::fetch_description(others, options.peer_tls, kJoinPatience, is_enough);
+      transport::fetch_description(urls, options.peer_tls, kJoinPatience, is_enough);
   if (!asked) {
     return Error{asked.error().code, "none of the other members answers: " + asked.error().message};
   }
@@ -108,19 +120,35 @@ std::string encode(const Identity& identity) {
   append_le(bytes, identity.member_id);
   append_le(bytes, identity.data_incarnation);
   append_le<std::uint8_t>(bytes, identity.joined ? 1 : 0);
+  append_le(bytes, identity.made_at);
+  append_le(bytes, identity.given_up);
   return bytes;
 }
 
 Result<Identity> decode_identity(std::string_view bytes, const std::string& where) {
   ByteReader reader(bytes);
-  const auto cluster_id = reader.le<std::uint64_t>();
-  const auto member_id = reader.le<std::uint64_t>();
-  if (!member_id || *member_id == 0) {
-    return Error{Errc::corrupt, where + " does not say which member it belongs to"};
-  }
-  const auto incarnation = reader.le<std::uint64_t>();
-  const auto joined = reader.le<std::uint8_t>();
-  return Identity{*cluster_id, *member_id, incarnation.value_or(0), joined.value_or(0) != 0};
+  const Identity identity = read_identity(reader);
+  if (identity.member_id != 0) return identity;
+  return Error{Errc::corrupt, where + " does not say which member it belongs to"};
+}
+
+std::string encode(const LogLabel& label) {
+  std::string bytes = encode(label.identity);
+  append_le<std::uint8_t>(bytes, label.replaces_lost_log ? 1 : 0);
+  const std::string founders = label.founders.empty() ? "" : label.founders.encode();
+  append_le(bytes, static_cast<std::uint32_t>(founders.size()));
+  return bytes + founders;
+}
+
+Result<LogLabel> decode_label(std::string_view bytes, const std::string& where) {
+  if (const auto identity = decode_identity(bytes, where); !identity) return identity.error();
+  ByteReader reader(bytes);
+  LogLabel label{.identity = read_identity(reader)};
+  label.replaces_lost_log = reader.le<std::uint8_t>().value_or(0) != 0;
+  const auto founders = reader.take(reader.le<std::uint32_t>().value_or(0));
+  if (!founders || founders->empty()) return label;
+  if (Result<void> read = label.founders.restore(*founders); !read) return read.error();
+  return label;
 }
 
 std::vector<replica::Member> initial_members(const NodeOptions& options) {
@@ -142,22 +170,31 @@ std::vector<replica::Member> initial_members(const NodeOptions& options) {
   return members;
 }
 
-Result<Identity> settle_identity(const NodeOptions& options, const DataDirectory& directory) {
-  const Result<std::optional<std::string>> known = directory.read_member();
-  if (!known) return known.error();
-  if (*known) return decode_identity(**known, directory.path() + "/member");
-  // The log also contains the identity.
-  std::error_code error;
-  if (std::filesystem::exists(directory.log(), error)) return Identity{};
-  if (options.bootstrap_error) return *options.bootstrap_error;
-  Result<Identity> identity =
-      options.joins ? identity_from_others(options) : Result<Identity>(identity_of_new(options));
+Result<Identity> new_identity(const NodeOptions& options) {
+  Result<Identity> identity = options.joins ? identity_from_others(options)
+                                            : Identity{founded_cluster_id(options),
+                                                       member_id_of(options, options.peer_urls)};
   if (!identity) return identity;
   identity->data_incarnation = drawn_from_system();
-  if (Result<void> written = directory.write_member(encode(*identity)); !written) {
-    return written.error();
-  }
+  identity->made_at = kOwnLevel;
   return identity;
+}
+
+Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory& directory,
+                                 const Identity& identity) {
+  if (options.wal_dir.empty()) return {};
+  const auto logs = directory.logs_below(options.wal_dir);
+  if (!logs) return logs.error();
+  for (const DataDirectory::PlacedLog& log : *logs) {
+    const Result<Identity> owner = decode_identity(log.metadata, log.path);
+    const bool has_same_ids =
+        owner && owner->cluster_id == identity.cluster_id && owner->member_id == identity.member_id;
+    if (!log.is_of_this_directory.value_or(has_same_ids)) continue;
+    return Error{Errc::refused, "the data directory " + directory.path() + " is empty, but " +
+                                    log.path + " is a log of it: is its disk mounted? To begin " +
+                                    "anew without the former data, remove that log"};
+  }
+  return {};
 }
 
 }  // namespace conclave::server

@@ -89,7 +89,7 @@ class Node : public RequestHandler, public Driven {
   // Blocks until the stored state is loaded. Errors, each with the path and what to do: Errc::io
   // (the directory cannot be made or written), Errc::unavailable (another process has it open),
   // Errc::refused (it is of a member that was removed, or of a later version), Errc::corrupt
-  // (stored bytes are damaged; a member alone changes nothing, one with others puts them aside).
+  // (stored bytes are damaged or missing, and no other member has answered to replace them).
   static Result<std::unique_ptr<Node>> start(NodeOptions options, OnFailure on_failure);
 
   // Refuses new requests, while those under way are still answered. A leader hands its leadership

@@ -110,6 +110,10 @@ void PeerLinks::follow(const replica::Replica& replica) {
   const replica::Membership& membership = replica.state().membership();
   if (membership.version() == followed_) return;
   followed_ = membership.version();
+  if (std::exchange(level_, membership.level()) != membership.level()) {
+    core_.notice("the cluster has level " + std::to_string(level_) +
+                 ": programs of a lower level cannot take part");
+  }
   {
     const std::lock_guard guard(mutex_);
     membership_ = membership;
@@ -180,6 +184,14 @@ void PeerLinks::reached(transport::MemberId peer) {
   core_.post([peer](replica::Replica& replica) { replica.peer_reached(peer, BootClock::now()); });
 }
 
+void PeerLinks::greeted(transport::MemberId peer, Level level) {
+  core_.post([peer, level](replica::Replica& replica) { replica.peer_greeted(peer, level); });
+}
+
+void PeerLinks::parted(transport::MemberId peer) {
+  core_.post([peer](replica::Replica& replica) { replica.peer_parted(peer); });
+}
+
 void PeerLinks::unreachable(transport::MemberId peer) {
   core_.post([peer](replica::Replica& replica) { replica.peer_unreachable(peer); });
 }
@@ -225,6 +237,17 @@ std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identit
                                   /*is_final=*/true};
   }
   return std::nullopt;
+}
+
+// Final, since the cluster's level never falls: the older program ends with this reason.
+std::optional<transport::LinkRefusal> PeerLinks::refuse_level(transport::MemberId peer,
+                                                              Level level) {
+  const std::lock_guard guard(mutex_);
+  if (level >= membership_.level()) return std::nullopt;
+  return transport::LinkRefusal{"the cluster has level " + std::to_string(membership_.level()) +
+                                    ", and the program of member " + hex(peer) + " only level " +
+                                    std::to_string(level) + ": upgrade it",
+                                /*is_final=*/true};
 }
 
 std::unique_ptr<transport::SnapshotSink> PeerLinks::snapshot_begins(

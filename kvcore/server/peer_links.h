@@ -69,6 +69,8 @@ class PeerLinks final : private transport::Events {
 
   void received(const transport::Identity& from, std::string packet) override;
   void reached(transport::MemberId peer) override;
+  void greeted(transport::MemberId peer, Level level) override;
+  void parted(transport::MemberId peer) override;
   void unreachable(transport::MemberId peer) override;
   void gone(transport::MemberId peer) override;
   void not_reached(transport::MemberId peer, std::string reason) override;
@@ -76,6 +78,8 @@ class PeerLinks final : private transport::Events {
   void accepted(transport::MemberId peer) override;
   std::optional<transport::LinkRefusal> refuse(const transport::Identity& from,
                                                transport::MemberId to) override;
+  std::optional<transport::LinkRefusal> refuse_level(transport::MemberId peer,
+                                                     Level level) override;
   std::unique_ptr<transport::SnapshotSink> snapshot_begins(
       const transport::Identity& from) override;
   std::string description() override;
@@ -87,6 +91,7 @@ class PeerLinks final : private transport::Events {
   std::atomic<bool> arriving_{false};
   std::uint64_t followed_ = 0;  // version of the membership last passed to the links
   raft::NodeId leader_ = 0;
+  Level level_ = kFirstLevel;  // of the cluster, as last reported
 
   // Protected by mutex_.
   std::mutex mutex_;

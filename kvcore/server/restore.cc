@@ -61,11 +61,12 @@ Result<SnapshotSummary> finish(const std::string& path, replica::SnapshotReader&
                          reader.byte_count(),       reader.checksum()};
 }
 
+// The log begins after the snapshot and names no founders, so no store is ever made from it alone.
 Result<void> make_log(const DataDirectory& directory, const Identity& identity,
                       const replica::SnapshotHead& head) {
   wal::PosixDisk disk;
   wal::Options options;
-  options.metadata = encode(identity);
+  options.metadata = encode(LogLabel{.identity = identity});
   Result<wal::Recovered> created = wal::Log::open(disk, directory.log(), options);
   if (!created) return created.error();
   wal::Log& log = *created->log;
@@ -84,6 +85,7 @@ std::string token_of(const std::string& token, const replica::SnapshotReader& re
 
 Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::string& file,
                                      NodeOptions options, std::int64_t revision_bump) {
+  if (Result<void> marked = directory.begin_restore(); !marked) return marked.error();
   auto store = lmdb::Store::open(directory.store());
   if (!store) return store.error();
   replica::SnapshotReader reader(store->get());
@@ -95,11 +97,13 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
   }
   const Result<SnapshotSummary> summary = finish(file, reader);
   if (!summary) return summary;
-  const Result<Identity> identity = settle_identity(options, directory);
+  const Result<Identity> identity = new_identity(options);
   if (!identity) return identity.error();
   if (Result<void> made = make_log(directory, *identity, *reader.head()); !made) {
     return made.error();
   }
+  if (auto written = directory.write_member(encode(*identity)); !written) return written.error();
+  if (Result<void> ended = directory.end_restore(); !ended) return ended.error();
   return summary;
 }
 

@@ -8,6 +8,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/api/server_name.h"
+
 #include "tests/faults/cluster_rounds.h"
 
 namespace conclave::test {
@@ -73,6 +75,39 @@ TEST(ClusterFounding, FoundersWithoutTheirFirstCommitsLoseNothing) {
   ASSERT_TRUE(got) << got.error().message;
   EXPECT_EQ(got->count, 100);
   expect_unharmed(cluster, 0);
+}
+
+// The only other member that has the write is down, while one that lacks it is up.
+TEST(ClusterFounding, AFounderWithoutLogAndStoreIsNoNewOne) {
+  ConclaveCluster cluster(3, kFoundingTimers);
+  ASSERT_TRUE(cluster.wait_until_ready());
+  cluster.kill(2);
+  ASSERT_EQ(write_many({cluster.endpoint(0)}, 10), 10);
+  cluster.kill(0);
+  cluster.kill(1);
+  for (const char* part : {"log", "store"}) std::filesystem::remove_all(cluster.data_dir(0) / part);
+  cluster.start(2);
+  ASSERT_TRUE(wait_until([&] { return cluster.status(2).has_value(); }));
+  cluster.start(0);
+  ASSERT_TRUE(wait_until([&] { return cluster.says(0, "does not vote"); })) << cluster.log(0);
+  EXPECT_FALSE(cluster.read(2, /*serializable=*/false, 2s));
+  cluster.start(1);
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+  EXPECT_TRUE(cluster.wait_until_equal());
+  const auto got = cluster.client().get(Get{.key = "many/", .range_end = "many0"});
+  ASSERT_TRUE(got) << got.error().message;
+  EXPECT_EQ(got->count, 10);
+}
+
+TEST(ClusterFounding, AllMembersLearnEachOthersLevelAndRaiseTheClusters) {
+  ConclaveCluster cluster(3, kFoundingTimers);
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    EXPECT_TRUE(wait_until([&] {
+      const auto status = cluster.status(i);
+      const api::StatusLevels levels = status ? api::levels_of(*status) : api::StatusLevels();
+      return levels.cluster == kOwnLevel && levels.members.size() == cluster.size();
+    })) << cluster.log(i);
+  }
 }
 
 }  // namespace

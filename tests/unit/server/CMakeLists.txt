@@ -19,4 +19,7 @@ conclave_test(server_node_test
   LABELS core)
 
 # Not labelled core: the links use gRPC, whose synchronization ThreadSanitizer cannot see.
-conclave_test(server_growing_node_test SOURCES growing_node_test.cc LINKS conclave_server conclave_test_support)
+conclave_test(server_growing_node_test
+  SOURCES growing_node_test.cc lost_parts_test.cc
+  LINKS conclave_server conclave_test_support
+  TIMEOUT 300)

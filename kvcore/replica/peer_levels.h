@@ -1,0 +1,44 @@
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "conclave/base/level.h"
+#include "conclave/raft/types.h"
+
+namespace conclave::replica {
+
+// The levels that other members have shown when their links opened. A level counts only while the
+// member is linked: one that is away may come back with another program.
+class PeerLevels {
+ public:
+  void greeted(raft::NodeId peer, Level level) { peers_[peer] = {level, true}; }
+  void parted(raft::NodeId peer) {
+    if (const auto found = peers_.find(peer); found != peers_.end()) found->second.linked = false;
+  }
+  // The log shows that this member has taken part at kAccountsLevel or above.
+  void note_accounts_level(raft::NodeId peer) { had_accounts_level_.insert(peer); }
+
+  // kUnknownLevel unless the member is linked.
+  Level present(raft::NodeId peer) const {
+    const auto found = peers_.find(peer);
+    return found != peers_.end() && found->second.linked ? found->second.level : kUnknownLevel;
+  }
+  // kUnknownLevel if the member has not been linked since this process began.
+  Level last(raft::NodeId peer) const {
+    const auto found = peers_.find(peer);
+    return found != peers_.end() ? found->second.level : kUnknownLevel;
+  }
+  bool had_accounts_level(raft::NodeId peer) const { return had_accounts_level_.contains(peer); }
+
+ private:
+  struct Peer {
+    Level level = kUnknownLevel;
+    bool linked = false;
+  };
+
+  std::map<raft::NodeId, Peer> peers_;
+  std::set<raft::NodeId> had_accounts_level_;
+};
+
+}  // namespace conclave::replica
