@@ -17,6 +17,7 @@ Cluster::Cluster(World& world, Trace& trace, const Plan& plan)
             network_,
             ledger_,
             [this](raft::NodeId id) { return find(id); },
+            [this](raft::NodeId id) { tell_of_start(id); },
             [this](raft::NodeId id) { tell_of_end(id); },
             [this](const DrainEnd& end) {
               if (on_drained) on_drained(end);
@@ -98,10 +99,21 @@ SimNode* Cluster::leader() {
   return leader;
 }
 
+// Stands for the handshakes with all members that run.
+void Cluster::tell_of_start(raft::NodeId id) {
+  SimNode& started = *find(id);
+  for (auto& [other, node] : nodes_) {
+    if (other == id || node->replica() == nullptr) continue;
+    node->peer_greeted(id, started.level());
+    started.peer_greeted(other, node->level());
+  }
+}
+
 // The other members learn, at once or after a while, from a refused connection that the process is
 // gone.
 void Cluster::tell_of_end(raft::NodeId id) {
   for (auto& [other, node] : nodes_) {
+    node->peer_parted(id);
     if (other == id || world_.chance(1, 3)) continue;
     world_.after(world_.between(1ms, 50ms), [this, id, &node] {
       const SimNode* ended = find(id);

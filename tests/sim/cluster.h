@@ -45,6 +45,7 @@ class Cluster {
 
  private:
   static std::vector<replica::Member> first_members(int count);
+  void tell_of_start(raft::NodeId id);
   void tell_of_end(raft::NodeId id);
 
   World& world_;

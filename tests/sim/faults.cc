@@ -80,9 +80,9 @@ void Faults::strike(Fault fault) {
       node.fill_disk();
       return world.after(world.between(500ms, 5s), [&node] { node.free_disk(); });
     case Fault::damaged_log:
-      return damage(node, false);
     case Fault::wiped_member:
-      return damage(node, true);
+    case Fault::lost_parts:
+      return damage(node, fault);
     case Fault::compaction:
       return compact();
     case Fault::leadership_transfer:
@@ -94,7 +94,7 @@ void Faults::strike(Fault fault) {
     case Fault::defragmentation:
       return defragment(node);
     case Fault::forgotten_vote:
-      return forgotten_vote_.strike([this](SimNode& voter) { damage(voter, false); });
+      return forgotten_vote_.strike([this](SimNode& voter) { damage(voter, Fault::damaged_log); });
     default:
       return;
   }
@@ -147,7 +147,7 @@ bool Faults::may_lose_data(const SimNode& node) const {
   return keeper_.is_quiet() && !node.is_damaged() && lost * 2 < voters;
 }
 
-void Faults::damage(SimNode& node, bool wipe) {
+void Faults::damage(SimNode& node, Fault fault) {
   if (!may_lose_data(node)) return;
   World& world = cluster_.world();
   if (world.chance(1, 2)) {
@@ -155,8 +155,11 @@ void Faults::damage(SimNode& node, bool wipe) {
   } else {
     node.power_cut();
   }
-  if (wipe) {
+  if (fault == Fault::wiped_member) {
     node.wipe();
+  } else if (fault == Fault::lost_parts) {
+    const std::uint64_t parts = 1 + world.random().below(3);
+    node.lose_parts({.log = (parts & 1) != 0, .store = (parts & 2) != 0});
   } else {
     node.damage_log();
   }

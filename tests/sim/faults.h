@@ -25,7 +25,7 @@ class Faults {
   void strike(Fault fault);
   void cut(bool both_ways);
   void stop_for_a_while(SimNode& node);
-  void damage(SimNode& node, bool wipe);
+  void damage(SimNode& node, Fault fault);
   bool may_lose_data(const SimNode& node) const;
   void compact();
   void transfer();

@@ -225,6 +225,14 @@ void SimNode::peer_gone(raft::NodeId peer) {
   post([this, peer] { replica_->peer_gone(peer, local_now()); });
 }
 
+void SimNode::peer_greeted(raft::NodeId peer, Level level) {
+  post([this, peer, level] { replica_->peer_greeted(peer, level); });
+}
+
+void SimNode::peer_parted(raft::NodeId peer) {
+  post([this, peer] { replica_->peer_parted(peer); });
+}
+
 watch::StreamId SimNode::open_stream(StreamSink sink) {
   const watch::StreamId stream = next_stream_++;
   if (replica_ == nullptr) return 0;

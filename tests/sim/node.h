@@ -45,6 +45,7 @@ struct Site {
   SimNetwork& network;
   Ledger& ledger;
   std::function<SimNode*(raft::NodeId)> find;
+  std::function<void(raft::NodeId)> process_started;
   std::function<void(raft::NodeId)> process_ended;
   std::function<void(const DrainEnd&)> drained;
   // Called for each renewal. The member keeps the returned object until it has answered the
@@ -104,9 +105,18 @@ class SimNode {
   // Flips one bit anywhere in the log of a stopped node.
   void damage_log();
   void wipe();
+  // Removes parts of a stopped node's data. It keeps its identity.
+  struct Parts {
+    bool log = false;
+    bool store = false;
+  };
+  void lose_parts(Parts parts);
+  // The level of the program, from the next start on.
+  void set_level(Level level) { level_ = level; }
+  Level level() const { return level_; }
   // The member was removed from the cluster, and its machine is switched off.
   void decommission();
-  bool is_damaged() const { return damaged_ || repairing_ || wiped_; }
+  bool is_damaged() const { return damaged_ || lacks_parts_ || repairing_ || wiped_; }
   // Nothing is wrong with the member.
   bool is_well() const {
     return is_running() && !drain_ && !is_damaged() && !disk_trouble_ &&
@@ -118,6 +128,8 @@ class SimNode {
   void receive(raft::NodeId from, std::uint64_t data_incarnation, const std::string& bytes);
   void peer_unreachable(raft::NodeId peer);
   void peer_gone(raft::NodeId peer);
+  void peer_greeted(raft::NodeId peer, Level level);
+  void peer_parted(raft::NodeId peer);
   // A snapshot's stream begins. False: another one is under way.
   bool begin_snapshot(std::uint64_t stream);
   bool add_snapshot_piece(std::uint64_t stream, const std::string& bytes);
@@ -218,7 +230,9 @@ class SimNode {
   // node_start.cc: what a start finds
   replica::Options replica_options();
   wal::Options log_options() const;
-  void open(wal::Recovered recovered);
+  void open(wal::Recovered recovered, bool builds_store);
+  Result<void> build_store(const wal::Recovered& recovered);
+  void repair_lost_parts();
   Result<void> settle_log(wal::Recovered& recovered);
   bool lost_nothing(const wal::Recovered& recovered) const;
   void note_recovered(const wal::Recovered& recovered);
@@ -260,6 +274,10 @@ class SimNode {
   bool installing_ = false;  // the store is that of a snapshot, and the log may not have followed
   bool repairing_ = false;
   bool damaged_ = false;  // and that was not noticed yet
+  bool lacks_parts_ = false;  // the same
+  bool has_identity_ = false;
+  bool has_founding_log_ = !identity_.joins;
+  Level level_ = site_.plan.first_level;
   bool wiped_ = false;
   bool disk_trouble_ = false;  // the run has broken the disk on purpose
   Duration slow_job_max_{};

@@ -1,6 +1,10 @@
 // How a process starts with what it finds on its disk.
 #include <algorithm>
 
+#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/start_kind.h"
+#include "conclave/wal/recovery.h"
+
 #include "tests/sim/node.h"
 
 namespace conclave::sim {
@@ -23,6 +27,7 @@ replica::Options SimNode::replica_options() {
   options.initial_members = identity_.initial_members;
   options.joins = identity_.joins;
   options.repairs = repairing_;
+  options.level = level_;
   options.incarnation = random_.next() | 1;
   options.tick = kTick;
   options.election_ticks = kElectionTicks;
@@ -55,13 +60,30 @@ void SimNode::start() {
   if (state_ != State::stopped || removed_) return;
   const Result<raft::Index> applied = replica::StateMachine::stored_index(*storage_);
   CONCLAVE_CHECK(applied, "the simulated store can be read");
+  const auto label = wal::read_metadata(*disk_, kLogDirectory);
+  if (!label) return retry_start(label.error());
+  replica::FoundParts parts{.has_log = label->has_value(),
+                            .has_later_files = has_identity_,
+                            .stored_index = *applied,
+                            .knows_founders = has_founding_log_,
+                            .joined = identity_.joins,
+                            .repairs = repairing_,
+                            .installs = installing_};
+  if (kind_of_start(parts) == replica::StartKind::lost_log) return repair_lost_parts();
   wal::Options options = log_options();
   if (!installing_ && *applied > 0) options.applied_index = *applied;
   Result<wal::Recovered> recovered = wal::Log::open(*disk_, kLogDirectory, options);
   if (recovered && lost_nothing(*recovered)) {
+    parts.has_log = true;
+    parts.log_begins_after = recovered->previous_index;
+    const replica::StartKind kind = kind_of_start(parts);
+    if (kind == replica::StartKind::lost_store) {
+      recovered->log.reset();
+      return repair_lost_parts();
+    }
     damaged_ = false;
     perhaps_overwritten_ = kNothing;
-    return open(*std::move(recovered));
+    return open(*std::move(recovered), kind == replica::StartKind::build_store);
   }
   if (!recovered && recovered.error().code != Errc::corrupt) {
     disk_->kill_process();
@@ -72,6 +94,13 @@ void SimNode::start() {
                           recovered ? "entries or a vote" : recovered.error().message);
   }
   if (recovered) recovered->log.reset();
+  set_aside();
+  start();
+}
+
+void SimNode::repair_lost_parts() {
+  if (!lacks_parts_ && !damaged_)
+    site_.trace.violation("node ", id(), " misses a part of its data");
   set_aside();
   start();
 }
@@ -103,7 +132,7 @@ void SimNode::set_aside() {
   site_.trace.note("node ", id(), " puts its damaged data aside");
   disk_ = std::make_unique<test::SimulatedDisk>();
   storage_ = std::make_shared<test::MemoryStorage>();
-  damaged_ = installing_ = false;
+  damaged_ = lacks_parts_ = installing_ = has_founding_log_ = false;
   repairing_ = true;
   lost_ = std::exchange(durable_, {});
   durable_hard_state_ = {};
@@ -144,12 +173,27 @@ void SimNode::note_recovered(const wal::Recovered& recovered) {
   for (const raft::Entry& entry : recovered.entries) durable_.terms.push_back(entry.term);
 }
 
-void SimNode::open(wal::Recovered recovered) {
-  if (Result<void> settled = settle_log(recovered); !settled) {
+Result<void> SimNode::build_store(const wal::Recovered& recovered) {
+  const auto batch = replica::rebuild_store(*storage_, identity_.initial_members, recovered.entries,
+                                            recovered.hard_state.commit);
+  if (!batch) {
+    site_.trace.violation("node ", id(), " cannot make its store: ", batch.error().message);
+    return batch.error();
+  }
+  const Result<void> committed = storage_->commit(**batch);
+  return committed ? storage_->sync() : committed;
+}
+
+void SimNode::open(wal::Recovered recovered, bool builds_store) {
+  Result<void> settled = settle_log(recovered);
+  if (settled && builds_store) settled = build_store(recovered);
+  if (!settled) {
     recovered.log.reset();
     disk_->kill_process();
     return retry_start(settled.error());
   }
+  has_identity_ = true;
+  lacks_parts_ = false;
   note_recovered(recovered);
   auto replica = replica::Replica::create(replica_options(), *storage_,
                                           {recovered.hard_state,
@@ -167,6 +211,7 @@ void SimNode::open(wal::Recovered recovered) {
   next_tick_ = steady_now() + site_.world.between(0ms, kTick);
   site_.trace.note("node ", id(), " starts at ", replica_->state().applied_index(), ", log to ",
                    replica_->raft().log().last_index(), repairing_ ? ", to be repaired" : "");
+  site_.process_started(id());
   wake();
 }
 
@@ -191,6 +236,15 @@ void SimNode::damage_log() {
   site_.trace.note("node ", id(), " has bit ", bit, " of ", path, " flipped");
 }
 
+void SimNode::lose_parts(Parts parts) {
+  if (state_ != State::stopped) return;
+  if (parts.log) disk_ = std::make_unique<test::SimulatedDisk>();
+  if (parts.store) storage_ = std::make_shared<test::MemoryStorage>();
+  lacks_parts_ = true;
+  site_.trace.note("node ", id(), " loses", parts.log ? " its log" : "",
+                   parts.store ? " its store" : "");
+}
+
 // The member gets a new disk: it has forgotten everything, and its data have a new incarnation.
 void SimNode::wipe() {
   if (state_ != State::stopped) return;
@@ -198,7 +252,8 @@ void SimNode::wipe() {
   storage_ = std::make_shared<test::MemoryStorage>();
   data_incarnation_ = random_.next() | 1;
   wiped_ = true;
-  installing_ = repairing_ = damaged_ = false;
+  installing_ = repairing_ = damaged_ = lacks_parts_ = has_identity_ = false;
+  has_founding_log_ = !identity_.joins;
   lost_ = std::exchange(durable_, {});
   durable_hard_state_ = {};
   site_.trace.note("node ", id(), " is wiped");

@@ -4,6 +4,8 @@
 #include <set>
 #include <string_view>
 
+#include "conclave/base/level.h"
+
 #include "tests/sim/network.h"
 #include "tests/support/sim_world.h"
 
@@ -35,8 +37,9 @@ enum class Fault : std::uint8_t {
   little_space,  // the quota is reached, and an operator raises alarms, too
   defragmentation,
   forgotten_vote,  // see forgotten_vote.h
+  lost_parts,      // the log or the store of a member is gone, or both
 };
-constexpr int kFaultKinds = 25;
+constexpr int kFaultKinds = 26;
 std::string_view name_of(Fault fault);
 
 // The plan of a seed. Each seed has its own selection of faults, few or many, since faults that are
@@ -52,6 +55,7 @@ struct Plan {
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;  // the smallest; others may have more
   bool has_users = false;                              // authentication is on
   Duration history{};  // above zero: older history goes by itself, and no operator compacts
+  Level first_level = kOwnLevel;  // of every member's program, until a test changes it
 
   bool has(Fault fault) const { return faults.contains(fault); }
 };
