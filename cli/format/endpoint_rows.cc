@@ -35,6 +35,20 @@ std::string server_text(const etcdserverpb::StatusResponse& status) {
   return server.empty() ? status.version() : printable(server);
 }
 
+EndpointLevels levels_at(const etcdserverpb::StatusResponse& status,
+                         const std::vector<EndpointStatus>& all) {
+  const std::uint64_t member = status.header().member_id();
+  api::StatusLevels stated = api::levels_of(status);
+  if (stated.cluster != kUnknownLevel) return {stated.members[member], stated.cluster};
+  if (!api::server_name(status).empty()) return {.own = kAccountsLevel};
+  for (const EndpointStatus& other : all) {
+    if (other.status.header().cluster_id() != status.header().cluster_id()) continue;
+    const Level seen = api::levels_of(other.status).members[member];
+    if (seen != kUnknownLevel) return {.own = seen};
+  }
+  return {};
+}
+
 Rows status_rows(const std::vector<EndpointStatus>& all, InUse in_use) {
   Rows rows;
   for (const auto& [endpoint, status] : all) {

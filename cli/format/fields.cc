@@ -183,6 +183,9 @@ class FieldsPrinter final : public Printer {
       add_number(out, "RaftAppliedIndex", status.raftappliedindex());
       add(out, "Errors", "[" + joined(status.errors(), " ") + "]");
       add_text(out, "Endpoint", endpoint);
+      const EndpointLevels levels = levels_at(status, all);
+      if (levels.own != kUnknownLevel) add_number(out, "Level", levels.own);
+      if (levels.cluster != kUnknownLevel) add_number(out, "ClusterLevel", levels.cluster);
       out += "\n";
     }
     return out;

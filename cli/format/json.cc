@@ -107,11 +107,16 @@ class JsonPrinter final : public Printer {
 
   Result<std::string> endpoint_status(const std::vector<EndpointStatus>& all) const override {
     return list(all,
-                [](const EndpointStatus& one) {
-                  return "{\"Endpoint\":" + json_quoted(one.endpoint) +
-                         ",\"Status\":" + to_json(one.status) + ",\"Member\":\"" +
-                         hex(one.status.header().member_id()) +
-                         "\",\"Server\":" + json_quoted(server_text(one.status)) + "}";
+                [&all](const EndpointStatus& one) {
+                  std::string out = "{\"Endpoint\":" + json_quoted(one.endpoint) +
+                                    ",\"Status\":" + to_json(one.status) + ",\"Member\":\"" +
+                                    hex(one.status.header().member_id()) +
+                                    "\",\"Server\":" + json_quoted(server_text(one.status));
+                  const auto [own, cluster] = levels_at(one.status, all);
+                  if (own != kUnknownLevel) out += ",\"Level\":" + std::to_string(own);
+                  if (cluster != kUnknownLevel)
+                    out += ",\"ClusterLevel\":" + std::to_string(cluster);
+                  return out + "}";
                 }) +
            "\n";
   }

@@ -58,9 +58,23 @@ class TablePrinter final : public Printer {
                       {{saved.path, saved.endpoint, human_size(saved.size), saved.sha256}});
   }
   Result<std::string> endpoint_status(const std::vector<EndpointStatus>& all) const override {
-    return draw_table({"ENDPOINT", "ID", "VERSION", "DB SIZE", "IN USE", "IS LEADER", "IS LEARNER",
-                       "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX", "ERRORS"},
-                      status_rows(all, InUse::shown));
+    std::vector<std::string> titles{
+        "ENDPOINT",  "ID",         "VERSION",   "DB SIZE",    "IN USE",
+        "IS LEADER", "IS LEARNER", "RAFT TERM", "RAFT INDEX", "RAFT APPLIED INDEX",
+        "ERRORS"};
+    Rows rows = status_rows(all, InUse::shown);
+    const auto has_level = [&](const EndpointStatus& one) {
+      return levels_at(one.status, all).own != kUnknownLevel;
+    };
+    if (std::ranges::none_of(all, has_level)) return draw_table(titles, rows);
+    titles.insert(titles.end(), {"LEVEL", "CLUSTER LEVEL"});
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      const EndpointLevels levels = levels_at(all[i].status, all);
+      for (const Level level : {levels.own, levels.cluster}) {
+        rows[i].push_back(level == kUnknownLevel ? "" : std::to_string(level));
+      }
+    }
+    return draw_table(titles, rows);
   }
   Result<std::string> endpoint_health(const std::vector<EndpointHealth>& all) const override {
     return draw_table({"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, health_rows(all));

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/api/server_name.h"
 #include "conclave/cli/format/member_text.h"
 #include "conclave/cli/format/printer.h"
 #include "conclave/cli/format/text.h"
@@ -132,6 +133,26 @@ TEST(ClusterPrinters, TheBytesInUseOfAnEndpoint) {
               HasSubstr("\"DBSize\" : 20480\n\"DBSizeInUse\" : 16384\n"));
   EXPECT_EQ(*printer("simple")->endpoint_status({status}),
             "h:1, 0, , 20 kB, true, false, 0, 0, 0, \n");
+}
+
+TEST(ClusterPrinters, TheLevelsOfAHalfUpgradedCluster) {
+  std::vector<EndpointStatus> all(3);
+  for (std::uint64_t i = 0; i < all.size(); ++i)
+    all[i].status.mutable_header()->set_member_id(i + 1);
+  api::set_server_name(all[0].status);
+  api::set_server_name(all[1].status);
+  const std::string without_levels = *printer("simple")->endpoint_status(all);
+  api::set_levels({.cluster = 1, .members = {{1, 3}, {3, 1}}}, all[0].status);
+  EXPECT_EQ(*printer("simple")->endpoint_status(all), without_levels)
+      << "scripts count its columns";
+  const std::string json = *printer("json")->endpoint_status(all);
+  EXPECT_THAT(json,
+              testing::ContainsRegex(R"("Level":3,"ClusterLevel":1\}.*"Level":2\}.*"Level":1\})"));
+  EXPECT_THAT(*printer("fields")->endpoint_status(all),
+              HasSubstr("\"Level\" : 3\n\"ClusterLevel\" : 1\n"));
+  EXPECT_THAT(*printer("table")->endpoint_status(all),
+              HasSubstr("| ERRORS | LEVEL | CLUSTER LEVEL |"));
+  EXPECT_THAT(*printer("table")->endpoint_status(all), HasSubstr("|     3 |             1 |"));
 }
 
 TEST(MemberText, FlagsAreReadyForAShell) {
