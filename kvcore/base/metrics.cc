@@ -3,6 +3,9 @@
 #include <charconv>
 #include <cstdio>
 
+#include "conclave/base/check.h"
+#include "conclave/base/utf8.h"
+
 namespace conclave {
 namespace {
 
@@ -25,7 +28,7 @@ std::string step_text(std::chrono::steady_clock::duration end) {
 // Escapes backslashes, quotes and newlines for a label value.
 std::string escaped(std::string_view value) {
   std::string text;
-  for (const char byte : value) {
+  for (const char byte : as_utf8(value)) {
     if (byte == '\\' || byte == '"') text += '\\';
     text += byte == '\n' ? "\\n" : std::string(1, byte);
   }
@@ -34,9 +37,20 @@ std::string escaped(std::string_view value) {
 
 }  // namespace
 
+DurationHistogram::DurationHistogram(Bound first_step, std::size_t steps) {
+  CONCLAVE_CHECK(steps <= kStepsMax, "a histogram with too many buckets");
+  for (Bound bound = first_step; steps_ < steps; bound *= 2) bounds_[steps_++] = bound;
+}
+
+DurationHistogram::DurationHistogram(UsualBounds) {
+  for (const int bound_ms : {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}) {
+    bounds_[steps_++] = std::chrono::milliseconds(bound_ms);
+  }
+}
+
 void DurationHistogram::add(std::chrono::steady_clock::duration taken) {
   std::size_t step = 0;
-  for (auto end = first_step_; step < kSteps && taken > end; end *= 2) ++step;
+  while (step < steps_ && taken > bounds_[step]) ++step;
   counts_[step].fetch_add(1, std::memory_order_relaxed);
   sum_ns_.fetch_add(std::chrono::nanoseconds(taken).count(), std::memory_order_relaxed);
 }
@@ -49,12 +63,11 @@ std::uint64_t DurationHistogram::count() const {
 
 void MetricsText::add(Labels labels, const DurationHistogram& histogram) {
   std::uint64_t count = 0;
-  auto end = histogram.first_step_;
-  for (std::size_t step = 0; step < DurationHistogram::kSteps; ++step, end *= 2) {
+  for (std::size_t step = 0; step < histogram.steps_; ++step) {
     count += histogram.counts_[step].load(std::memory_order_relaxed);
-    add("_bucket", labels, static_cast<double>(count), step_text(end));
+    add("_bucket", labels, static_cast<double>(count), step_text(histogram.bounds_[step]));
   }
-  count += histogram.counts_.back().load(std::memory_order_relaxed);
+  count += histogram.counts_[histogram.steps_].load(std::memory_order_relaxed);
   add("_bucket", labels, static_cast<double>(count), "+Inf");
   add("_sum", labels, seconds(std::chrono::nanoseconds(histogram.sum_ns_.load())));
   add("_count", labels, static_cast<double>(count));

@@ -11,23 +11,28 @@
 
 namespace conclave {
 
-// A histogram of durations with 14 buckets whose upper bounds double: by default from 1 ms to 8 s.
-// Thread-safe.
+// A histogram of durations. Thread-safe.
 class DurationHistogram {
  public:
-  explicit DurationHistogram(
-      std::chrono::steady_clock::duration first_step = std::chrono::milliseconds(1))
-      : first_step_(first_step) {}
+  using Bound = std::chrono::steady_clock::duration;
+
+  // The upper bounds of the buckets double: by default from 1 ms to 8 s.
+  explicit DurationHistogram(Bound first_step = std::chrono::milliseconds(1),
+                             std::size_t steps = 14);
+  // The bounds that Prometheus's libraries have by default, from 5 ms to 10 s.
+  struct UsualBounds {};
+  explicit DurationHistogram(UsualBounds);
 
   void add(std::chrono::steady_clock::duration taken);
   std::uint64_t count() const;
 
  private:
   friend class MetricsText;
-  static constexpr std::size_t kSteps = 14;
+  static constexpr std::size_t kStepsMax = 16;
 
-  const std::chrono::steady_clock::duration first_step_;
-  std::array<std::atomic<std::uint64_t>, kSteps + 1> counts_{};  // the last one: longer than all
+  std::array<Bound, kStepsMax> bounds_{};
+  std::size_t steps_ = 0;
+  std::array<std::atomic<std::uint64_t>, kStepsMax + 1> counts_{};  // at steps_: longer than all
   std::atomic<std::int64_t> sum_ns_{0};
 };
 

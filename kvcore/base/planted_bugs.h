@@ -77,6 +77,8 @@ struct PlantedBugs {
   bool quota_alarm_needs_a_request = false;
   bool turn_taken_unseen = false;    // a lock is granted without a check for older waiters
   bool turn_kept_by_nobody = false;  // a client that stops waiting for a lock stays in the queue
+  bool turn_kept_at_stop = false;    // a member that stops leaves its waiters in the queue
+  bool hung_store_keeps_leader = false;  // a leader whose store hangs never hands over
   bool turn_taken_back = false;      // a cancelled call removes the key of a later one
 
   // lease

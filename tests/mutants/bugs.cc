@@ -70,6 +70,8 @@ constexpr Bug kBugs[] = {
     {"quota_alarm_needs_a_request", &PlantedBugs::quota_alarm_needs_a_request, "replica/quota.cc"},
     {"turn_taken_unseen", &PlantedBugs::turn_taken_unseen, "replica/turns.cc"},
     {"turn_kept_by_nobody", &PlantedBugs::turn_kept_by_nobody, "replica/turns.cc"},
+    {"turn_kept_at_stop", &PlantedBugs::turn_kept_at_stop, "replica/turns.cc"},
+    {"hung_store_keeps_leader", &PlantedBugs::hung_store_keeps_leader, "replica/elections.cc"},
     {"turn_taken_back", &PlantedBugs::turn_taken_back, "replica/turn_requests.cc"},
     {"expiry_not_checked_again", &PlantedBugs::expiry_not_checked_again, "lease/lessor.cc"},
     {"renews_ended_lease", &PlantedBugs::renews_ended_lease, "lease/lessor.cc"},
