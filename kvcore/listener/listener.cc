@@ -10,6 +10,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/tls/certificates.h"
+#include "conclave/tls/client_check.h"
 
 namespace conclave::listener {
 namespace {
@@ -57,7 +58,19 @@ class TlsCredentials final : public grpc::ServerCredentials {
     const std::string& trusted =
         loaded_->trusted_ca.empty() ? loaded_->certificate : loaded_->trusted_ca;
     *config = grpc_ssl_server_certificate_config_create(trusted.c_str(), &pair, 1);
+    if (certificates_->files().require_client_certificate) check_clients(trusted);
     return GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
+  }
+  // gRPC makes its context on this thread, as soon as fetch() returns.
+  void check_clients(const std::string& trusted) const {
+    const tls::Files& files = certificates_->files();
+    auto rules =
+        tls::ClientRules::make(files, {.trusted_ca = trusted, .revoked = loaded_->revoked});
+    // With a revocation list that cannot be read, each call is refused, and is told why.
+    if (!rules) rules = tls::ClientRules::make(files, {.trusted_ca = trusted});
+    tls::check_clients_of_next_context(*rules, [tell = files.on_refused](const std::string& why) {
+      if (tell) tell("the certificate of a caller at the members' port was refused: " + why);
+    });
   }
 
   const std::unique_ptr<tls::Certificates> certificates_;

@@ -1,21 +1,24 @@
 #pragma once
 
+#include <ctime>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/tls/chain.h"
 #include "conclave/tls/files.h"
 
 struct X509_crl_st;
-struct x509_st;
 
 namespace conclave::tls {
 
-// Decides which clients may connect, among those whose certificate a trusted CA has signed.
+// Decides who may connect: those for whom a trusted CA vouches, and whom the operator's further
+// rules allow.
 //
-// Caveat: a revocation list (CRL) applies only to certificates from the same issuer. Its signature
-// and expiry are not checked, since the operator supplies the file.
+// Caveat: as in etcd, a revocation list (CRL) applies to every certificate that is shown, by its
+// serial number alone. The list's signature and expiry are not checked, since the operator supplies
+// the file.
 //
 // Thread-safe.
 class ClientRules {
@@ -23,20 +26,25 @@ class ClientRules {
   // Errors: Errc::io, naming the file, if it holds no list of revoked certificates.
   static Result<ClientRules> make(const Files& files, const Pem& pem);
 
-  // Returns OpenSSL's reason for rejecting the certificate (X509_V_ERR_…), or X509_V_OK.
-  int fault_of(x509_st* certificate) const;
-  // The same for a PEM certificate; returns an error message, or "" if it is accepted.
-  std::string fault_of(const std::string& certificate) const;
+  // The whole decision about the certificates that the other end has shown, its own one first.
+  ChainVerdict judge(const Chain& shown, Purpose purpose, std::time_t now) const;
+  // Applies only the further rules, to certificates in PEM form. Returns an error message, or "" if
+  // they are accepted.
+  std::string fault_of(const std::string& shown) const;
 
-  bool has_any() const { return revoked_ != nullptr || !names_.empty() || !hosts_.empty(); }
+  bool has_any() const { return !revoked_.empty() || !names_.empty() || !hosts_.empty(); }
 
  private:
-  ClientRules(const Files& files, std::shared_ptr<X509_crl_st> revoked)
-      : names_(files.allowed_names), hosts_(files.allowed_hosts), revoked_(std::move(revoked)) {}
+  using Lists = std::vector<std::shared_ptr<X509_crl_st>>;
 
+  ClientRules(const Files& files, const Pem& pem, Lists revoked);
+
+  int fault_by_rules(const Chain& shown) const;
+
+  Chain trusted_;
   std::vector<std::string> names_;
   std::vector<std::string> hosts_;
-  std::shared_ptr<X509_crl_st> revoked_;
+  Lists revoked_;
 };
 
 }  // namespace conclave::tls

@@ -5,11 +5,16 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "conclave/base/utf8.h"
+
 namespace conclave::tls {
 
 std::string common_name(const x509_st& certificate) {
   const X509_NAME* subject = X509_get_subject_name(&certificate);
-  const int last = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  int last = -1;
+  for (int next = 0; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, last)) >= 0;) {
+    last = next;
+  }
   if (last < 0) return {};
   const ASN1_STRING* name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last));
   unsigned char* text = nullptr;
@@ -17,7 +22,7 @@ std::string common_name(const x509_st& certificate) {
   if (size < 0) return {};
   std::string result(reinterpret_cast<const char*>(text), static_cast<std::size_t>(size));
   OPENSSL_free(text);
-  return result;
+  return is_utf8(result) ? result : "";  // the name goes into log entries
 }
 
 std::string common_name(const std::string& pem) {

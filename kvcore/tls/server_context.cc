@@ -1,14 +1,13 @@
 #include "conclave/tls/server_context.h"
 
 #include <string>
-#include <vector>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
 #include "conclave/base/check.h"
-#include "conclave/tls/client_rules.h"
+#include "conclave/tls/client_check.h"
 
 namespace conclave::tls {
 namespace {
@@ -18,22 +17,8 @@ constexpr const char* kModernCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 constexpr unsigned char kProtocols[] = "\x02h2\x08http/1.1";  // the preferred one first
 constexpr unsigned char kSessions[] = "clients";
 
-struct FreeX509 {
-  void operator()(X509* certificate) const { X509_free(certificate); }
-};
-using OwnedX509 = std::unique_ptr<X509, FreeX509>;
-
-std::vector<OwnedX509> certificates_in(const std::string& pem) {
-  std::vector<OwnedX509> found;
-  BIO* text = BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()));
-  while (X509* next = PEM_read_bio_X509(text, nullptr, nullptr, nullptr)) found.emplace_back(next);
-  BIO_free(text);
-  ERR_clear_error();  // OpenSSL reports the end of the input as an error
-  return found;
-}
-
 bool use_certificate(SSL_CTX* context, const Pem& pem) {
-  const std::vector<OwnedX509> chain = certificates_in(pem.certificate);
+  const Chain chain = certificates_in(pem.certificate);
   if (chain.empty() || SSL_CTX_use_certificate(context, chain.front().get()) != 1) return false;
   for (std::size_t i = 1; i < chain.size(); ++i) {
     if (SSL_CTX_add1_chain_cert(context, chain[i].get()) != 1) return false;
@@ -46,36 +31,16 @@ bool use_certificate(SSL_CTX* context, const Pem& pem) {
   return used;
 }
 
-// Where a context keeps its rules. They are freed together with the context, which handshakes under
-// way may still use after it was replaced.
-int rules_slot() {
-  static const int slot = SSL_CTX_get_ex_new_index(
-      0, nullptr, nullptr, nullptr, [](void*, void* rules, CRYPTO_EX_DATA*, int, long, void*) {
-        delete static_cast<const ClientRules*>(rules);
-      });
-  return slot;
-}
-
-int check_client(int is_trusted, X509_STORE_CTX* chain) {
-  if (is_trusted != 1 || X509_STORE_CTX_get_error_depth(chain) != 0) return is_trusted;
-  const auto* ssl = static_cast<const SSL*>(
-      X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
-  const auto* rules =
-      static_cast<const ClientRules*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), rules_slot()));
-  const int fault = rules->fault_of(X509_STORE_CTX_get_current_cert(chain));
-  if (fault != X509_V_OK) X509_STORE_CTX_set_error(chain, fault);
-  return fault == X509_V_OK ? 1 : 0;
-}
-
 // A server that requires certificates also names the CAs that may sign them.
 bool require_client_certificates(SSL_CTX* context, const Pem& pem, const ClientRules& rules) {
-  X509_STORE* trusted = SSL_CTX_get_cert_store(context);
-  for (const OwnedX509& authority : certificates_in(pem.trusted_ca)) {
+  X509_STORE* trusted = SSL_CTX_get_cert_store(context);  // completes the server's own chain
+  for (const auto& authority : certificates_in(pem.trusted_ca)) {
     if (X509_STORE_add_cert(trusted, authority.get()) != 1) return false;
     if (SSL_CTX_add_client_CA(context, authority.get()) != 1) return false;
   }
-  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, check_client);
-  return SSL_CTX_set_ex_data(context, rules_slot(), new ClientRules(rules)) == 1;
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  check_clients(*context, rules);
+  return true;
 }
 
 // A client that uses ALPN must offer a protocol that this server supports.

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <ctime>
 #include <limits>
 #include <utility>
 
 #include <grpc/grpc.h>
+#include <openssl/x509.h>
 
 #include "conclave/tls/client_rules.h"
+#include "conclave/tls/common_name.h"
 
 namespace conclave::transport {
 namespace {
@@ -52,6 +55,16 @@ std::vector<std::pair<std::string, int>> common_arguments(const Options& options
 
 namespace grpc_tls = grpc::experimental;
 
+// A certificate without alternative names is for the host in its common name.
+bool is_for_target(const X509& certificate, const std::string& target) {
+  const Result<Url> url = parse_url("https://" + target);
+  const std::string& host = url ? url->host : target;
+  if (X509_get_ext_by_NID(&certificate, NID_subject_alt_name, -1) >= 0) {
+    return tls::is_for_host(certificate, host);
+  }
+  return tls::fits_dns_name(tls::common_name(certificate), host);
+}
+
 // Verifies the certificate of a dialled member. Links carry packets both ways, so the certificate
 // must pass the client rules as well as match the host.
 class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
@@ -59,42 +72,50 @@ class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
   explicit MemberVerifier(Result<tls::ClientRules> rules) : rules_(std::move(rules)) {}
 
   bool Verify(grpc_tls::TlsCustomVerificationCheckRequest* request,
-              std::function<void(grpc::Status)> later, grpc::Status* status) override {
-    const grpc::string_ref shown = request->peer_cert();
-    const std::string fault =
-        rules_ ? rules_->fault_of(std::string(shown.data(), shown.size())) : rules_.error().message;
-    if (fault.empty()) return host_.Verify(request, std::move(later), status);
-    *status = {grpc::StatusCode::UNAUTHENTICATED, "its certificate is refused: " + fault};
+              std::function<void(grpc::Status)>, grpc::Status* status) override {
+    const std::string fault = rules_ ? fault_of(*request) : rules_.error().message;
+    if (!fault.empty()) {
+      *status = {grpc::StatusCode::UNAUTHENTICATED, "certificate verify failed: " + fault};
+    }
     return true;  // decided
   }
-  void Cancel(grpc_tls::TlsCustomVerificationCheckRequest* request) override {
-    host_.Cancel(request);
-  }
+  void Cancel(grpc_tls::TlsCustomVerificationCheckRequest*) override {}
 
  private:
+  std::string fault_of(const grpc_tls::TlsCustomVerificationCheckRequest& request) const {
+    const auto text = [](grpc::string_ref ref) { return std::string(ref.begin(), ref.end()); };
+    const tls::Chain shown =
+        tls::certificates_in(text(request.peer_cert()) + text(request.peer_cert_full_chain()));
+    int fault = rules_->judge(shown, tls::Purpose::server, std::time(nullptr)).fault;
+    if (fault == X509_V_OK && !is_for_target(*shown.front(), text(request.target_name()))) {
+      fault = X509_V_ERR_HOSTNAME_MISMATCH;
+    }
+    return fault == X509_V_OK ? "" : X509_verify_cert_error_string(fault);
+  }
+
   const Result<tls::ClientRules> rules_;
-  grpc_tls::HostNameCertificateVerifier host_;
 };
 
 std::shared_ptr<grpc::ChannelCredentials> credentials_of(const tls::Files& files,
                                                          const tls::Pem& pem) {
   Result<tls::ClientRules> rules = tls::ClientRules::make(files, pem);
   const bool has_rules = !rules || rules->has_any();
-  if (!has_rules && !files.trusts_any) {
+  if (!has_rules && !files.trusts_any && pem.trusted_ca.empty()) {  // the system's CAs
     return grpc::SslCredentials({pem.trusted_ca, pem.private_key, pem.certificate});
   }
   grpc_tls::TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(std::make_shared<grpc_tls::StaticDataCertificateProvider>(
-      pem.trusted_ca,
-      std::vector<grpc_tls::IdentityKeyCertPair>{{pem.private_key, pem.certificate}}));
-  options.watch_identity_key_cert_pairs();
+  std::vector<grpc_tls::IdentityKeyCertPair> own;
+  if (!pem.certificate.empty()) own.push_back({pem.private_key, pem.certificate});
+  options.set_certificate_provider(
+      std::make_shared<grpc_tls::StaticDataCertificateProvider>(pem.trusted_ca, own));
+  if (!own.empty()) options.watch_identity_key_cert_pairs();
   options.set_check_call_host(false);
-  if (has_rules) {
+  options.set_verify_server_certs(false);  // the verifier decides, before anything is sent
+  if (has_rules || !files.trusts_any) {
     options.watch_root_certs();
     options.set_certificate_verifier(MemberVerifier::Create<MemberVerifier>(std::move(rules)));
   } else {  // members with self-signed certificates
     options.set_certificate_verifier(std::make_shared<grpc_tls::NoOpCertificateVerifier>());
-    options.set_verify_server_certs(false);
   }
   return grpc_tls::TlsCredentials(options);
 }

@@ -1,3 +1,3 @@
 conclave_test(tls_test
-  SOURCES cipher_suites_test.cc client_rules_test.cc
+  SOURCES chain_test.cc cipher_suites_test.cc client_rules_test.cc
   LINKS conclave_tls)

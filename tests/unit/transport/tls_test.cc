@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/certificate.h"
+#include "tests/support/issued_certificate.h"
 #include "tests/support/process.h"
 #include "tests/unit/transport/members.h"
 
@@ -131,6 +132,40 @@ TEST_F(TlsTest, AMemberMayDialWithAnotherCertificate) {
   dialling.client_certificate = files().certificate;
   dialling.client_private_key = files().private_key;
   EXPECT_TRUE(describes(a_.url(), dialling));
+}
+
+TEST_F(TlsTest, BothEndsDecideAboutChainsAsAtTheClientsPort) {
+  using test::issue;
+  const test::Issued root = issue({.common_names = {"root"}, .is_ca = true});
+  const test::Issued trusted = issue({{"trusted"}, &root, true});
+  const test::Issued below = issue({{"below"}, &trusted, true});
+  const test::Issued revoked = issue({{"revoked"}, &trusted, true});
+  int count = 0;
+  const auto signed_by = [&](const test::Issued& ca, const std::string& usage) {
+    const test::Issued own =
+        issue({.by = &ca,
+               .extensions = {{"subjectAltName", "IP:127.0.0.1"}, {"extendedKeyUsage", usage}}});
+    const std::string stem = directory_.path() / std::to_string(++count);
+    tls::Files made{stem + ".crt", stem + ".key", stem + ".ca", true, false, stem + ".crl"};
+    std::ofstream(made.certificate) << own.pem() << ca.pem();
+    std::ofstream(made.private_key) << own.key_pem();
+    std::ofstream(made.trusted_ca) << trusted.pem();
+    std::ofstream(made.revoked) << trusted.list_that_revokes(revoked);
+    return made;
+  };
+  const std::string any = "anyExtendedKeyUsage";
+  start(a_, signed_by(below, any));
+  EXPECT_TRUE(describes(a_.url(), signed_by(trusted, "clientAuth")));
+  EXPECT_TRUE(describes(a_.url(), signed_by(below, any)));
+  EXPECT_FALSE(describes(a_.url(), signed_by(below, "serverAuth")));
+  EXPECT_FALSE(describes(a_.url(), signed_by(root, any)));
+  EXPECT_FALSE(describes(a_.url(), signed_by(revoked, any)));
+  for (const tls::Files& wrong :
+       {signed_by(root, any), signed_by(revoked, any), signed_by(below, "clientAuth")}) {
+    Member dialled{3};
+    start(dialled, wrong);
+    EXPECT_FALSE(describes(dialled.url(), signed_by(below, any))) << wrong.certificate;
+  }
 }
 
 TEST_F(TlsTest, PlainConnectionsAreRefused) {
