@@ -16,7 +16,7 @@ current_etcd=3.7.4
 
 what=${1:-build}
 packages=(g++ cmake ninja-build ccache pkg-config libgrpc++-dev libprotobuf-dev protobuf-compiler
-  protobuf-compiler-grpc liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev
+  protobuf-compiler-grpc liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev libcpp-jwt-dev
   libboost-program-options-dev libspdlog-dev nlohmann-json3-dev libkainjow-mustache-dev libldns-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
 # Packages to unpack, each with the program that is wanted of it.
 peers=(etcd-server:bin/etcd etcd-client:bin/etcdctl)

@@ -7,9 +7,11 @@ conclave_room(server
 
 # Only the program conclaved needs this, not an embedded server: flags, log, and the service manager.
 conclave_room(server_flags
-  SOURCES auto_tls.cc config_file.cc flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc log.cc service_manager.cc
+  SOURCES auto_tls.cc config_file.cc flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
+          log.cc service_manager.cc
   DEPENDS base client front proxy tls transport
-  LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json)
+  LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json
+            cpp-jwt::cpp-jwt)
 target_compile_definitions(conclave_server_flags PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_optimize_lightly(conclave_server_flags)
 
