@@ -12,6 +12,7 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/api/token_text.h"
 #include "conclave/base/file.h"
 #include "conclave/client/endpoint.h"
 
@@ -327,7 +328,7 @@ class GrpcChannel final : public Channel {
   }
 
   static void add_token(grpc::ClientContext& context, std::string_view token) {
-    if (!token.empty()) context.AddMetadata("token", std::string(token));
+    if (!token.empty()) context.AddMetadata("token", std::string(api::sendable_token(token)));
   }
 
   Executor* executor_;

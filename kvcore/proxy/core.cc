@@ -25,6 +25,7 @@ constexpr Duration kSendingPatience = 5s;
 constexpr Duration kAnswerPatience = 10min;
 // How long a token is kept without use. Stores forget unused tokens after some minutes.
 constexpr Duration kBearerIdleMax = 60s;
+constexpr std::size_t kIdleBearersMax = 4096;
 constexpr Duration kWithoutStoreMax = 3s;
 
 template <class Type, class... Types>
@@ -310,19 +311,45 @@ void Core::log_in(const api::AuthenticateCall& call, Done done) {
     response->set_token(token);
     finish(id, outcome);
   };
-  const std::optional<std::string> known = memory_.logins.token_of(key);
-  if (known && was_used_lately(*known)) return waiter({}, *known);
-  if (!memory_.logins.wait(key, waiter)) return;
-  send(call, *bearer, [this, key](const Result<std::string>& reply, const CallStatus& last) {
-    etcdserverpb::AuthenticateResponse response;
-    if (!reply || !response.ParseFromString(*reply)) {
-      const Error error = reply ? Error{Errc::unavailable, "a malformed reply"} : reply.error();
-      return memory_.logins.end(key, relayed(error, last), {});
-    }
-    memory_.note(response.header());
-    bearer_of(response.token());  // marks the token as used
-    memory_.logins.end(key, {}, response.token());
-  });
+  if (memory_.logins.wait(key, *call.request, waiter)) log_in_at_store(key, *call.request);
+}
+
+void Core::log_in_at_store(const std::string& key,
+                           const etcdserverpb::AuthenticateRequest& request) {
+  send(
+      api::AuthenticateCall{{&request}}, *bearer_of(nullptr),
+      [this, key](const Result<std::string>& reply, const CallStatus& last) {
+        etcdserverpb::AuthenticateResponse response;
+        if (!reply || !response.ParseFromString(*reply)) {
+          const Error error = reply ? Error{Errc::unavailable, "a malformed reply"} : reply.error();
+          return end_login(key, relayed(error, last), {});
+        }
+        memory_.note(response.header());
+        choose_token(key, response.token());
+      });
+}
+
+// Prefers the token that other clients use already. That may have ended although the password is
+// right, for example if the user was deleted and added again, so it is tried first. The store
+// checks the token before the rights: a refusal for lack of those shows that it is valid.
+void Core::choose_token(const std::string& key, const std::string& fresh) {
+  const std::optional<std::string> shared = memory_.logins.token_of(key);
+  if (!shared || *shared == fresh || !was_used_lately(*shared)) return end_login(key, {}, fresh);
+  etcdserverpb::RangeRequest trial;
+  trial.set_key(std::string(1, '\0'));
+  trial.set_count_only(true);
+  send(api::RangeCall{{&trial}}, *bearer_of(*shared),
+       [this, key, fresh, shared = *shared](const Result<std::string>& reply,
+                                            const CallStatus& last) {
+         const bool is_valid =
+             reply || last.message == api::text_of(Refusal::permission_denied).text;
+         end_login(key, {}, is_valid ? shared : fresh);
+       });
+}
+
+void Core::end_login(const std::string& key, const Outcome& outcome, const std::string& token) {
+  if (!outcome.is_refused()) bearer_of(token);  // marks the token as used
+  if (const auto next = memory_.logins.end(key, outcome, token)) log_in_at_store(key, *next);
 }
 
 // The store's first piece, or its refusal, tells whether the client may read a snapshot.
@@ -383,12 +410,14 @@ void Core::renew(const api::LeaseKeepAliveCall& call, Done done) {
 void Core::tick() {
   const Instant now = lines_.executor.now();
   tick_timer_ = lines_.executor.run_at(now + 1s, [this] { tick(); });
-  std::erase_if(bearers_, [now](const auto& entry) {
+  // Anybody can make up tokens, each of which gets a bearer.
+  const Duration idle_max = bearers_.size() > kIdleBearersMax ? Duration() : kBearerIdleMax;
+  std::erase_if(bearers_, [now, idle_max](const auto& entry) {
     const std::shared_ptr<Bearer>& bearer = entry.second;
     // Check the caller too: other clients may still wait for a shared request after the client that
     // started it has left.
     const bool is_idle = bearer.use_count() == 1 && bearer->caller.is_idle();
-    return is_idle && now - bearer->last_used > kBearerIdleMax;
+    return is_idle && now - bearer->last_used > idle_max;
   });
   std::erase_if(snapshots_, [&](const auto& entry) {
     return !is_pending(entry.first) && now - entry.second.begun > kBearerIdleMax;

@@ -99,6 +99,9 @@ class Core {
   void wait(const ApiCall& call, Done done);
   void read(const api::RangeCall& call, Done done);
   void log_in(const api::AuthenticateCall& call, Done done);
+  void log_in_at_store(const std::string& key, const etcdserverpb::AuthenticateRequest& request);
+  void choose_token(const std::string& key, const std::string& fresh);
+  void end_login(const std::string& key, const api::Outcome& outcome, const std::string& token);
   void open_snapshot(const api::SnapshotRightCall& call, Done done);
   void renew(const api::LeaseKeepAliveCall& call, Done done);
   void tick();

@@ -34,20 +34,28 @@ std::optional<std::string> Logins::token_of(const std::string& key) const {
   return found == tokens_.end() ? std::nullopt : std::optional(found->second);
 }
 
-bool Logins::wait(const std::string& key, Waiter waiter) {
-  std::vector<Waiter>& waiters = waiters_[key];
-  waiters.push_back(std::move(waiter));
-  return waiters.size() == 1;
+bool Logins::wait(const std::string& key, const etcdserverpb::AuthenticateRequest& request,
+                  Waiter waiter) {
+  const auto [found, is_first] = waiters_.try_emplace(key);
+  Waiters& waiters = found->second;
+  if (!is_first && waiters.later.empty()) waiters.request = request;
+  (is_first ? waiters.asked : waiters.later).push_back(std::move(waiter));
+  return is_first;
 }
 
-void Logins::end(const std::string& key, const api::Outcome& outcome, const std::string& token) {
+std::optional<etcdserverpb::AuthenticateRequest> Logins::end(const std::string& key,
+                                                             const api::Outcome& outcome,
+                                                             const std::string& token) {
   if (!outcome.is_refused()) {
     if (tokens_.size() >= kTokensMax) tokens_.clear();
     tokens_[key] = token;
   }
-  const auto waiters = waiters_.extract(key);
-  if (waiters.empty()) return;
-  for (const Waiter& waiter : waiters.mapped()) waiter(outcome, token);
+  Waiters ended = std::move(waiters_.at(key));
+  waiters_.erase(key);
+  const bool has_next = !ended.later.empty();
+  if (has_next) waiters_[key].asked = std::move(ended.later);
+  for (const Waiter& waiter : ended.asked) waiter(outcome, token);
+  return has_next ? std::optional(std::move(ended.request)) : std::nullopt;
 }
 
 void Logins::forget(std::string_view token) {

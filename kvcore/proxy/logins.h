@@ -7,18 +7,18 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/api/auth.pb.h"
 #include "conclave/api/outcome.h"
 
 namespace conclave::proxy {
 
 // Gives clients that log in with the same name and password the same token, so that they share
-// watches, renewals and answers, and the store checks the password only once.
+// watches, renewals and answers.
 //
-// The store checks a token at each use. So a client may still get a token with a password that was
-// changed since, but the store then rejects the token. The proxy gives a token out until the store
-// rejects it, and only while it is in use, since the store may have forgotten an unused one.
+// Only the store knows whether a password is still right, so each client is answered by a login at
+// the store that began after its own. Those that come while one is under way share the next one.
 //
-// Only a digest of each password is kept, made with a secret of the process.
+// After a login only a digest of the password is kept, made with a secret of the process.
 //
 // Threads: the executor's tasks.
 class Logins {
@@ -31,18 +31,29 @@ class Logins {
   std::string key_of(std::string_view name, std::string_view password) const;
 
   std::optional<std::string> token_of(const std::string& key) const;
-  // Calls the waiter with the outcome that end() gets. True: it is the first one for this key, so
-  // the caller has to log in at the store.
-  bool wait(const std::string& key, Waiter waiter);
-  void end(const std::string& key, const api::Outcome& outcome, const std::string& token);
+  // Calls the waiter with the outcome of a login at the store. True: none is under way for this
+  // key, so the caller has to begin one.
+  bool wait(const std::string& key, const etcdserverpb::AuthenticateRequest& request,
+            Waiter waiter);
+  // Ends the login under way. If others have come meanwhile, returns their request, with which the
+  // caller has to begin the next one.
+  std::optional<etcdserverpb::AuthenticateRequest> end(const std::string& key,
+                                                       const api::Outcome& outcome,
+                                                       const std::string& token);
 
   void forget(std::string_view token);
   void clear() { tokens_.clear(); }
 
  private:
+  struct Waiters {
+    std::vector<Waiter> asked;  // for the login under way
+    std::vector<Waiter> later;
+    etcdserverpb::AuthenticateRequest request;  // while there are later ones
+  };
+
   const std::string secret_;
   std::map<std::string, std::string> tokens_;  // by key
-  std::map<std::string, std::vector<Waiter>> waiters_;
+  std::map<std::string, Waiters> waiters_;
 };
 
 }  // namespace conclave::proxy

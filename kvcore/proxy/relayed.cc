@@ -1,5 +1,6 @@
 #include "conclave/proxy/relayed.h"
 
+#include "conclave/base/utf8.h"
 #include "conclave/client/verdict.h"
 
 namespace conclave::proxy {
@@ -11,6 +12,13 @@ using client::Fate;
 
 constexpr std::string_view kUnknownOutcome =
     "etcdserver: request timed out, possibly due to connection lost";
+
+// A server may send any number, but the codes are indexes of tables here.
+api::StatusCode code_of(const CallStatus& status) {
+  const bool is_known =
+      status.code >= 0 && status.code <= static_cast<int>(api::StatusCode::unauthenticated);
+  return is_known ? static_cast<api::StatusCode>(status.code) : api::StatusCode::unknown;
+}
 
 std::optional<Refusal> refusal_of(std::string_view text) {
   for (int number = 0; number <= static_cast<int>(api::kLastRefusal); ++number) {
@@ -29,7 +37,7 @@ Outcome unknown_outcome(const std::string& text) {
 }  // namespace
 
 Outcome relayed(const Error& error, const CallStatus& last) {
-  const auto code = static_cast<api::StatusCode>(last.code);
+  const api::StatusCode code = code_of(last);
   std::optional<Refusal> refusal = refusal_of(last.message);
   if (refusal && api::text_of(*refusal).code != code) refusal.reset();
   // The lock and election services refuse with UNKNOWN. With any other text, this code does not
@@ -51,7 +59,7 @@ Outcome refusal_with(std::string_view text) {
 }
 
 std::string status_text(const CallStatus& status) {
-  return api::status_text(static_cast<api::StatusCode>(status.code), status.message);
+  return api::status_text(code_of(status), as_utf8(status.message));
 }
 
 }  // namespace conclave::proxy

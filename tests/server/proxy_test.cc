@@ -178,6 +178,57 @@ TEST_F(ProxyTest, RightsAreTheStores) {
   EXPECT_TRUE(next_event(*of_root));
 }
 
+TEST_F(ProxyTest, TheStoreDecidesAboutAnyTokenAndEachLogin) {
+  start();
+  start_proxy("http://" + endpoint());
+  const auto post = [this](const std::string& path, const std::string& body,
+                           const std::string& token = "") {
+    return run({"/usr/bin/env", "curl", "-sS", "-H", "Authorization: " + token, "-d", body,
+                "http://" + proxy_endpoint() + "/v3/" + path});
+  };
+  const auto at_store = [this](const std::vector<std::string>& arguments) {
+    std::vector<std::string> all{CONCLAVE_BIN_DIR "/conclave", "--endpoints", endpoint()};
+    all.insert(all.end(), arguments.begin(), arguments.end());
+    run(std::move(all));
+  };
+  const auto has = [](const std::string& text, const char* part) {
+    return text.find(part) != std::string::npos;
+  };
+  const std::string key = R"({"key":"YQ==","name":"YQ=="})";
+  EXPECT_PRED2(has, post("kv/range", key, "\xc3\xa9"), "revision") << "authentication is off";
+  at_store({"user", "add", "root:r"});
+  at_store({"user", "add", "ann:a"});
+  at_store({"user", "grant-role", "root", "root"});
+  at_store({"auth", "enable"});
+  for (const char* token : {"\xc3\xa9", "a\tb", "Bearer  a"}) {
+    for (const char* path : {"kv/range", "lock/lock", "maintenance/snapshot"}) {
+      EXPECT_PRED2(has, post(path, key, token), "invalid auth token") << path;
+    }
+  }
+  const std::string ann = R"({"name":"ann","password":"a"})";
+  EXPECT_PRED2(has, post("auth/authenticate", ann), "token");
+  at_store({"--user", "root:r", "user", "delete", "ann"});
+  EXPECT_PRED2(has, post("auth/authenticate", ann), "authentication failed");
+}
+
+TEST_F(ProxyTest, ALockCallThatEndsWithoutTheLockLeavesNoKey) {
+  start();
+  start_proxy("http://" + endpoint());
+  ASSERT_TRUE(connect().put("l/holder", ""));
+  const auto has_keys = [this](int count) {
+    return wait_until(
+        [&] { return metric(endpoint(), "etcd_debugging_mvcc_keys_total") == count; });
+  };
+  for (const bool proxy_stops : {false, true}) {
+    Process waiter({"/usr/bin/env", "curl", "--http2-prior-knowledge", "-d", R"({"name":"bA=="})",
+                    "http://" + proxy_endpoint() + "/v3/lock/lock"},
+                   dir_.path() / "waiter");
+    ASSERT_TRUE(has_keys(2));
+    (proxy_stops ? *proxy_ : waiter).kill(SIGTERM);
+    EXPECT_TRUE(has_keys(1));
+  }
+}
+
 TEST_F(ProxyTest, ABackupComesThroughIt) {
   start();
   start_proxy("http://" + endpoint());

@@ -242,78 +242,94 @@ TEST_F(CoreTest, AReadIsNoOlderThanATurn) {
   EXPECT_FALSE(is_cached(reads[3]));
 }
 
-TEST_F(CoreTest, OneLoginServesAllWithThePasswordUntilTheTokenIsRejected) {
-  Asked<api::AuthenticateCall> logins[5];
-  for (auto& login : logins) {
-    login.request.set_name("ann");
-    login.request.set_password("secret");
-  }
-  logins[3].request.set_password("wrong");
-  submit(logins[0]);
-  submit(logins[1]);
-  AuthenticateResponse response;
-  response.set_token("t1");
-  network_.take_call().answer(response);
-  executor_.run();
-  submit(logins[2]);
-  EXPECT_FALSE(network_.has_call());
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(logins[i].response.token(), "t1");
-  submit(logins[3]);
-  ASSERT_TRUE(network_.has_call()) << "only the store knows whether a password fits";
-  network_.take_call().answer(
-      {3, "etcdserver: authentication failed, invalid user ID or password", true});
-  executor_.run();
-  EXPECT_TRUE(logins[3].outcome && logins[3].outcome->is_refused());
-  Asked<api::PutCall> put;
-  put.credentials.token = "t1";
-  submit(put);
-  network_.take_call().answer({16, "etcdserver: invalid auth token", true});
-  executor_.run();
-  submit(logins[4]);
-  EXPECT_TRUE(network_.has_call());
-}
-
-TEST_F(CoreTest, ATokenThatMayBeDeadIsGivenToNobody) {
-  Asked<api::AuthenticateCall> logins[5];
-  const auto asks_store = [this](Asked<api::AuthenticateCall>& login, const std::string& token) {
-    submit(login);
-    const bool asks = network_.has_call();
+class ProxyLoginTest : public CoreTest {
+ protected:
+  void answer_login(const std::string& token) {
+    auto call = network_.take_call();
+    EXPECT_EQ(call.method, "/etcdserverpb.Auth/Authenticate");
     AuthenticateResponse response;
     response.set_token(token);
-    if (asks) network_.take_call().answer(response);
+    call.answer(response);
     executor_.run();
-    return asks;
-  };
-  const CallStatus rejected{16, "etcdserver: invalid auth token", true};
-  EXPECT_TRUE(asks_store(logins[0], "t1"));
+  }
+  // The token that a client gets if the store issues `fresh`, and answers a trial of an earlier
+  // token with `trial`.
+  std::string token_for(const std::string& fresh, const CallStatus& trial = {}) {
+    Asked<api::AuthenticateCall> login;
+    submit(login);
+    answer_login(fresh);
+    if (network_.has_call()) network_.take_call().answer(trial);
+    executor_.run();
+    EXPECT_TRUE(login.outcome && !login.outcome->is_refused());
+    return login.response.token();
+  }
+
+  const CallStatus rejected_{16, "etcdserver: invalid auth token", true};
+};
+
+TEST_F(ProxyLoginTest, ClientsShareATokenWhileTheStoreAcceptsIt) {
+  EXPECT_EQ(token_for("t1"), "t1");
+  EXPECT_EQ(token_for("t2"), "t1");
+  EXPECT_EQ(token_for("t3", {7, "etcdserver: permission denied", true}), "t1");
+  EXPECT_EQ(token_for("t4", rejected_), "t4");
+  EXPECT_EQ(token_for("t5", {3, "etcdserver: revision of auth store is old", true}), "t5");
+  Asked<api::PutCall> put;
+  put.credentials.token = "t5";
+  submit(put);
+  network_.take_call().answer(rejected_);
+  executor_.run();
+  EXPECT_EQ(token_for("t6"), "t6");
+}
+
+TEST_F(ProxyLoginTest, OnlyALoginThatBeganLaterAnswersAClient) {
+  Asked<api::AuthenticateCall> logins[3];
+  for (auto& login : logins) {
+    login.request.set_name("ann");
+    submit(login);
+  }
+  answer_login("t1");
+  EXPECT_EQ(logins[0].response.token(), "t1");
+  auto next = network_.take_call();
+  EXPECT_EQ(next.request, logins[1].request.SerializeAsString());
+  EXPECT_FALSE(network_.has_call()) << "the two others share one";
+  next.answer({3, "etcdserver: authentication failed, invalid user ID or password", true});
+  executor_.run();
+  for (const int i : {1, 2}) {
+    EXPECT_TRUE(logins[i].outcome && logins[i].outcome->is_refused()) << "ann was deleted";
+    EXPECT_EQ(logins[i].response.token(), "");
+  }
+}
+
+TEST_F(ProxyLoginTest, ATokenThatMayBeDeadIsGivenToNobody) {
+  EXPECT_EQ(token_for("t1"), "t1");
   Asked<api::LockCall> lock;
   lock.credentials.token = "t1";
   submit(lock);
-  network_.stream().close(rejected);
+  network_.stream().close(rejected_);
   executor_.run();
-  EXPECT_TRUE(asks_store(logins[1], "t2"));
+  EXPECT_EQ(token_for("t2"), "t2");
   Asked<api::SnapshotRightCall> snapshot;
   snapshot.credentials.token = "t2";
   submit(snapshot);
-  network_.stream().close(rejected);
+  network_.stream().close(rejected_);
   executor_.run();
-  EXPECT_TRUE(asks_store(logins[2], "t3"));
+  EXPECT_EQ(token_for("t3"), "t3");
   executor_.advance(50s);
-  EXPECT_FALSE(asks_store(logins[3], ""));
-  executor_.advance(20s);
-  EXPECT_TRUE(asks_store(logins[4], "t4")) << "nobody has used it for too long";
+  EXPECT_EQ(token_for("unused"), "t3");
+  executor_.advance(70s);
+  EXPECT_EQ(token_for("t4"), "t4") << "nobody has used it for too long";
 }
 
-TEST_F(CoreTest, ALoginWhoseClientHasLeftStillServesOthers) {
+TEST_F(ProxyLoginTest, ALoginWhoseClientHasLeftKeepsNobodyWaiting) {
   Asked<api::AuthenticateCall> left;
   Asked<api::AuthenticateCall> other;
   submit(left);
   core_->abandon(&left.response);
   executor_.advance(70s);
   submit(other);
-  AuthenticateResponse response;
-  response.set_token("t1");
-  network_.take_call().answer(response);
+  answer_login("t1");
+  answer_login("t2");
+  network_.take_call().answer(RangeResponse());
   executor_.run();
   ASSERT_TRUE(other.outcome);
   EXPECT_EQ(other.response.token(), "t1");

@@ -63,5 +63,9 @@ TEST(RelayedTest, ATextFindsItsCodeAgain) {
   expect(refusal_with("127.0.0.1:1: Socket closed"), StatusCode::unavailable, kLost);
 }
 
+TEST(RelayedTest, AnyStatusBecomesATextThatClientsCanRead) {
+  EXPECT_EQ(status_text({99, "\xff", true}), "rpc error: code = Unknown desc = \xef\xbf\xbd");
+}
+
 }  // namespace
 }  // namespace conclave::proxy
