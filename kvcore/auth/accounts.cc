@@ -129,7 +129,8 @@ Reply<void> Accounts::apply(const AuthRoleGrantPermissionRequest& request) {
   const auto same_key = std::ranges::equal_range(*role, given.key(), {}, &Permission::key);
   const auto same = std::ranges::find(same_key, given.range_end(), &Permission::range_end);
   if (same == same_key.end()) {
-    role->insert(same, given);
+    // Unknown fields would be stored, and sent to clients that may be unable to read them.
+    role->insert(same, given)->DiscardUnknownFields();
   } else {
     same->set_permtype(given.permtype());
   }

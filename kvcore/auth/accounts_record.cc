@@ -1,6 +1,8 @@
 // Encodes and decodes the record in which accounts are stored.
 #include <utility>
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include "conclave/auth/accounts.h"
 #include "conclave/auth/record.pb.h"
 
@@ -8,6 +10,8 @@ namespace conclave::auth {
 namespace {
 
 constexpr std::uint32_t kAccountsVersion = 1;
+// Release 0.1 stores the unknown fields of a permission, nested as deeply as a log entry allows.
+constexpr int kStoredNestingMax = 400;
 
 }  // namespace
 
@@ -39,9 +43,13 @@ std::string Accounts::encode() const {
 
 Result<void> Accounts::restore(std::string_view stored) {
   AccountsRecord record;
-  if (!record.ParseFromArray(stored.data(), static_cast<int>(stored.size()))) {
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(stored.data()),
+                                               static_cast<int>(stored.size()));
+  input.SetRecursionLimit(kStoredNestingMax);
+  if (!record.ParseFromCodedStream(&input) || !input.ConsumedEntireMessage()) {
     return Error{Errc::corrupt, "the stored users cannot be decoded"};
   }
+  record.DiscardUnknownFields();
   if (record.version() != kAccountsVersion) {
     return Error{Errc::refused, "the users are stored in version " +
                                     std::to_string(record.version()) +

@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <condition_variable>
 #include <cstring>
+#include <filesystem>
 #include <iterator>
 #include <mutex>
 #include <optional>
@@ -461,6 +462,12 @@ Result<void> Store::defragment() {
   MDB_envinfo info{};
   mdb_env_info(old->handle.get(), &info);
   const std::string file = directory_ + std::string(kNewFile);
+  // A copy that fills the disk would make the log's next write fail, which stops the member.
+  std::error_code unknown;
+  const std::uint64_t needed = size_in_use_bytes() / 16 * 17;
+  if (std::filesystem::space(directory_, unknown).available < needed) {
+    return Error{Errc::io, "the disk has no room for " + file};
+  }
   auto copy = std::make_shared<Environment>(old->lock, directory_);
   Result<void> made = old->copy_to(file);
   if (made) made = copy->open_copy(file, info.me_mapsize);

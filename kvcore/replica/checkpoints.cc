@@ -105,8 +105,23 @@ void Checkpoints::restart() {
   applied_in_batch_ = applied_in_committed_ = core_.state.applied_index();
 }
 
+// A commit that waits for a defragmentation is no sign of a bad disk, and does no harm while there
+// is room for more writes.
+std::uint64_t Checkpoints::awaited_batch() const {
+  const std::uint64_t bytes_max = core_.options.max_uncommitted_bytes;
+  const bool has_room = core_.state.store().uncommitted_bytes() < bytes_max / 2 &&
+                        core_.raft.log().payload_bytes() < bytes_max;
+  return batch_out_ && !(defragmentation_out_ && has_room) ? taken_count_ : 0;
+}
+
+void Checkpoints::expire(Instant now) {
+  shrinking_due_ = !paused_ && !defragmentation_out_ && !core_.draining &&
+                   shrinking_.is_due(size_bytes_, size_in_use_bytes_, now);
+}
+
 void Checkpoints::begin_defragmentation() {
-  if (defragmentations_.empty() || defragmentation_out_) return;
+  const bool shrinks = std::exchange(shrinking_due_, false) && !paused_;
+  if ((defragmentations_.empty() && !shrinks) || defragmentation_out_) return;
   core_.output.defragment = true;
   defragmentation_out_ = true;
 }

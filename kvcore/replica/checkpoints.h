@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "conclave/replica/core.h"
+#include "conclave/replica/file_shrinking.h"
 
 namespace conclave::replica {
 
@@ -27,6 +28,8 @@ class Checkpoints {
   // completes it.
   std::uint64_t number_of_current();
   std::uint64_t committed_count() const { return batch_out_ ? taken_count_ - 1 : taken_count_; }
+  // The number of the batch that the store should be committing now; 0: none.
+  std::uint64_t awaited_batch() const;
   // Whether everything applied is committed to the store.
   bool is_settled() const { return !batch_out_ && entry_count_ == 0; }
   bool has_all_taken() const {
@@ -50,7 +53,8 @@ class Checkpoints {
   void defragmented(bool done, std::uint64_t size_bytes, std::uint64_t size_in_use_bytes);
 
   std::size_t callers() const { return defragmentations_.size(); }
-  void expire(Instant) {}  // no deadline: a large file takes long to copy
+  // Callers have no deadline, since a large file takes long to copy. Asks for a copy that is due.
+  void expire(Instant now);
   void abandon(api::Refusal refusal);
 
  private:
@@ -73,6 +77,8 @@ class Checkpoints {
 
   std::vector<RequestId> defragmentations_;
   bool defragmentation_out_ = false;
+  FileShrinking shrinking_{core_.options.quota_bytes};
+  bool shrinking_due_ = false;
 };
 
 }  // namespace conclave::replica

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/planted_bugs.h"
+
 namespace conclave::replica {
 namespace {
 
@@ -97,16 +99,22 @@ void Elections::hand_over() {
   }
 }
 
-// A leader whose disk hangs applies and answers nothing, yet its heartbeats prevent an election. So
-// it hands over when one sync takes three election timeouts. It tolerates shorter delays, because
-// the next leader's disk may be just as slow.
-void Elections::hand_over_if_disk_hangs(std::uint64_t ready_number, Instant now) {
-  if (ready_number == 0 || ready_number != hanging_write_) {
-    hanging_write_ = ready_number;
-    hangs_since_ = now;
-    return;
-  }
-  if (now - hangs_since_ >= 3 * core_.options.election_timeout()) hand_over();
+Duration Elections::Wait::note(std::uint64_t oldest, Instant now) {
+  if (oldest == 0 || oldest != job) *this = {oldest, now};
+  return now - since;
+}
+
+// A leader whose log hangs applies and answers nothing, and one whose store hangs refuses all
+// writes once its memory is full. Yet its heartbeats prevent an election. So it hands over when one
+// sync or commit takes three election timeouts. It tolerates shorter delays, because the next
+// leader's disk may be just as slow. The wait for the store counts only while this member leads:
+// where all stores are slow, leaders would otherwise change at every tick, though they could serve.
+void Elections::hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number,
+                                        Instant now) {
+  if (!core_.leads() || CONCLAVE_PLANTED(hung_store_keeps_leader)) batch_number = 0;
+  const Duration longest =
+      std::max(for_log_.note(ready_number, now), for_store_.note(batch_number, now));
+  if (longest >= 3 * core_.options.election_timeout()) hand_over();
 }
 
 raft::NodeId Elections::best_successor() const {

@@ -44,8 +44,9 @@ class Elections {
   void hand_over();
   // Returns the reachable voter with the longest log that can take over; 0 if there is none.
   raft::NodeId best_successor() const;
-  // `ready_number`: the oldest write to the log that is not synced yet; 0: none.
-  void hand_over_if_disk_hangs(std::uint64_t ready_number, Instant now);
+  // `ready_number`: the oldest write to the log that is not synced yet; 0: none. `batch_number`:
+  // the batch that the store has yet to commit; 0: none.
+  void hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number, Instant now);
 
  private:
   Duration campaign_wait();
@@ -61,8 +62,15 @@ class Elections {
 
   std::set<raft::NodeId> leaving_;
 
-  std::uint64_t hanging_write_ = 0;  // the oldest unsynced one at the last tick
-  Instant hangs_since_{};
+  // A job of a disk, and since when it is the oldest unfinished one.
+  struct Wait {
+    Duration note(std::uint64_t oldest, Instant now);  // returns how long it has lasted
+
+    std::uint64_t job = 0;  // 0: none
+    Instant since{};
+  };
+  Wait for_log_;
+  Wait for_store_;
 };
 
 }  // namespace conclave::replica

@@ -9,6 +9,12 @@ namespace conclave::replica {
 
 using api::Refusal;
 
+namespace {
+
+constexpr std::size_t kPasswordBytesMax = 72;  // bcrypt takes no more into account
+
+}  // namespace
+
 std::optional<std::string> decode_password_hash(const std::string& text) {
   constexpr std::size_t kBcryptBytes = 60;
   std::optional<std::string> hash = from_base64(text);
@@ -25,7 +31,9 @@ void Passwords::check(RequestId id, const api::AuthenticateCall& call, Instant n
   const auth::Accounts& accounts = core_.state.accounts();
   const api::Reply<std::string> hash = accounts.password_hash(call.request->name());
   if (!hash) return core_.answer(id, hash.error());
-  if (hash->empty()) return core_.answer(id, Refusal::authentication_failed);
+  if (hash->empty() || call.request->password().size() > kPasswordBytesMax) {
+    return core_.answer(id, Refusal::authentication_failed);
+  }
   Proposal proposal;
   Caller& caller = *proposal.mutable_login()->mutable_caller();
   caller.set_user(call.request->name());
@@ -39,16 +47,25 @@ void Passwords::check(RequestId id, const api::AuthenticateCall& call, Instant n
 
 std::optional<Refusal> Passwords::hash(RequestId id, google::protobuf::Message* response,
                                        std::string password, Proposal proposal, Instant now) {
-  constexpr std::size_t kPasswordBytesMax = 72;  // bcrypt takes no more into account
   if (password.size() > kPasswordBytesMax) return Refusal::password_too_long;
   const Instant deadline = now + core_.options.request_timeout;
   return begin({id, response, std::move(proposal), deadline}, std::move(password), "");
 }
 
+// Logins under one name, which anybody can send, must not take the places of all other users.
+bool Passwords::has_room_for(const std::string& user) const {
+  if (under_way_.size() < kUnderWayMax) return true;
+  std::size_t own = 0;
+  for (const auto& [number, call] : under_way_) {
+    if (call.proposal.login().caller().user() == user && ++own >= kPlacesOfEach) return false;
+  }
+  return true;
+}
+
 std::optional<Refusal> Passwords::begin(UnderWay call, std::string password, std::string hash) {
-  if (under_way_.size() >= kUnderWayMax) return Refusal::too_many_requests;
-  const std::uint64_t number = next_number_++;
   const Caller& caller = call.proposal.login().caller();
+  if (!has_room_for(caller.user())) return Refusal::too_many_requests;
+  const std::uint64_t number = next_number_++;
   core_.output.password_jobs.push_back({number,
                                         std::move(password),
                                         std::move(hash),

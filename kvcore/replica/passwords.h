@@ -39,6 +39,8 @@ class Passwords {
  private:
   // More than this many cannot be hashed before their callers give up.
   static constexpr std::size_t kUnderWayMax = 1000;
+  // Beyond that, each user can still have this many under way.
+  static constexpr std::size_t kPlacesOfEach = 16;
 
   struct UnderWay {
     RequestId id;
@@ -47,6 +49,7 @@ class Passwords {
     Instant deadline;
   };
 
+  bool has_room_for(const std::string& user) const;
   std::optional<api::Refusal> begin(UnderWay call, std::string password, std::string hash);
   std::optional<api::Refusal> finish(UnderWay& call, std::optional<std::string> text, Instant now);
 

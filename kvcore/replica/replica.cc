@@ -162,7 +162,7 @@ void Replica::tick(Instant now) {
   leases_.tick(now);
   quota_.tick(now);
   proposals_.send_again(now);
-  elections_.hand_over_if_disk_hangs(outbox_.oldest_unsynced(), now);
+  elections_.hand_over_if_disk_hangs(outbox_.oldest_unsynced(), checkpoints_.awaited_batch(), now);
   corruption_.tick(now);
   compactions_.tick(now);
 }

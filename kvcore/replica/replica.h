@@ -169,6 +169,7 @@ class Replica {
     return has_leader() || elections_.awaits_first_leader(now);
   }
   std::uint64_t timed_out_writes() const { return proposals_.timed_out(); }
+  std::size_t pending_writes() const { return proposals_.callers(); }
   bool is_learner() const { return core_.raft.config().is_learner(core_.options.self.id); }
   // Whether this member has known no leader for so long that an election would be over. Its state
   // may then be arbitrarily old, and clients that need the newest state should ask another member.

@@ -5,6 +5,7 @@
 
 #include "conclave/api/version.h"
 #include "conclave/base/url.h"
+#include "conclave/base/utf8.h"
 #include "conclave/mvcc/validate.h"
 #include "conclave/replica/replica.h"
 
@@ -31,7 +32,7 @@ std::optional<Refusal> refusal_of(const api::Reply<void>& validated) {
 
 bool are_urls(const google::protobuf::RepeatedPtrField<std::string>& texts) {
   return !texts.empty() && std::ranges::all_of(texts, [](const std::string& text) {
-    return parse_url(text).has_value();
+    return parse_url(text).has_value() && std::ranges::none_of(text, is_ascii_control);
   });
 }
 
@@ -281,7 +282,9 @@ struct Replica::Submission {
     return std::nullopt;
   }
   std::optional<Refusal> propose(const auto& call, Proposal& proposal) {
-    if (state().accounts().enabled()) {
+    if (is_own_call(id) && call.credentials != nullptr && call.credentials->is_member) {
+      proposal.set_by_member(true);
+    } else if (state().accounts().enabled()) {
       if (auto refusal = name_caller(call.credentials, proposal)) return refusal;
     }
     return replica.proposals_.propose(id, call.response, proposal, now, deadline);
@@ -307,6 +310,8 @@ struct Replica::Submission {
                                     typename Call::Request* (Proposal::*request)()) {
     Proposal proposal;
     *(proposal.*request)() = *call.request;
+    // Members of release 0.1 would store a permission's unknown fields, and fail to read them.
+    if (concerns_accounts(proposal)) proposal.DiscardUnknownFields();
     return propose(call, proposal);
   }
   // For the frequent writes: the proposal borrows the request while it is encoded, which leaves

@@ -84,8 +84,10 @@ bool Turns::is_valid(const Contender& contender) const {
 }
 
 OwnCalls::Client Turns::client_of(const Contender& contender) const {
-  return {contender.is_awaited ? response_of(contender.call) : nullptr,
-          contender.credentials ? &*contender.credentials : nullptr};
+  // The key has to go even if its user has lost the right to it.
+  static const api::Credentials kMember{.is_member = true};
+  if (!contender.is_awaited) return {nullptr, &kMember};
+  return {response_of(contender.call), contender.credentials ? &*contender.credentials : nullptr};
 }
 
 void Turns::grant_lease(Number number, Contender& contender, Instant now) {
@@ -98,6 +100,7 @@ void Turns::grant_lease(Number number, Contender& contender, Instant now) {
     if (found == nullptr) return;
     if (refusal || !found->is_awaited) return end(number, refusal.value_or(Refusal::stopped));
     found->lease = response.id();
+    found->has_own_lease = true;
     send_entry(number, *found, later);
   };
   own_calls_.make<api::LeaseGrantCall>(client_of(contender), std::move(request), now, then, kNever);
@@ -122,10 +125,12 @@ void Turns::take_entry(Number number, std::optional<Refusal> refusal, const TxnR
   if (refusal == Refusal::timeout && contender->is_awaited) {
     return send_entry(number, *contender, now);
   }
+  if (refusal == Refusal::timeout) return due_.push_back(number);  // see finds_lost_entry()
   if (refusal) return end(number, *refusal);
   const Entered place = entered(response);
   contender->own.create_revision = place.create_revision;
   contender->revision = place.revision;
+  if (!contender->is_awaited && contender->made_key()) return leave(number, *contender, now);
   // A local read is enough: all contenders ahead came with earlier, already applied entries.
   look(number, *contender, now, /*serializable=*/true);
 }
@@ -143,9 +148,11 @@ void Turns::take_look(Number number, std::optional<Refusal> refusal, const TxnRe
   if (contender == nullptr) return;
   // The contender keeps its place in the queue, and looks again later.
   if (refusal && will_pass(*refusal)) return later_.push_back(number);
-  if (refusal) return end(number, *refusal);
+  if (refusal && std::exchange(contender->was_refused, true)) return end(number, *refusal);
+  if (refusal) return send_away(number, *contender, *refusal);
   if (!is_valid(*contender)) answer(*contender, Refusal::old_auth_revision);
   const auto& own = response.responses(0).response_range();
+  if (finds_lost_entry(*contender, own)) return due_.push_back(number);
   if (own.kvs_size() == 0 || own.kvs(0).create_revision() != contender->own.create_revision) {
     return end(number, Refusal::turn_lost);
   }
@@ -156,8 +163,27 @@ void Turns::take_look(Number number, std::optional<Refusal> refusal, const TxnRe
   if (ahead.kvs_size() > 0) contender->ahead = {ahead.kvs(0).key(), ahead.kvs(0).create_revision()};
   if (!contender->is_awaited) return leave(number, *contender, now);
   if (ahead.kvs_size() == 0) return take_turn(number, *contender, response.header());
-  if (core_.draining) return end(number, refusal_when_draining());
+  if (core_.draining) return send_away(number, *contender, refusal_when_draining());
   park(number, *contender);
+}
+
+// If the client has gone and the outcome of its entry is unknown, a key that was written only once
+// is taken for that entry's. It might be that of a later call, so it does not count as made by this
+// one: leave() then spares it if it has the turn.
+bool Turns::finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const {
+  if (contender.own.create_revision != 0 || own.kvs_size() == 0) return false;
+  if (own.kvs(0).version() != 1 && !contender.has_own_lease) return false;
+  contender.own.create_revision = own.kvs(0).create_revision();
+  contender.revision = own.kvs(0).mod_revision();
+  contender.is_in_doubt = true;
+  return true;
+}
+
+// Ends the call, and has the next proceed() remove its key.
+void Turns::send_away(Number number, Contender& contender, Refusal refusal) {
+  answer(contender, refusal);
+  unpark(number, contender);
+  due_.push_back(number);
 }
 
 // notify() will not report deletions that were applied since the read, so look for them first.
@@ -213,10 +239,13 @@ void Turns::store_replaced() {
 }
 
 void Turns::proceed(Instant now) {
+  if (core_.draining && !stops_at_) stops_at_ = now + 2 * core_.options.election_timeout();
   for (const Number number : std::exchange(due_, {})) {
     Contender* contender = find(number);
     if (contender == nullptr) continue;
-    if (!contender->is_awaited && !contender->ahead.key.empty()) {
+    if (!contender->is_awaited && now >= stops_at_.value_or(kNever)) {
+      end(number, Refusal::stopped);  // without a quorum, the member must still come to an end
+    } else if (!contender->is_awaited && (contender->made_key() || !contender->ahead.key.empty())) {
       leave(number, *contender, now);
     } else if (contender->is_awaited && CONCLAVE_PLANTED(turn_taken_unseen)) {
       etcdserverpb::ResponseHeader header;
@@ -230,15 +259,17 @@ void Turns::proceed(Instant now) {
 }
 
 void Turns::leave(Number number, Contender& contender, Instant now) {
-  const bool made_key = contender.revision == contender.own.create_revision;
+  const bool made_key = contender.made_key();
   const bool may_hold = !made_key && contender.ahead.key.empty();
   if (may_hold || CONCLAVE_PLANTED(turn_kept_by_nobody)) return end(number, Refusal::stopped);
   const auto then = [this, number, made_key](std::optional<Refusal> refusal,
                                              const TxnResponse& response, Instant) {
     Contender* found = find(number);
     if (found == nullptr) return;
-    if (refusal && will_pass(*refusal)) return later_.push_back(number);
-    // If the user has lost the right to remove the key, the key stays until its lease ends.
+    // While the alarm CORRUPT refuses all writes, the key's lease does not end either.
+    if (refusal && (will_pass(*refusal) || refusal == Refusal::corrupt)) {
+      return later_.push_back(number);
+    }
     if (refusal) return end(number, *refusal);
     if (response.succeeded() || made_key) return end(number, Refusal::stopped);
     found->ahead = {};
@@ -247,7 +278,7 @@ void Turns::leave(Number number, Contender& contender, Instant now) {
   own_calls_.make<api::TxnCall>(
       client_of(contender),
       leave_queue(contender.own.key, contender.revision, made_key ? Place() : contender.ahead), now,
-      then, kNever);
+      then, stops_at_.value_or(kNever));
 }
 
 void Turns::take_turn(Number number, Contender& contender,
@@ -297,8 +328,8 @@ void Turns::drain() {
     if (contender.is_parked) parked.push_back(number);
   }
   for (const Number number : parked) {
-    unpark(number, contenders_.at(number));
-    end(number, refusal_when_draining());
+    send_away(number, contenders_.at(number), refusal_when_draining());
+    if (CONCLAVE_PLANTED(turn_kept_at_stop)) contenders_.erase(number);
   }
 }
 

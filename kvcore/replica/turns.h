@@ -29,17 +29,18 @@ namespace conclave::replica {
 // next older key of the queue, once applied, makes the contender look around with a linearizable
 // read; the deletion of its own key ends the wait.
 //
-// When a client stops waiting, this member removes its key from the queue. But another call with
-// the same lease may share that key, for example after the client reconnected to another member. So
-// every call writes the key when it enters, and only the last writer removes it. If the key existed
-// before, that writer removes it only while another contender is ahead, since the other call may
-// have got the turn. A key that stays for this reason expires with its lease.
+// When a call ends without the turn, this member removes its key from the queue. But another call
+// with the same lease may share that key, for example after the client reconnected to another
+// member. So every call writes the key when it enters, and only the last writer removes it. If the
+// key existed before, that writer removes it only while another contender is ahead, since the other
+// call may have got the turn. A key that stays for this reason expires with its lease.
 //
 // The member authenticates a client once, on arrival, since a wait may outlast its token. Each
-// later step checks the user's current permissions.
+// later step checks the user's current permissions, except the removal of the key.
 //
-// A member that ends leaves the keys where they are: clients keep their place in the queue when
-// they call another member with the same lease.
+// A member that is told to stop removes the keys first. One that is killed, removed from the
+// cluster or without a quorum cannot: those keys stay until their leases end, and their clients
+// keep their places if they call another member with the same lease.
 class Turns {
  public:
   using Call = std::variant<api::LockCall, api::CampaignCall>;
@@ -58,7 +59,7 @@ class Turns {
   bool has_more() const { return !due_.empty(); }
   // The caller that has this response no longer waits.
   void give_up(const google::protobuf::Message* response);
-  // Refuses the parked calls, so that their clients ask another member.
+  // Refuses the parked calls, so that their clients ask another member, and removes their keys.
   void drain();
 
   // The contenders that are entering or leaving a queue, or looking at it. Parked ones do not
@@ -74,7 +75,7 @@ class Turns {
     RequestId caller = 0;
     Call call;  // its messages belong to the caller, and are gone once it is answered
     bool is_awaited = true;
-    std::optional<api::Credentials> credentials;  // also used to remove the key
+    std::optional<api::Credentials> credentials;
     std::optional<auth::Caller> user;             // if authentication was on when the call came
     std::string name;
     std::int64_t lease = 0;
@@ -82,6 +83,14 @@ class Turns {
     std::int64_t revision = 0;  // at which this call wrote the key
     Place ahead;                // the next older key, when this contender last looked
     bool is_parked = false;
+    bool has_own_lease = false;  // this member has granted the lease, so no other call uses it
+    bool was_refused = false;    // a look at the queue
+
+    bool is_in_doubt = false;  // whether it was this call that wrote the key
+
+    bool made_key() const {
+      return revision != 0 && (has_own_lease || (revision == own.create_revision && !is_in_doubt));
+    }
   };
 
   Contender* find(Number number);
@@ -95,6 +104,8 @@ class Turns {
   void look(Number number, Contender& contender, Instant now, bool serializable);
   void take_look(Number number, std::optional<api::Refusal> refusal,
                  const etcdserverpb::TxnResponse& response, Instant now);
+  bool finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const;
+  void send_away(Number number, Contender& contender, api::Refusal refusal);
   void leave(Number number, Contender& contender, Instant now);
   void park(Number number, Contender& contender);
   void unpark(Number number, Contender& contender);
@@ -116,6 +127,7 @@ class Turns {
   std::unordered_map<const google::protobuf::Message*, Number> by_response_;
   std::deque<std::pair<Instant, Number>> entries_;  // when a call that has not entered times out
   std::vector<Number> due_;                         // go on in the next proceed()
+  std::optional<Instant> stops_at_;  // of a member that drains: when it gives up the keys
   std::vector<Number> later_;                       // go on after the next tick
 };
 

@@ -121,6 +121,7 @@ void Cluster::heal() {
   for (auto& [id, node] : nodes_) {
     node->free_disk();
     node->set_disk_slowness(Duration(0));
+    node->hang_store(false);
     if (node->state() == SimNode::State::paused) node->resume();
     if (node->state() == SimNode::State::stopped) node->start();
   }

@@ -74,6 +74,9 @@ void Faults::strike(Fault fault) {
       node.set_disk_slowness(world.between(20ms, 1500ms));
       return world.after(world.between(500ms, 6s),
                          [&node] { node.set_disk_slowness(Duration(0)); });
+    case Fault::hung_store:
+      node.hang_store(true);
+      return world.after(world.between(1s, 10s), [&node] { node.hang_store(false); });
     case Fault::failed_sync:
       return node.fail_next_sync();
     case Fault::full_disk:

@@ -50,6 +50,7 @@ void SimNode::step() {
     // Ticks that were missed in a stall are not made up for.
     next_tick_ = std::max(next_tick_ + kTick, steady);
     replica_->tick(now);
+    check_hung_leader();
   }
   if (drain_) replica_->flush();
   const Result<void> processed = replica_->process(now);
@@ -169,7 +170,7 @@ void SimNode::end_process() {
   log_busy_ = false;
   store_job_.reset();
   exchange_.reset();
-  store_busy_ = false;
+  store_busy_ = store_job_hangs_ = false;
   defragmentation_ = false;
   held_jobs_.clear();
   replica_.reset();

@@ -84,6 +84,9 @@ class SimNode {
   // starts again after a while.
   void drain();
   bool drains() const { return drain_.has_value(); }
+  // Whether the process of this life has finished its drain so soon that it gave up nothing.
+  bool drained_quickly(std::uint64_t life) const { return quickly_drained_life_ == life; }
+  raft::Index installed_index() const { return durable_.installed; }
   // If its links break, too, messages that arrive meanwhile are lost; otherwise they wait.
   void pause(bool links_break = false);
   void resume();
@@ -98,6 +101,8 @@ class SimNode {
   void set_disk_slowness(Duration job_max) { slow_job_max_ = job_max; }
   // The log waits for a slow disk.
   bool writes_slowly() const { return log_busy_ && log_slow_; }
+  // Meanwhile no job of the store ends. Checked: a leader then begins to hand over.
+  void hang_store(bool hangs);
   void fail_next_sync();
   void fill_disk();
   void free_disk();
@@ -109,7 +114,7 @@ class SimNode {
   bool is_damaged() const { return damaged_ || repairing_ || wiped_; }
   // Nothing is wrong with the member.
   bool is_well() const {
-    return is_running() && !drain_ && !is_damaged() && !disk_trouble_ &&
+    return is_running() && !drain_ && !is_damaged() && !disk_trouble_ && !store_hangs_ &&
            slow_job_max_ == Duration(0);
   }
   bool wiped() const { return wiped_; }
@@ -233,6 +238,7 @@ class SimNode {
   void note_durable(const replica::Output::LogWrite& write);
   void begin_store_job();
   void finish_store_job();
+  void check_hung_leader();
   void cut_jobs_short();
   Duration job_time();
   void run_later(Duration delay, Event job);  // held while the process is paused
@@ -263,6 +269,8 @@ class SimNode {
   bool wiped_ = false;
   bool disk_trouble_ = false;  // the run has broken the disk on purpose
   Duration slow_job_max_{};
+  bool store_hangs_ = false;
+  std::optional<std::uint64_t> quickly_drained_life_;
   // The part of the log that is surely synced: the terms of its entries from index 0 on, and the
   // hard state.
   struct Durable {
@@ -301,6 +309,8 @@ class SimNode {
   std::shared_ptr<const mvcc::Batch> store_job_;
   std::optional<raft::LogPosition> exchange_;  // of the stores, to install a snapshot
   bool store_busy_ = false;
+  bool store_job_hangs_ = false;
+  int ticks_as_hung_leader_ = 0;
   bool defragmentation_ = false;
   std::vector<Event> held_jobs_;  // ended while the process was paused
 

@@ -118,7 +118,34 @@ void SimNode::begin_store_job() {
   run_later(job_time(), [this] { finish_store_job(); });
 }
 
+void SimNode::hang_store(bool hangs) {
+  store_hangs_ = hangs;
+  if (hangs || !std::exchange(store_job_hangs_, false)) return;
+  run_later(job_time(), [this] { finish_store_job(); });
+}
+
+// Counts the ticks at which this member keeps the leadership although its commit hangs, and another
+// member could take over. A commit may wait for a defragmentation for longer.
+void SimNode::check_hung_leader() {
+  const raft::Node& raft = replica_->raft();
+  if (!leads() || !store_job_hangs_ || store_job_ == nullptr || defragmentation_ ||
+      raft.transferring_to() != 0) {
+    ticks_as_hung_leader_ = 0;
+    return;
+  }
+  const bool has_successor = std::ranges::any_of(raft.progress(), [&](const auto& each) {
+    const SimNode* other = site_.find(each.first);
+    return other != nullptr && other->is_well() && raft.config().is_voter(each.first) &&
+           each.second.reachable && !each.second.voteless;
+  });
+  if (has_successor && ++ticks_as_hung_leader_ == 5 * kElectionTicks) {
+    site_.trace.violation("node ", id(), " keeps the leadership, and its store hangs");
+  }
+}
+
 void SimNode::finish_store_job() {
+  store_job_hangs_ = store_hangs_;
+  if (store_job_hangs_) return;
   store_busy_ = false;
   if (const auto batch = std::exchange(store_job_, nullptr)) {
     if (Result<void> committed = storage_->commit(*batch); !committed) {

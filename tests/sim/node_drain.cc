@@ -30,6 +30,9 @@ void SimNode::end_drained() {
   const bool in_time = replica_->idle() && replica_->settled();
   const DrainEnd end{id(), in_time, drain_->unknown, tickets_.size(),
                      site_.world.now() - drain_->began};
+  if (in_time && end.took < kTick * kElectionTicks && jumped_ == Duration(0)) {
+    quickly_drained_life_ = life_;
+  }
   replica_->abandon(api::Refusal::timeout);
   drain_->ends = true;
   carry_out(replica_->take_output());

@@ -58,6 +58,8 @@ std::string_view name_of(Fault fault) {
       return "defragmentation";
     case Fault::forgotten_vote:
       return "forgotten_vote";
+    case Fault::hung_store:
+      return "hung_store";
   }
   CONCLAVE_CHECK(false, "a fault without a name");
 }

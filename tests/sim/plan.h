@@ -35,8 +35,9 @@ enum class Fault : std::uint8_t {
   little_space,  // the quota is reached, and an operator raises alarms, too
   defragmentation,
   forgotten_vote,  // see forgotten_vote.h
+  hung_store,      // its commits do not end, while the log works
 };
-constexpr int kFaultKinds = 25;
+constexpr int kFaultKinds = 26;
 std::string_view name_of(Fault fault);
 
 // The plan of a seed. Each seed has its own selection of faults, few or many, since faults that are

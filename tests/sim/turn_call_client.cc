@@ -51,8 +51,14 @@ void TurnCallClient::lock() {
     request.set_name(kQueue);
     request.set_lease(lease_);
     give_up = node.call<v3lockpb::LockRequest, v3lockpb::LockResponse>(
-        std::move(request), [this, attempt](std::optional<api::Refusal> refusal,
-                                            const v3lockpb::LockResponse& response) {
+        std::move(request),
+        [this, attempt, &node, installed = node.installed_index()](
+            std::optional<api::Refusal> refusal, const v3lockpb::LockResponse& response) {
+          // After a repeated call or a snapshot the member may not know whose key it is.
+          if (refusal == api::Refusal::no_leader && node.drains() && attempt == attempt_ &&
+              calls_with_lease_ == 1 && installed == node.installed_index()) {
+            check_key_goes(node, node.lives(), replica::contender_key(kQueue, lease_));
+          }
           take(attempt, refusal, response);
         });
   }
@@ -100,6 +106,18 @@ void TurnCallClient::check_turn(const v3lockpb::LockResponse& response) const {
   if (head == response.key()) return;
   cluster_.trace().violation(response.key(), " got the lock at revision ", revision,
                              ", when the head was ", head);
+}
+
+void TurnCallClient::check_key_goes(const SimNode& node, std::uint64_t life,
+                                    const std::string& key) {
+  if (node.lives() == life) {
+    return cluster_.world().after(10ms,
+                                  [this, &node, life, key] { check_key_goes(node, life, key); });
+  }
+  const Ledger& ledger = cluster_.ledger();
+  if (node.drained_quickly(life) && !ledger.range(key, key + '\0', ledger.revision()).empty()) {
+    cluster_.trace().violation(key, " was sent away by node ", node.id(), ", and is still queued");
+  }
 }
 
 void TurnCallClient::heal() {

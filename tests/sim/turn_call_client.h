@@ -14,6 +14,7 @@ namespace conclave::sim {
 // Checked:
 // - Whoever is told that it has the lock is at the head of the queue at the revision of the answer.
 // - Who calls once does not lose its place while its lease lives.
+// - A member that is told to stop removes the keys of the calls that it sends away.
 // - Once all faults are healed, whoever waits at the head of the queue soon gets the lock.
 class TurnCallClient {
  public:
@@ -32,6 +33,7 @@ class TurnCallClient {
             const v3lockpb::LockResponse& response);
   std::string head_at(std::int64_t revision) const;
   void check_turn(const v3lockpb::LockResponse& response) const;
+  void check_key_goes(const SimNode& node, std::uint64_t life, const std::string& key);
   void check_wait();
   void unlock(const std::string& key);
 

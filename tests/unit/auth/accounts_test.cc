@@ -5,6 +5,8 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include "conclave/auth/record.pb.h"
+
 namespace conclave::auth {
 namespace {
 
@@ -127,6 +129,24 @@ TEST_F(AccountsTest, TheStoredFormHoldsEverything) {
   EXPECT_EQ(restored.password_hash("np").error(), Refusal::no_password_user);
   EXPECT_EQ(*restored.password_hash("ann"), "a");
   EXPECT_EQ(restored.restore("\xff").error().code, Errc::corrupt);
+}
+
+// As release 0.1 stores a permission whose unknown fields are nested as deeply as a request allows.
+TEST_F(AccountsTest, UnknownFieldsOfAPermissionAreReadButNotKept) {
+  AuthRoleGrantPermissionRequest grant =
+      parse<AuthRoleGrantPermissionRequest>("name: 'dev' perm { permType: WRITE key: 'a' }");
+  authpb::Permission& permission = *grant.mutable_perm();
+  auto* group = authpb::Permission::GetReflection()->MutableUnknownFields(&permission);
+  for (int depth = 0; depth < 299; ++depth) group = group->AddGroup(15);
+  EXPECT_EQ(change<AuthRoleAddRequest>("name: 'dev'"), std::nullopt);
+  ASSERT_TRUE(accounts_.apply(grant));
+  AccountsRecord record;
+  ASSERT_TRUE(record.ParseFromString(accounts_.encode()));
+  EXPECT_EQ(record.roles(0).permissions(0).ShortDebugString(), "permType: WRITE key: \"a\"");
+  *record.mutable_roles(0)->mutable_permissions(0) = permission;
+  Accounts restored;
+  ASSERT_TRUE(restored.restore(record.SerializeAsString()));
+  EXPECT_EQ(restored.encode(), accounts_.encode());
 }
 
 }  // namespace

@@ -4,6 +4,6 @@ conclave_test(replica_test
           hash_checks_test.cc leader_loss_test.cc leader_time_test.cc lease_keeper_test.cc lease_test.cc lease_walks_test.cc
           log_release_test.cc membership_test.cc peer_message_test.cc power_cut_test.cc read_round_test.cc read_walks_test.cc
           repair_test.cc replica_test.cc revision_times_test.cc snapshot_test.cc state_machine_test.cc
-          turns_test.cc
+          turns_test.cc file_shrinking_test.cc
   LINKS conclave_test_member
   LABELS core)

@@ -198,6 +198,38 @@ TEST_F(MemberAccountsTest, AMemberThatDidNotKnowBetterChangesNoMembers) {
   EXPECT_TRUE(add_learner(2));
 }
 
+// Members of release 0.1 apply the same entries.
+TEST_F(MemberAccountsTest, NoUnknownFieldGetsIntoTheLog) {
+  EXPECT_FALSE((ask<AuthRoleAddRequest, AuthRoleAddResponse>("name: 'dev'")));
+  AuthRoleGrantPermissionRequest grant;
+  grant.set_name("dev");
+  ASSERT_TRUE(grant.mutable_perm()->ParseFromString("\x12\x01k\x7a\x07unknown"));
+  EXPECT_TRUE((member_->call<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>(grant)
+                   ->acknowledged()));
+  const raft::Log& log = member_->replica().raft().log();
+  EXPECT_EQ(log.at(log.last_index()).payload.find("unknown"), std::string::npos);
+}
+
+TEST_F(MemberAccountsTest, NoControlCharacterGetsIntoAMembersUrl) {
+  for (const std::string url : {"http://a\\nb:1", "http://a\\000b:1", "http://a:1\\r"}) {
+    EXPECT_EQ((ask<MemberAddRequest, MemberAddResponse>("peerURLs: '" + url + "'")),
+              Refusal::member_urls_invalid);
+  }
+}
+
+TEST_F(MemberAccountsTest, ManyLoginsOfOneUserLeaveRoomForOthers) {
+  EXPECT_FALSE((ask<AuthUserAddRequest, AuthUserAddResponse>("name: 'ann' password: 'a'")));
+  enable();
+  AuthenticateRequest wrong;
+  wrong.set_name("ann");
+  std::shared_ptr<test::Ticket<AuthenticateRequest, AuthenticateResponse>> last;
+  for (int i = 0; i < 1001; ++i) {
+    last = member_->submit<AuthenticateRequest, AuthenticateResponse>(wrong);
+  }
+  EXPECT_EQ(log_in("secret"), std::nullopt);
+  EXPECT_EQ(last->refusal, Refusal::too_many_requests);
+}
+
 TEST_F(MemberAccountsTest, ASnapshotHoldsTheUsers) {
   enable();
   const SnapshotState snapshot = member_->state().snapshot_state(11);

@@ -23,6 +23,11 @@ class LeaderLossTest : public OneOfThreeTest {
         const auto* content = std::get_if<raft::Message>(&message.content);
         if (content != nullptr) said.push_back(*content);
       }
+      if (output.batch != nullptr) batch_ = output.batch;
+      if (!store_hangs_ && batch_ != nullptr) {
+        EXPECT_TRUE(storage_.commit(*std::exchange(batch_, nullptr)));
+        replica_->batch_committed(0, 0);
+      }
       writes = !output.log_writes.empty() && !disk_hangs_;
       if (disk_hangs_) continue;
       for (const auto& write : output.log_writes) replica_->log_persisted(write.ready_number);
@@ -72,6 +77,8 @@ class LeaderLossTest : public OneOfThreeTest {
 
   Instant now_ = kStart;
   bool disk_hangs_ = false;
+  bool store_hangs_ = false;
+  std::shared_ptr<const mvcc::Batch> batch_;
   etcdserverpb::PutRequest request_;
   etcdserverpb::PutResponse response_;
 };
@@ -122,6 +129,29 @@ TEST_F(LeaderLossTest, ALeaderWhoseDiskHangsHandsLeadershipOver) {
   acknowledge_all();
   EXPECT_FALSE(hands_over_within(29)) << "it may yet be done";
   EXPECT_TRUE(hands_over_within(4));
+}
+
+TEST_F(LeaderLossTest, ALeaderWhoseStoreHangsHandsLeadershipOver) {
+  lead();
+  EXPECT_FALSE(hands_over_within(50));
+  store_hangs_ = true;
+  request_.set_key("k");
+  put();
+  acknowledge_all();
+  EXPECT_FALSE(hands_over_within(29)) << "it may yet be done";
+  EXPECT_TRUE(hands_over_within(8));
+}
+
+TEST_F(LeaderLossTest, ADefragmentationIsNoHang) {
+  lead();
+  EXPECT_FALSE(hands_over_within(10));
+  store_hangs_ = true;
+  const etcdserverpb::DefragmentRequest request;
+  etcdserverpb::DefragmentResponse response;
+  replica_->submit(6, api::DefragmentCall{{&request, &response}}, now_);
+  request_.set_key("k");
+  put();
+  EXPECT_FALSE(hands_over_within(100));
 }
 
 TEST_F(LeaderLossTest, AMemberIsCutOffOnceAnElectionWouldBeOver) {

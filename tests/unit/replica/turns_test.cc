@@ -249,14 +249,61 @@ TEST_F(TurnsTest, WhoHasLostThePasswordGetsNoTurnAndLeavesNoKey) {
   EXPECT_EQ(keys_in_queue(), 1);
 }
 
-TEST_F(TurnsTest, AMemberThatStopsSendsThemAwayAndKeepsTheirPlaces) {
+TEST_F(TurnsTest, AMemberThatStopsSendsThemAwayAndRemovesTheirKeys) {
   ASSERT_TRUE(lock(5)->acknowledged());
   const LockTicket waiting = lock(6);
+  const LockTicket without_lease = lock(0);
+  member_->hold_log(true);
+  const LockTicket entering = lock(7);
   member_->replica().drain();
   ASSERT_TRUE(member_->step());
-  EXPECT_EQ(waiting->refusal, Refusal::stopped);
+  EXPECT_FALSE(member_->replica().idle());
+  member_->hold_log(false);
+  ASSERT_TRUE(member_->step());
+  for (const LockTicket& each : {waiting, without_lease, entering}) {
+    EXPECT_EQ(each->refusal, Refusal::stopped);
+  }
   EXPECT_TRUE(member_->replica().idle());
+  EXPECT_EQ(keys_in_queue(), 1);
+}
+
+TEST_F(TurnsTest, AMemberThatCannotRemoveTheKeysStillStops) {
+  ASSERT_TRUE(lock(5)->acknowledged());
+  const LockTicket waiting = lock(6);
+  member_->hold_log(true);
+  member_->replica().drain();
+  ASSERT_TRUE(member_->advance(std::chrono::seconds(3)));
+  EXPECT_TRUE(member_->replica().idle());
+}
+
+TEST_F(TurnsTest, WhoHasLostTheRightLeavesNoKey) {
+  ASSERT_TRUE(lock(5)->acknowledged());
+  const LockTicket refused = lock(6);
+  const LockTicket given_up = lock(7);
+  enable_authentication();
+  give_up(given_up);
   EXPECT_EQ(keys_in_queue(), 2);
+  unlock("a/5");
+  EXPECT_EQ(refused->refusal, Refusal::user_name_empty);
+  ASSERT_TRUE(member_->step());
+  EXPECT_EQ(keys_in_queue(), 0);
+}
+
+TEST_F(TurnsTest, AKeyThatAnAlarmHasKeptGoesAfterIt) {
+  const auto alarm = [this](etcdserverpb::AlarmRequest::AlarmAction action) {
+    etcdserverpb::AlarmRequest request;
+    request.set_action(action);
+    request.set_alarm(etcdserverpb::CORRUPT);
+    member_->call<etcdserverpb::AlarmRequest, etcdserverpb::AlarmResponse>(request);
+    ASSERT_TRUE(member_->advance(std::chrono::seconds(1)));
+  };
+  ASSERT_TRUE(lock(5)->acknowledged());
+  const LockTicket waiting = lock(6);
+  alarm(etcdserverpb::AlarmRequest::ACTIVATE);
+  give_up(waiting);
+  EXPECT_EQ(keys_in_queue(), 2);
+  alarm(etcdserverpb::AlarmRequest::DEACTIVATE);
+  EXPECT_EQ(keys_in_queue(), 1);
 }
 
 TEST_F(TurnsTest, AnElectionHasOneLeaderWhoCanSpeak) {
