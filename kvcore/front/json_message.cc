@@ -7,6 +7,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/utf8.h"
 #include "conclave/front/grpc_call.h"
 
 namespace conclave::front {
@@ -51,7 +52,7 @@ Result<std::string> json_of_message(std::string_view message,
 std::string quoted_json(std::string_view text) {
   constexpr std::string_view kHex = "0123456789abcdef";
   std::string quoted = "\"";
-  for (const char character : text) {
+  for (const char character : as_utf8(text)) {
     const auto byte = static_cast<unsigned char>(character);
     if (byte == '"' || byte == '\\') {
       quoted += {'\\', character};

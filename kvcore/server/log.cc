@@ -13,6 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/base/utf8.h"
+
 namespace conclave::server {
 namespace {
 
@@ -50,7 +52,7 @@ std::string json_string(std::string_view text) {
 }
 
 bool needs_quotes(std::string_view value) {
-  if (value.empty()) return true;
+  if (value.empty() || !is_utf8(value)) return true;
   for (const char c : value) {
     if (static_cast<unsigned char>(c) <= ' ' || c == '"' || c == '=' || c == '\\' || c == '\x7f') {
       return true;
@@ -96,7 +98,11 @@ int priority_of(LogLevel level) {
 }
 
 std::string console_text(std::string_view message, Log::Fields fields) {
-  std::string text(message);
+  // A message may hold what another member has sent, which must not begin a line of its own.
+  std::string text;
+  for (const char c : as_utf8(message)) {
+    text += is_ascii_control(c) ? fmt::format("\\x{:02x}", static_cast<int>(c)) : std::string(1, c);
+  }
   for (const LogField& field : fields) {
     text += fmt::format(" {}={}", field.key,
                         needs_quotes(field.value) ? json_string(field.value) : field.value);

@@ -6,6 +6,7 @@
 #include "conclave/replica/cluster_start.h"
 #include "conclave/server/core_thread.h"
 #include "conclave/server/identity.h"
+#include "conclave/server/member_texts.h"
 
 namespace conclave::server {
 namespace {
@@ -287,6 +288,7 @@ transport::Options link_options(const NodeOptions& options, const Identity& iden
 }  // namespace
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_failure) {
+  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
   DataDirectory directory(options.data_dir);
   if (Result<void> made = directory.make(); !made) return made.error();
   Random random(options.seed != 0 ? options.seed : drawn_from_system());

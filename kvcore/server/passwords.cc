@@ -1,6 +1,7 @@
 #include "conclave/server/passwords.h"
 
 #include <array>
+#include <charconv>
 #include <memory>
 #include <string_view>
 
@@ -51,6 +52,15 @@ std::optional<std::string> hash_password(const std::string& password, int cost) 
   return hash.empty() ? std::nullopt : std::optional(hash);
 }
 
+int bcrypt_cost_of(std::string_view hash) {
+  constexpr std::size_t kCostAt = 4;  // "$2b$10$…"
+  constexpr int kHighestCost = 31;
+  if (!hash.starts_with("$2") || hash.size() < kCostAt + 2) return 0;
+  int cost = 0;
+  std::from_chars(hash.data() + kCostAt, hash.data() + kCostAt + 2, cost);
+  return cost > 0 && cost <= kHighestCost ? cost : 0;
+}
+
 PasswordChecker::PasswordChecker() : secret_(random_bytes(32)) {}
 
 std::string PasswordChecker::digest_of(const std::string& password) const {
@@ -60,13 +70,23 @@ std::string PasswordChecker::digest_of(const std::string& password) const {
   return digest.end();
 }
 
+bool PasswordChecker::was_accepted(const std::string& digest, const std::string& hash) const {
+  const std::lock_guard guard(mutex_);
+  const auto accepted = accepted_.find(hash);
+  return accepted != accepted_.end() && equal(accepted->second, digest);
+}
+
+bool PasswordChecker::knows(const std::string& password, const std::string& hash) const {
+  return is_hashable(password) && was_accepted(digest_of(password), hash);
+}
+
 bool PasswordChecker::fits(const std::string& password, const std::string& hash) {
   constexpr std::size_t kAcceptedMax = 10000;
   if (!is_hashable(password)) return false;
   const std::string digest = digest_of(password);
-  const auto accepted = accepted_.find(hash);
-  if (accepted != accepted_.end() && equal(accepted->second, digest)) return true;
+  if (was_accepted(digest, hash)) return true;
   if (hash.empty() || !equal(hashed(password, hash), hash)) return false;
+  const std::lock_guard guard(mutex_);
   if (accepted_.size() >= kAcceptedMax) accepted_.clear();
   accepted_.insert_or_assign(hash, digest);
   return true;

@@ -10,6 +10,7 @@
 #include "conclave/replica/snapshot.h"
 #include "conclave/server/data_directory.h"
 #include "conclave/server/identity.h"
+#include "conclave/server/member_texts.h"
 #include "conclave/server/snapshot_seal.h"
 #include "conclave/wal/log.h"
 
@@ -124,6 +125,7 @@ Result<SnapshotSummary> inspect_snapshot(const std::string& file) {
 
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
                                          std::int64_t revision_bump) {
+  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
   const DataDirectory directory(options.data_dir);
   std::error_code error;
   const bool was_there = fs::exists(options.data_dir, error);

@@ -78,5 +78,11 @@ TEST(Log, SaysThatAFileCannotBeOpened) {
   EXPECT_NE(log.error().message.find("/proc/nonexistent"), std::string::npos);
 }
 
+TEST(LogLine, StaysOneLineOfTextWhateverTheBytes) {
+  EXPECT_EQ(format_log_line(LogFormat::console, "T", LogLevel::warn, "a\nT error \x1b[2J\xff",
+                            {{"name", "\xff"}}),
+            "T warn  a\\x0aT error \\x1b[2J\xef\xbf\xbd name=\"\xef\xbf\xbd\"");
+}
+
 }  // namespace
 }  // namespace conclave::server
