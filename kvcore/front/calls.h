@@ -46,6 +46,7 @@ class OpenCall : public boost::intrusive::list_base_hook<
 struct CallLimits {
   std::size_t message_bytes_max = 2 << 20;
   Clock::duration watch_response_cost{};  // see Pacer
+  bool times_calls = false;
 };
 
 // The open calls of a front, and the objects that all of them use.

@@ -143,7 +143,7 @@ Result<std::unique_ptr<Front>> Front::open(const FrontOptions& options) {
 Result<void> Front::serve(RequestHandler& handler, Driven* driven) {
   Parts& parts = *parts_;
   const CallLimits limits{parts.options.max_request_bytes + api::kWireOverheadBytes,
-                          kWatchResponseCost};
+                          kWatchResponseCost, parts.options.times_calls};
   parts.calls = std::make_shared<Calls>(handler, parts.loop.mailbox(), parts.loop.timers(), limits);
   parts.connections =
       std::make_unique<Connections>(parts.loop, parts.calls, parts.options.max_connections);

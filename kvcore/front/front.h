@@ -25,6 +25,7 @@ struct FrontOptions {
   tls::Files tls{};
   // A client without a token acts as the user whom its certificate names.
   bool certificates_name_users = false;
+  bool times_calls = false;  // /metrics shows how long calls take
   std::uint64_t max_request_bytes = 1572864;
   std::uint32_t max_concurrent_streams = UINT32_MAX;  // per connection
   std::uint64_t max_connections = UINT64_MAX;         // further ones are closed at once

@@ -3,9 +3,9 @@
 namespace conclave::front {
 
 void FrontCounts::write_metrics(MetricsText& text) const {
-  text.counter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients.",
+  text.counter("conclave_connections_received_bytes_total", "Bytes received from clients.",
                static_cast<double>(received_bytes));
-  text.counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.",
+  text.counter("conclave_connections_sent_bytes_total", "Bytes sent to clients.",
                static_cast<double>(sent_bytes));
   text.counter("etcd_server_health_success",
                "Requests for /health that were answered with success.",

@@ -106,6 +106,7 @@ void GrpcCall::on_close() {
 
 void GrpcCall::count(api::StatusCode code) {
   ++counts_->handled.at(static_cast<std::size_t>(code));
+  if (calls_->limits.times_calls) counts_->handling.add(Clock::now() - begun_);
 }
 
 void GrpcCall::read_on() {
@@ -119,6 +120,7 @@ void GrpcCall::take_messages() {
     const auto message = deframer_.next();
     if (!message) break;
     ++counts_->received;
+    counts_->received_bytes += message->bytes.size();
     message->is_compressed ? take_compressed(message->bytes) : on_message(message->bytes);
   }
   if (is_held_back_ && !is_ended_) return;
@@ -151,6 +153,7 @@ void GrpcCall::take_compressed(std::string_view message) {
 void GrpcCall::reply(std::string frame) {
   if (is_ended_) return;
   ++counts_->sent;
+  counts_->sent_bytes += frame.size() - kFrameHeadBytes;
   if (!std::exchange(has_replied_, true)) respond({kStatus, kContentType});
   send(std::move(frame));
 }
@@ -158,6 +161,7 @@ void GrpcCall::reply(std::string frame) {
 void GrpcCall::reply(std::string frame_and_part, std::shared_ptr<const std::string> rest) {
   if (is_ended_) return;
   ++counts_->sent;
+  counts_->sent_bytes += frame_and_part.size() + (rest ? rest->size() : 0) - kFrameHeadBytes;
   if (!std::exchange(has_replied_, true)) respond({kStatus, kContentType});
   send(std::move(frame_and_part), std::move(rest));
 }

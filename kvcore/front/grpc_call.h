@@ -93,6 +93,7 @@ class GrpcCall : public Exchange, public OpenCall, public std::enable_shared_fro
   bool has_replied_ = false;
   bool is_ended_ = false;
   MethodCounts* counts_;
+  const Time begun_ = calls_->timers.now();
 };
 
 }  // namespace conclave::front

@@ -117,7 +117,8 @@ GrpcRoutes::Version& GrpcRoutes::version_of(const Fields& head) {
   constexpr std::size_t kNameMax = 20;
   std::string_view name = head.find("client-api-version");
   if (name.empty()) name = "unknown";
-  if (name.size() > kNameMax) name = "other";
+  const auto is_odd = [](char each) { return each < ' ' || each > '~'; };
+  if (name.size() > kNameMax || std::ranges::any_of(name, is_odd)) name = "other";
   const auto find = [&] { return std::ranges::find(versions_, name, &Version::name); };
   auto found = find();
   if (found == versions_.end() && versions_.size() >= kVersionsMax) {
@@ -151,7 +152,7 @@ std::shared_ptr<Exchange> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
       calls, head, GrpcStatus{api::StatusCode::unimplemented, unknown_method(path)});
 }
 
-void GrpcRoutes::write_metrics(MetricsText& text) const {
+void GrpcRoutes::write_metrics(MetricsText& text, bool with_times) const {
   struct Method {
     MethodName name;
     std::string_view type;
@@ -184,6 +185,24 @@ void GrpcRoutes::write_metrics(MetricsText& text) const {
                static_cast<double>(method.counts->handled[code]));
     }
   }
+  if (with_times) {
+    text.begin("grpc_server_handling_seconds", "histogram", "How long calls took.");
+    for (const Method& method : methods) {
+      text.add({{"grpc_method", method.name.name},
+                {"grpc_service", method.name.service},
+                {"grpc_type", method.type}},
+               method.counts->handling);
+    }
+  }
+  const auto sum = [&](auto count) {
+    std::uint64_t all = 0;
+    for (const Method& method : methods) all += method.counts->*count;
+    return static_cast<double>(all);
+  };
+  text.counter("etcd_network_client_grpc_received_bytes_total", "Bytes of clients' requests.",
+               sum(&MethodCounts::received_bytes));
+  text.counter("etcd_network_client_grpc_sent_bytes_total", "Bytes of the responses to them.",
+               sum(&MethodCounts::sent_bytes));
   write_versions(text);
 }
 

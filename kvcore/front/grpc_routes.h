@@ -28,7 +28,7 @@ class GrpcRoutes {
   std::shared_ptr<Exchange> open(const std::shared_ptr<Calls>& calls, const Fields& head,
                                  std::string_view path);
 
-  void write_metrics(MetricsText& text) const;
+  void write_metrics(MetricsText& text, bool with_times) const;
 
  private:
   struct Route {

@@ -22,6 +22,8 @@ void write_status(const etcdserverpb::StatusResponse& status, MetricsText& text)
   text.add({{"server_version", api::kApiVersion}}, 1);
   text.begin("etcd_cluster_version", "gauge", "Always 1; the label is the cluster's version.");
   text.add({{"cluster_version", api::kApiVersion.substr(0, api::kApiVersion.rfind('.'))}}, 1);
+  // Without an answer there are no values: zeros would mislead alerts that look at the growth.
+  if (status.dbsize() == 0 && status.dbsizequota() == 0) return;
   text.gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store.",
              static_cast<double>(status.dbsize()));
   text.gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Part of the store that holds data.",
@@ -83,7 +85,7 @@ void MetricsPage::on_end() {
                                   const etcdserverpb::StatusResponse& status) {
         MetricsText text;
         write_status(status, text);
-        self->routes_.write_metrics(text);
+        self->routes_.write_metrics(text, self->calls_->limits.times_calls);
         self->calls_->counts.write_metrics(text);
         self->calls_->handler.collect_metrics([self,
                                                own = text.take()](const std::string& handlers) {

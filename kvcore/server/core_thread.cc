@@ -260,7 +260,7 @@ void CoreThread::note_leader(Instant now) {
   const raft::NodeId leader = replica_->raft().leader();
   if (leader == 0 && looked_for_leader_ != Instant()) without_leader_ += now - looked_for_leader_;
   looked_for_leader_ = now;
-  if (leader != 0 && std::exchange(last_leader_, leader) != leader) ++leader_changes_;
+  if (std::exchange(last_leader_, leader) != leader && leader != 0) ++leader_changes_;
 }
 
 // Reports the alarm NOSPACE to the operator, since it makes the server refuse puts.

@@ -45,7 +45,7 @@ void CoreThread::collect_metrics(std::function<void(std::string)> done) {
   const bool posted = post([this, done] {
     MetricsText text;
     write_metrics(*replica_, text);
-    text.gauge("etcd_server_proposals_pending", "Requests that are not answered yet.",
+    text.gauge("conclave_requests_pending", "Requests that are not answered yet.",
                static_cast<double>(unanswered_));
     text.counter("etcd_server_leader_changes_seen_total", "Leaders that this member has followed.",
                  static_cast<double>(leader_changes_));

@@ -48,6 +48,7 @@ constexpr Flag kClientPortFlags[] = {
     {"listen-client-http-urls", "URLS", "",
      "where HTTP clients are served; --listen-client-urls then serve gRPC alone"},
     {"listen-metrics-urls", "URLS", "", "further URLs, only for /metrics and /health"},
+    {"metrics", "LEVEL", "basic", "extensive: /metrics also shows how long calls take"},
     {"enable-grpc-gateway", "BOOL", "true", "serve the API in JSON, below /v3/"},
     {"cors", "ORIGINS", "*", "web sites whose pages may use the JSON API; * is all"},
     {"host-whitelist", "HOSTS", "*",
@@ -110,7 +111,8 @@ constexpr Flag kSecurityFlags[] = {
      "the user whose name is the common name in it"},
     {"auth-token", "KIND", "simple",
      "tokens that users get when they log in: simple, or jwt,sign-method=METHOD,priv-key=FILE,"
-     "pub-key=FILE,ttl=TIME with METHOD as RS256, ES256 or HS256 (then priv-key is the secret)"},
+     "pub-key=FILE,ttl=TIME with METHOD as RS256, ES256 or HS256 (then priv-key is the secret); "
+     "with aud=NAME, tokens that name this audience are accepted, too"},
     {"auth-token-ttl", "N", "300", "seconds after which a simple token ends if it is not used"},
     {"bcrypt-cost", "N", "10",
      "how long it takes to check a password: each step more, from 4 to 31, doubles it"},
@@ -190,7 +192,6 @@ constexpr IdleFlag kIdleFlags[] = {
     {"warning-apply-duration", false, "slow requests are not logged", kAnything},
     {"warning-unary-request-duration", false, "slow requests are not logged", kAnything},
 
-    {"metrics", false, "there is one set of metrics", kAnything},
     {"enable-pprof", true, "no profiles are served; use perf", kAnything},
     {"enable-v2", true, kNoV2, kAnything},
     {"enable-v2v3", false, kNoV2, kAnything},

@@ -87,6 +87,7 @@ std::vector<Url> listen_urls(FlagReader& values, const char* name) {
 void read_client_port(FlagReader& values, front::FrontOptions& front) {
   front.http_urls = listen_urls(values, "listen-client-http-urls");
   front.metrics_urls = listen_urls(values, "listen-metrics-urls");
+  front.times_calls = values.text("metrics") == "extensive";
   front.access.has_api = values.boolean("enable-grpc-gateway");
   front.access.origins = split_list(values.text("cors"));
   front.access.hosts = split_list(values.text("host-whitelist"));

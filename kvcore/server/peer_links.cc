@@ -100,6 +100,11 @@ void PeerLinks::write_metrics(MetricsText& text) const {
   for (const auto& [id, traffic] : peers) {
     text.add({{"From", hex(id)}}, static_cast<double>(traffic->received_bytes));
   }
+  text.begin("etcd_network_peer_sent_failures_total", "counter",
+             "Messages that could not be sent to other members.");
+  for (const auto& [id, traffic] : peers) {
+    text.add({{"To", hex(id)}}, static_cast<double>(traffic->send_failures));
+  }
   text.begin("etcd_network_peer_round_trip_time_seconds", "histogram",
              "Round-trip times to other members.");
   for (const auto& [id, traffic] : peers) text.add({{"To", hex(id)}}, traffic->round_trips);

@@ -77,6 +77,8 @@ void write_metrics(const replica::Replica& replica, MetricsText& text) {
                static_cast<double>(replica.state().applied_index()));
   text.counter("etcd_server_proposals_failed_total", "Writes that timed out.",
                static_cast<double>(replica.timed_out_writes()));
+  text.gauge("etcd_server_proposals_pending", "Writes that wait to be applied.",
+             static_cast<double>(replica.pending_writes()));
   write_state(replica.state(), text);
   text.gauge("etcd_debugging_mvcc_watcher_total", "Watchers of all streams.",
              static_cast<double>(replica.watches().watcher_count()));

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/transport/counted_snapshot.h"
 #include "conclave/transport/incoming_link.h"
 
 namespace conclave::transport {
@@ -24,7 +25,7 @@ void IncomingSnapshot::on_called(bool ok) {
   if (const auto refusal = check_caller(context_, reception_, hello_)) return fail(*refusal);
   auto sink = reception_.events.snapshot_begins(hello_.from);
   if (sink == nullptr) return fail(refusal_status({"no snapshot is wanted now"}));
-  sink_.begin(std::move(sink));
+  sink_.begin(counted(std::move(sink), reception_.traffic_with(hello_.from.member)));
   read();
 }
 

@@ -14,6 +14,7 @@
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/transport/channels.h"
+#include "conclave/transport/counted_snapshot.h"
 #include "conclave/transport/describe.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/incoming_link.h"
@@ -101,6 +102,10 @@ Result<void> Links::Parts::listen() {
                     .offers = *offers,
                     .link_opened = [this](IncomingLink& link) { link_opened(link); },
                     .link_broken = [this](const IncomingLink& link) { link_broken(link); }});
+  reception->traffic_with = [this](MemberId id) {
+    const std::shared_ptr<PeerLinks> peer = find(id);
+    return peer != nullptr ? peer->traffic() : nullptr;
+  };
   builder.RegisterService(&reception->service);
   server = builder.BuildAndStart();
   if (server == nullptr) return listener->build_error();
@@ -257,6 +262,7 @@ void Links::send(MemberId to, Lane lane, std::string packet) {
 void Links::send_snapshot(MemberId to, std::unique_ptr<SnapshotSource> source,
                           std::function<void(Result<void>)> done) {
   const std::shared_ptr<PeerLinks> peer = parts_->find(to);
+  if (peer != nullptr) source = counted(std::move(source), peer->traffic());
   if (const auto writer = peer == nullptr ? nullptr : peer->writer_if_undialable()) {
     const std::uint64_t number = parts_->offers->offer(to, std::move(source), std::move(done));
     if (number != 0) writer->offer_snapshot(number);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/transport/counted_snapshot.h"
 #include "conclave/transport/incoming_link.h"
 #include "conclave/transport/snapshot_fetch.h"
 
@@ -62,6 +63,7 @@ void PeerLinks::send(Lane lane, std::string packet) {
   const std::shared_ptr<LinkWriter> writer = newest(lane);
   const std::size_t bytes = packet.size();
   if (bytes > shared_.options.packet_bytes_max || writer == nullptr || !writer->send(packet)) {
+    ++traffic_->send_failures;
     return note_loss();
   }
   traffic_->sent_bytes += bytes;
@@ -173,7 +175,7 @@ void PeerLinks::fetch_snapshot(const Identity& from, std::uint64_t number) {
       std::make_shared<SnapshotFetch>(shared_.loop, shared_.disk, connect(),
                                       Hello{.from = shared_.options.self, .to = id_}, number);
   fetch_ = fetch;
-  fetch->start(shared_.events.snapshot_begins(from));
+  fetch->start(counted(shared_.events.snapshot_begins(from), traffic_));
 }
 
 void PeerLinks::lane_not_opened(const std::string& reason) {

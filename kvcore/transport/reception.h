@@ -24,6 +24,7 @@ struct Reception {
 
   std::function<void(IncomingLink&)> link_opened;
   std::function<void(const IncomingLink&)> link_broken;
+  std::function<std::shared_ptr<PeerTraffic>(MemberId)> traffic_with{};  // null for a stranger
 
   PeerService::AsyncService service{};
 };

@@ -1,7 +1,7 @@
 # conclaved as a process: what its user sees, with etcdctl and with our client.
 conclave_test(conclaved_test
   SOURCES certificates_test.cc crash_test.cc descriptors_test.cc etcd_settings_test.cc etcdctl_test.cc
-          full_disk_test.cc http_test.cc proxy_test.cc refusals_test.cc sync_order_test.cc
+          full_disk_test.cc http_test.cc metrics_test.cc proxy_test.cc refusals_test.cc sync_order_test.cc
   LINKS conclave_client
   LABELS processes
   TIMEOUT 300)
