@@ -6,13 +6,13 @@
 #include <memory>
 #include <utility>
 
-#include <jwt/algorithm.hpp>
 #include <openssl/err.h>
 #include <openssl/rsa.h>
 
 #include "conclave/base/base64.h"
 #include "conclave/base/file.h"
 #include "conclave/server/flag_values.h"
+#include "conclave/server/jwt_library.h"
 
 namespace conclave::server {
 
@@ -63,7 +63,7 @@ std::string public_pem_of(const EVP_PKEY& key) {
 template <const EVP_MD* (*kDigest)()>
 struct FurtherSign {
   static jwt::sign_result_t sign(jwt::string_view pem, jwt::string_view text) {
-    const SigningKey key = key_in({pem.data(), pem.size()}, /*is_private=*/true);
+    const SigningKey key = key_of<PEM_read_bio_PrivateKey>(pem);
     const Context context = begun(EVP_DigestSignInit, key.get());
     auto size = static_cast<std::size_t>(EVP_PKEY_get_size(key.get()));
     std::string signature(size, '\0');
@@ -77,7 +77,7 @@ struct FurtherSign {
 
   static jwt::verify_result_t verify(jwt::string_view pem, jwt::string_view text,
                                      jwt::string_view encoded) {
-    const SigningKey key = key_in({pem.data(), pem.size()}, /*is_private=*/false);
+    const SigningKey key = key_of<PEM_read_bio_PUBKEY>(pem);
     const Context context = begun(EVP_DigestVerifyInit, key.get());
     const std::string signature = jwt::base64_uri_decode(encoded.data(), encoded.size());
     return {
@@ -89,6 +89,11 @@ struct FurtherSign {
  private:
   using Context = std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)>;
 
+  template <auto kDecode>
+  static SigningKey key_of(jwt::string_view pem) {
+    const KeyText text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
+    return {jwt::remembered_key<kDecode>(text.get()), &EVP_PKEY_free};
+  }
   static const unsigned char* bytes_of(jwt::string_view text) {
     return reinterpret_cast<const unsigned char*>(text.data());
   }
