@@ -52,10 +52,9 @@ TEST(GivenFlags, TheFlagWinsOverOurVariableAndThatOverEtcds) {
 }
 
 TEST(GivenFlags, EtcdFlagsWithoutEffectAreAcceptedAndLogged) {
-  const GivenFlags given =
-      gather({"--snapshot-count=5000", "--snapshot-count=6000", "--enable-pprof=false", "--logger",
-              "zap", "--backend-batch-limit=5"},
-             {{"ETCD_ENABLE_V2", "true"}});
+  const GivenFlags given = gather({"--snapshot-count=5000", "--snapshot-count=6000",
+                                   "--enable-pprof=false", "--logger", "zap", "--retry-interval=5"},
+                                  {{"ETCD_ENABLE_V2", "true"}});
   EXPECT_TRUE(given.values.empty());
   ASSERT_EQ(given.notices.size(), 4U) << "one each, and none for what is off";
   EXPECT_EQ(given.notices[0].find("ETCD_ENABLE_V2 changes nothing here: "), 0U);
