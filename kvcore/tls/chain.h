@@ -28,8 +28,7 @@ struct ChainVerdict {
 // for the path decides otherwise than etcd: it wants a root at the end, gives up after the first
 // path, and has further rules for key usages and key identifiers.
 //
-// Unlike etcd, it accepts sound algorithms that Go lacks, such as Ed448, and enforces constraints
-// on subjects.
+// Unlike etcd, it accepts sound algorithms that Go lacks, and enforces constraints on subjects.
 ChainVerdict verify_chain(const Chain& shown, const Chain& trusted, Purpose purpose,
                           std::time_t now);
 
