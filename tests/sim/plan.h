@@ -38,8 +38,9 @@ enum class Fault : std::uint8_t {
   defragmentation,
   forgotten_vote,  // see forgotten_vote.h
   lost_parts,      // the log or the store of a member is gone, or both
+  hung_store,      // its commits do not end, while the log works
 };
-constexpr int kFaultKinds = 26;
+constexpr int kFaultKinds = 27;
 std::string_view name_of(Fault fault);
 
 // The plan of a seed. Each seed has its own selection of faults, few or many, since faults that are
