@@ -102,7 +102,11 @@ struct PlantedBugs {
   bool compaction_forgotten = false;        // forgets the compacted revision in a restart
   bool compare_sees_older = false;          // compares against an older state than the current one
   bool own_changes_unseen = false;          // a transaction's ranges do not see its own writes
-  bool large_answer_ends_txn = false;  // a response that is too large stops a transaction halfway
+  bool later_changes_seen = false;          // a transaction's ranges see the writes after them
+  bool half_entry_visible = false;          // readers see an entry that is only partly applied
+  bool half_entry_committed = false;        // a batch holds a part of an entry
+  bool failed_response_is_refusal = false;  // a write whose response failed seems not to be done
+  bool copies_are_free = false;             // the quota ignores what ignore_value copies
 };
 
 inline PlantedBugs planted_bugs;

@@ -79,13 +79,23 @@ api::Reply<Revoked> Lessor::revoke(std::int64_t id) {
 std::vector<Revoked> Lessor::expire(std::span<const std::int64_t> ids, std::int64_t now_ms) {
   std::vector<Revoked> expired;
   for (const std::int64_t id : ids) {
-    const auto it = leases_.find(id);
-    if (it == leases_.end()) continue;
-    if (it->second.expiry_ms <= now_ms || CONCLAVE_PLANTED(expiry_not_checked_again)) {
-      expired.push_back(remove(it));
-    }
+    if (is_due(id, now_ms)) expired.push_back(remove(leases_.find(id)));
   }
   return expired;
+}
+
+bool Lessor::is_due(std::int64_t id, std::int64_t now_ms) const {
+  const auto it = leases_.find(id);
+  if (it == leases_.end()) return false;
+  return it->second.expiry_ms <= now_ms || CONCLAVE_PLANTED(expiry_not_checked_again);
+}
+
+std::optional<std::string> Lessor::take_key(std::int64_t id) {
+  const auto it = leases_.find(id);
+  if (it == leases_.end() || it->second.keys.empty()) return std::nullopt;
+  Keys& keys = it->second.keys;
+  locks_.detached(id, *keys.begin());
+  return std::move(keys.extract(keys.begin()).value());
 }
 
 void Lessor::attach(std::int64_t id, std::string_view key) {

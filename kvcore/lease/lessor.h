@@ -82,6 +82,12 @@ class Lessor {
   // ones. Returns the ended leases in the order of `ids`.
   std::vector<Revoked> expire(std::span<const std::int64_t> ids, std::int64_t now_ms);
 
+  // Whether expire() would end the lease.
+  bool is_due(std::int64_t id, std::int64_t now_ms) const;
+  // Detaches and returns the lowest key of the lease; nothing if it has none or does not exist. So
+  // a lease with many keys can be emptied in steps before it is ended.
+  std::optional<std::string> take_key(std::int64_t id);
+
   // Both do nothing if the lease does not exist, or if the key is already attached or detached.
   void attach(std::int64_t id, std::string_view key);
   void detach(std::int64_t id, std::string_view key);

@@ -51,17 +51,6 @@ void append_event(const mvccpb::Event& event, const mvccpb::KeyValue* previous,
   encoded.ends.push_back(encoded.bytes.size());
 }
 
-void append_event(const RevisionEvents& events, std::size_t i, bool with_previous,
-                  const Store& store, EncodedEvents& encoded) {
-  const mvccpb::Event& event = events.events[i];
-  // A key that this revision creates has no previous value, even if the same revision deleted it
-  // just before.
-  const bool creates = event.kv().create_revision() == event.kv().mod_revision();
-  std::optional<mvccpb::KeyValue> previous;
-  if (with_previous && !creates) previous = store.value_before(event.kv().key(), events.revision);
-  append_event(event, previous ? &*previous : nullptr, encoded);
-}
-
 // Whether the revision and its encoded copy together fit into the memory that the hub counts for
 // the revision. They may not, since previous values can be far longer than the events.
 bool may_keep(const RevisionEvents& events, const EncodedEvents& encoded) {
@@ -75,7 +64,7 @@ SharedEncoding encode_all(const RevisionEvents& events, bool with_previous, cons
   if (kept || events.byte_count > kKeptBytesMax) return kept;
   auto encoded = std::make_shared<EncodedEvents>();
   for (std::size_t i = 0; i < events.events.size(); ++i) {
-    append_event(events, i, with_previous, store, *encoded);
+    encode_event(events.events[i], with_previous, store, *encoded);
     if (encoded->bytes.size() > 2 * kKeptBytesMax) return nullptr;
   }
   if (may_keep(events, *encoded)) kept = encoded;
@@ -83,6 +72,17 @@ SharedEncoding encode_all(const RevisionEvents& events, bool with_previous, cons
 }
 
 }  // namespace
+
+void encode_event(const mvccpb::Event& event, bool with_previous, const Store& store,
+                  EncodedEvents& encoded) {
+  // A key that this revision creates has no previous value, even if the same revision deleted it
+  // just before.
+  const mvccpb::KeyValue& kv = event.kv();
+  const bool creates = kv.create_revision() == kv.mod_revision();
+  std::optional<mvccpb::KeyValue> previous;
+  if (with_previous && !creates) previous = store.value_before(kv.key(), kv.mod_revision());
+  append_event(event, previous ? &*previous : nullptr, encoded);
+}
 
 SharedEncoding encode_events(const WatchPiece& piece, const WatchSpec& spec, const Store& store,
                              std::uint64_t bytes_max) {
@@ -100,7 +100,7 @@ SharedEncoding encode_events(const WatchPiece& piece, const WatchSpec& spec, con
       selected->bytes.append(all->bytes, begin, all->ends[i] - begin);
       selected->ends.push_back(selected->bytes.size());
     } else {
-      append_event(events, i, spec.prev_kv, store, *selected);
+      encode_event(events.events[i], spec.prev_kv, store, *selected);
     }
     if (selected->bytes.size() > bytes_max) break;
   }

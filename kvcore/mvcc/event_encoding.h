@@ -6,6 +6,10 @@
 
 namespace conclave::mvcc {
 
+// Appends one event of a WatchResponse; if asked for, with prev_kv as far as the store has it.
+void encode_event(const mvccpb::Event& event, bool with_previous, const Store& store,
+                  EncodedEvents& encoded);
+
 // Encodes the piece's events for a WatchResponse, with prev_kv if the watcher asked for it and the
 // store still has it (so call this soon after take()). Each event is encoded once, however many
 // watchers get it, unless its revision is too large to keep the encoded copy.

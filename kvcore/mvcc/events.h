@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,28 @@ struct EncodedEvents {
 
 using SharedEncoding = std::shared_ptr<const EncodedEvents>;
 
+// The lowest and the highest of some keys.
+struct KeyBounds {
+  std::string first;
+  std::string last;
+
+  void include(const std::string& key) {
+    if (key < first) first = key;
+    if (key > last) last = key;
+  }
+};
+
+// The most events that one request or one read keeps in memory as objects.
+struct HeldEventsMax {
+  std::size_t count = 4096;
+  std::uint64_t bytes = 4 << 20;
+
+  // A single event is always held, however long it is.
+  bool admits(std::size_t event_count, std::uint64_t byte_count) const {
+    return event_count <= 1 || (event_count <= count && byte_count <= bytes);
+  }
+};
+
 // All changes of one revision, ordered by sub revision. Immutable, and shared by every watcher that
 // gets it.
 //
@@ -27,6 +50,15 @@ struct RevisionEvents {
   std::int64_t revision = 0;
   std::vector<mvccpb::Event> events;
   std::uint64_t byte_count = 0;  // roughly, for bounds
+  // Set if the events were too many (HeldEventsMax). Then `events` is empty, and they have to be
+  // read from the store. If a request makes several revisions, this stands for the later ones, too.
+  // Store::events_from() does not find the bounds, and leaves them empty.
+  std::optional<KeyBounds> unheld;
+  // Only of changes that were just made; they include the events that are not held.
+  std::uint64_t put_count = 0;
+  std::uint64_t delete_count = 0;
+
+  bool is_held() const { return !unheld; }
 
   // The encoded forms, which encode_events() keeps for the next watcher. Use them on the store's
   // thread only.

@@ -116,10 +116,7 @@ api::Reply<bool> HashWalk::step(WalkBudget& budget) {
   }
   if (!stopped_ && !store_->failure_) {
     const std::optional<RecordKey> key = parse_record_key(from);
-    store_->overlay_.visit(key ? key->revision.main : 0,
-                           [&](std::string_view each, std::string_view value) {
-                             return each < from || visit(each, value);
-                           });
+    store_->overlay_.visit(key ? key->revision : Revision{}, visit);
   }
   if (store_->failure_) return api::Refusal::corrupt;
   if (stopped_) return false;

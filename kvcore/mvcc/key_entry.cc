@@ -1,6 +1,7 @@
 #include "conclave/mvcc/key_entry.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <limits>
 #include <new>
@@ -60,6 +61,27 @@ std::optional<KeyVersion> KeyEntry::at(std::int64_t revision) const {
       [](std::int64_t wanted, const KeyVersion& older) { return wanted < older.modified.main; });
   if (after == begin || std::prev(after)->is_deletion()) return std::nullopt;
   return *std::prev(after);
+}
+
+std::optional<KeyVersion> KeyEntry::last_before(Revision bound) const {
+  if (head().modified < bound) return head();
+  if (older_count() == 0) return std::nullopt;
+  const auto begin = extra_->older.begin() + static_cast<std::ptrdiff_t>(extra_->forgotten);
+  const auto after = std::partition_point(
+      begin, extra_->older.end(), [&](const KeyVersion& older) { return older.modified < bound; });
+  return after == begin ? std::nullopt : std::optional(*std::prev(after));
+}
+
+// The size class is a tiny floating-point number: eight classes for each power of two.
+std::uint64_t KeyEntry::value_bytes() const {
+  const std::uint64_t size_class = value_size_class_;
+  return size_class < 16 ? size_class : (size_class % 8 + 8) << (size_class / 8 - 1);
+}
+
+void KeyEntry::set_value_bytes(std::uint64_t bytes) {
+  const std::uint64_t shift = std::bit_width(bytes >> 4);
+  const std::uint64_t rounded_up = (bytes + (std::uint64_t{1} << shift) - 1) >> shift;
+  value_size_class_ = static_cast<std::uint8_t>(8 * shift + rounded_up);
 }
 
 void KeyEntry::replace_head(const KeyVersion& version, std::int64_t lease) {

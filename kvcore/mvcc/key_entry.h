@@ -45,6 +45,12 @@ class KeyEntry {
 
   // The newest version up to main revision `revision`; empty if there is none or it is a deletion.
   std::optional<KeyVersion> at(std::int64_t revision) const;
+  // The newest version below `bound`, also if it is a deletion.
+  std::optional<KeyVersion> last_before(Revision bound) const;
+
+  // The length of the newest value, rounded up by an eighth at most.
+  std::uint64_t value_bytes() const;
+  void set_value_bytes(std::uint64_t bytes);
 
   // Makes `version` the newest one; the former head becomes an older version.
   void replace_head(const KeyVersion& version, std::int64_t lease);
@@ -73,7 +79,8 @@ class KeyEntry {
 
   std::int64_t main_ = 0;
   std::int64_t create_revision_ = 0;
-  std::int64_t version_ = 0;
+  std::int64_t version_ : 56 = 0;
+  std::uint64_t value_size_class_ : 8 = 0;
   std::unique_ptr<Extra> extra_;
   std::uint32_t sub_ = 0;
   std::uint32_t key_size_;  // the key's bytes follow

@@ -14,7 +14,8 @@ std::optional<KeyVersion> KeyIndex::find(std::string_view key, std::int64_t revi
   return entry != nullptr ? entry->at(revision) : std::nullopt;
 }
 
-std::int64_t KeyIndex::add(std::string_view key, const KeyVersion& version, std::int64_t lease) {
+std::int64_t KeyIndex::add(std::string_view key, const KeyVersion& version, std::int64_t lease,
+                           std::uint64_t value_bytes) {
   std::int64_t old_lease = 0;
   const KeyTree::Place place = tree_.locate(key);
   Entry* entry = place.entry;
@@ -26,6 +27,7 @@ std::int64_t KeyIndex::add(std::string_view key, const KeyVersion& version, std:
     entry->replace_head(version, lease);
     tree_.changed(place);
   }
+  entry->set_value_bytes(value_bytes);
   if (version.is_deletion()) deletions_.push_back({version.modified, entry});
   return old_lease;
 }

@@ -59,7 +59,13 @@ class KeyIndex {
 
   // Adds a version; they must come in the order of their revisions. Returns the lease of the
   // version before, or 0.
-  std::int64_t add(std::string_view key, const KeyVersion& version, std::int64_t lease);
+  std::int64_t add(std::string_view key, const KeyVersion& version, std::int64_t lease,
+                   std::uint64_t value_bytes = 0);
+
+  // As KeyTree::weigh().
+  std::size_t weigh(const KeyRange& range, std::size_t max) const {
+    return tree_.weigh(range, max);
+  }
 
   // The number of keys. A deleted key counts until its deletion is compacted away.
   std::size_t size() const { return tree_.size(); }

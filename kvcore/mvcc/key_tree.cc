@@ -160,6 +160,26 @@ void KeyTree::erase(const KeyEntry& entry) {
   merge_small(place.block);
 }
 
+std::size_t KeyTree::weigh(const KeyRange& range, std::size_t max) const {
+  const Place start = locate(range.begin());
+  std::size_t weight = 0;
+  std::size_t slot = start.slot;
+  for (std::size_t index = start.block; index < blocks_.size() && weight < max; ++index, slot = 0) {
+    const Block& block = blocks_[index];
+    const auto is_within = [&](const Slot& each) { return !range.is_past(each.entry->key()); };
+    if (slot == block.slots.size()) continue;
+    if (is_within(block.slots.back())) {
+      weight += std::max<std::size_t>(1, (block.existing >> slot).count());
+      continue;
+    }
+    const auto first = block.slots.begin() + static_cast<std::ptrdiff_t>(slot);
+    const auto within = std::partition_point(first, block.slots.end(), is_within) - first;
+    const std::size_t beyond = kSlotsMax - static_cast<std::size_t>(within);
+    return weight + (block.existing >> slot << beyond).count();
+  }
+  return weight;
+}
+
 // Shortens the common prefix of all keys so that `key` has it, too.
 void KeyTree::share_prefix(std::string_view key) {
   const std::size_t common =

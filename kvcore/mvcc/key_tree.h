@@ -74,6 +74,9 @@ class KeyTree {
   void changed(Place place);
   void erase(const KeyEntry& entry);
   std::size_t size() const { return size_; }
+  // What a visit of the keys that exist now would cost: 1 for each of them, and for each block that
+  // has none. Looks at blocks, not at keys, and stops once it has reached `max`.
+  std::size_t weigh(const KeyRange& range, std::size_t max) const;
 
   // Calls visit(std::string_view key, const KeyEntry&) in key order until it returns false. `visit`
   // must not change the tree.

@@ -15,7 +15,11 @@ Overlay::Overlay() {
 void Overlay::add_record(Revision revision, bool deletion, std::string value) {
   Part& part = parts_.back();
   part.records.push_back({revision, part.batch->writes.size()});
+  const std::uint64_t before = uncommitted_bytes_;
   add_write({Table::records, record_key(revision, deletion), std::move(value)});
+  if (!deletion) return;
+  part.deletion_bytes += uncommitted_bytes_ - before;
+  deletion_bytes_ += uncommitted_bytes_ - before;
 }
 
 void Overlay::add_write(Write write) {
@@ -24,6 +28,12 @@ void Overlay::add_write(Write write) {
   batch.byte_count += size;
   uncommitted_bytes_ += size;
   batch.writes.push_back(std::move(write));
+}
+
+void Overlay::reserve(std::size_t count) {
+  Part& part = parts_.back();
+  part.records.reserve(part.records.size() + count);
+  part.batch->writes.reserve(part.batch->writes.size() + count);
 }
 
 std::shared_ptr<const Batch> Overlay::take() {
@@ -36,6 +46,7 @@ std::shared_ptr<const Batch> Overlay::take() {
 void Overlay::committed() {
   CONCLAVE_CHECK(parts_.size() > 1, "no batch is on its way");
   uncommitted_bytes_ -= parts_.front().batch->byte_count;
+  deletion_bytes_ -= parts_.front().deletion_bytes;
   parts_.pop_front();
 }
 
@@ -58,11 +69,11 @@ std::optional<std::int64_t> Overlay::first_main() const {
   return std::nullopt;
 }
 
-void Overlay::visit(std::int64_t from, const Visitor& visit) const {
+void Overlay::visit(Revision from, const Visitor& visit) const {
   for (const Part& part : parts_) {
     auto it = std::lower_bound(
         part.records.begin(), part.records.end(), from,
-        [](const Record& record, std::int64_t wanted) { return record.revision.main < wanted; });
+        [](const Record& record, const Revision& wanted) { return record.revision < wanted; });
     for (; it != part.records.end(); ++it) {
       const Write& write = part.batch->writes[it->position];
       if (!visit(write.key, *write.value)) return;

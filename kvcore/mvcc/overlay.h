@@ -25,9 +25,12 @@ class Overlay {
   // Records must come in the order of their revisions.
   void add_record(Revision revision, bool deletion, std::string value);
   void add_write(Write write);
+  // Makes room in the pending batch for this many further records.
+  void reserve(std::size_t count);
 
   const Batch& pending() const { return *parts_.back().batch; }
   std::uint64_t uncommitted_bytes() const { return uncommitted_bytes_; }
+  std::uint64_t deletion_bytes() const { return deletion_bytes_; }  // a part of those
 
   std::shared_ptr<const Batch> take();  // null if the pending batch is empty
   void committed();                     // the oldest batch taken has been committed: drops it
@@ -39,9 +42,9 @@ class Overlay {
   // The oldest main revision that has a record here; everything below it is in the storage.
   std::optional<std::int64_t> first_main() const;
 
-  // Calls `visit` for the records from main revision `from` on, in order, until it returns false.
+  // Calls `visit` for the records from `from` on, in order, until it returns false.
   using Visitor = std::function<bool(std::string_view record_key, std::string_view value)>;
-  void visit(std::int64_t from, const Visitor& visit) const;
+  void visit(Revision from, const Visitor& visit) const;
 
  private:
   struct Record {
@@ -51,10 +54,12 @@ class Overlay {
   struct Part {
     std::shared_ptr<Batch> batch;
     std::vector<Record> records;  // ascending
+    std::uint64_t deletion_bytes = 0;
   };
 
   std::deque<Part> parts_;  // the last one is pending
   std::uint64_t uncommitted_bytes_ = 0;
+  std::uint64_t deletion_bytes_ = 0;
 };
 
 }  // namespace conclave::mvcc

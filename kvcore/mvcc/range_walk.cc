@@ -51,6 +51,7 @@ RangeWalk::RangeWalk(const Store& store, const RangeRequest& request, RangeRespo
     : store_(&store),
       request_(&request),
       response_(&response),
+      records_(response.mutable_kvs()),
       revision_(request.revision() > 0 ? request.revision() : now),
       bytes_max_(bytes_max),
       limit_(request.limit() > 0 ? static_cast<std::size_t>(request.limit()) : kNoLimit),
@@ -82,8 +83,9 @@ bool RangeWalk::collect(WalkBudget& budget) {
   };
   const auto on_key = [&](std::string_view key, const KeyIndex::Entry& entry) {
     if (!may_look(key)) return false;
-    const std::optional<KeyVersion> version = entry.at(revision_);
-    return !version || look_at(key, *version, budget);
+    const std::optional<KeyVersion> version =
+        before_ ? entry.last_before(*before_) : entry.at(revision_);
+    return !version || version->is_deletion() || look_at(key, *version, budget);
   };
   const auto on_block = [&](std::string_view first_key, std::size_t existing) {
     const bool wants_more = found_count_ < max_found_;
@@ -93,7 +95,7 @@ bool RangeWalk::collect(WalkBudget& budget) {
     count_ += static_cast<std::int64_t>(existing);  // the rest is only counted
     return KeyTree::Next::skip;
   };
-  store_->index_.visit_at(revision_, range, on_key, on_block);
+  store_->index_.visit_at(before_ ? revision_ - 1 : revision_, range, on_key, on_block);
   if (sorts_) close_run();
   if (refusal_) return false;
   if (stopped) {
@@ -127,7 +129,7 @@ bool RangeWalk::look_at(std::string_view key, const KeyVersion& version, WalkBud
 }
 
 bool RangeWalk::emit(std::string_view key, const KeyVersion& version, WalkBudget& budget) {
-  mvccpb::KeyValue& record = *response_->add_kvs();
+  mvccpb::KeyValue& record = *records_->Add();
   std::size_t work = 1;
   if (request_->keys_only()) {
     fill_without_value(key, version, record);
@@ -202,8 +204,9 @@ bool RangeWalk::merge(WalkBudget& budget) {
       // do not look it up.
       if (request_->keys_only()) found.record->clear_value();
       ++emitted_;
-      response_->add_kvs()->Swap(found.record.get());
-      budget.take(1);
+      budget.take(WalkBudget::kWorkOfValue, found.record->value().size());
+      *records_->Add() = std::move(*found.record);
+      found.record.reset();
     } else if (!emit(found.key, found.version, budget)) {
       return false;
     }

@@ -37,6 +37,7 @@ void Store::take_over(Store&& other) {
   current_ = other.current_;
   compacted_ = other.compacted_;
   hashes_ = std::move(other.hashes_);
+  is_changing_ = false;
   failure_ = other.failure_;
 }
 
@@ -59,7 +60,7 @@ Result<void> Store::load() {
         }
         KeyVersion version{key->revision, record.create_revision(), record.version()};
         if (key->deletion) version = {key->revision, 0, 0};
-        index_.add(record.key(), version, record.lease());
+        index_.add(record.key(), version, record.lease(), record.value().size());
         current_ = std::max(current_, key->revision.main);
         return true;
       });
@@ -82,12 +83,21 @@ void Store::visit_attached(
   });
 }
 
-bool Store::read_record(Revision revision, mvccpb::KeyValue& record) const {
+std::uint64_t Store::value_bytes(const KeyRange& range) const {
+  std::uint64_t bytes = 0;
+  index_.visit_live(range, [&](std::string_view, const KeyIndex::Entry& entry) {
+    bytes += entry.value_bytes();
+    return true;
+  });
+  return bytes;
+}
+
+bool Store::read_record(Revision revision, mvccpb::KeyValue& record, bool deletion) const {
   std::optional<std::string> stored;
   std::optional<std::string_view> bytes = overlay_.find(revision);
   if (!bytes) {
     Result<std::optional<std::string>> read =
-        storage_->get(Table::records, record_key(revision, false));
+        storage_->get(Table::records, record_key(revision, deletion));
     if (!read) {
       fail(read.error());
       return false;
@@ -96,7 +106,7 @@ bool Store::read_record(Revision revision, mvccpb::KeyValue& record) const {
     bytes = stored;
   }
   if (!bytes || !record.ParseFromArray(bytes->data(), static_cast<int>(bytes->size()))) {
-    fail(corrupt_record(record_key(revision, false)));
+    fail(corrupt_record(record_key(revision, deletion)));
     return false;
   }
   return true;
@@ -119,17 +129,28 @@ api::Reply<Store::EventPage> Store::events_from(std::int64_t from, std::size_t m
   page.next = std::max(from, current_ + 1);
   std::shared_ptr<RevisionEvents> events;
   std::uint64_t byte_count = 0;
+  std::size_t event_count = 0;
   bool full = false;
   const auto add = [&](std::string_view key_bytes, std::string_view value) {
     const std::optional<RecordKey> key = parse_record_key(key_bytes);
     if (key && (!events || events->revision != key->revision.main)) {
-      full = page.revisions.size() >= max_revisions || byte_count >= max_bytes;
+      if (key->revision.main > current_) return false;  // its changes are still being made
+      full = page.revisions.size() >= max_revisions || byte_count >= max_bytes ||
+             event_count >= held_events_max_.count;
       if (full) {
         page.next = key->revision.main;
         return false;
       }
       events = start_revision(key->revision.main);
       page.revisions.push_back(events);
+    }
+    if (key &&
+        !held_events_max_.admits(events->events.size() + 1, events->byte_count + value.size())) {
+      events->events = std::vector<mvccpb::Event>();
+      events->unheld.emplace();
+      page.next = key->revision.main + 1;
+      full = true;
+      return false;
     }
     mvccpb::Event event;
     if (!key || !event.mutable_kv()->ParseFromArray(value.data(), static_cast<int>(value.size()))) {
@@ -143,6 +164,7 @@ api::Reply<Store::EventPage> Store::events_from(std::int64_t from, std::size_t m
     events->events.push_back(std::move(event));
     events->byte_count += value.size();
     byte_count += value.size();
+    ++event_count;
     return true;
   };
   const std::optional<std::int64_t> uncommitted = overlay_.first_main();
@@ -153,7 +175,7 @@ api::Reply<Store::EventPage> Store::events_from(std::int64_t from, std::size_t m
     if (!scanned) return fail(scanned.error());
   }
   if (!full && !failure_ && !CONCLAVE_PLANTED(catch_up_reads_store_alone)) {
-    overlay_.visit(from, add);
+    overlay_.visit({from, 0}, add);
   }
   if (failure_) return api::Refusal::corrupt;
   return page;
@@ -194,6 +216,8 @@ void Store::add_write(Write write) {
 }
 
 std::shared_ptr<const Batch> Store::take_batch() {
+  CONCLAVE_CHECK(!is_changing_ || failure_ || CONCLAVE_PLANTED(half_entry_committed),
+                 "a batch holds whole revisions");
   return failure_ ? nullptr : overlay_.take();
 }
 

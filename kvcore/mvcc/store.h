@@ -101,6 +101,13 @@ class Store {
   void visit_attached(
       const std::function<void(std::int64_t lease_id, std::string_view key)>& visit) const;
 
+  // About what it takes to look at the keys that exist in a range (KeyTree::weigh()), and an upper
+  // bound for the length of their values. The second looks at each key.
+  std::size_t weigh(const KeyRange& range, std::size_t max) const {
+    return index_.weigh(range, max);
+  }
+  std::uint64_t value_bytes(const KeyRange& range) const;
+
   // Reads. Refusals: compacted, future_revision. range(), read_txn() and hash_kv() read everything
   // in one call, however much it is; the walks of walk.h do the same in steps.
 
@@ -116,20 +123,22 @@ class Store {
   // The events of the revisions in [from, current], oldest first, as far as they still have
   // records: at most `max_revisions` revisions and not many more than `max_bytes` bytes. A revision
   // is never split. `next` is the revision to go on from; current + 1 if nothing is left. `from`
-  // must not be below the compact revision.
+  // must not be below the compact revision. A revision with too many events is not held, and ends
+  // the page; an EventWalk reads it.
   struct EventPage {
     std::vector<SharedEvents> revisions;
     std::int64_t next = 0;
   };
   api::Reply<EventPage> events_from(std::int64_t from, std::size_t max_revisions,
                                     std::uint64_t max_bytes) const;
+  void set_held_events_max(HeldEventsMax max) { held_events_max_ = max; }
   // etcd's hash over the records up to `revision` (0: current); equal histories have equal hashes.
   // The hash at a compacted revision that is still remembered is the one from before that
   // compaction, and so is the compact revision in its response.
   api::Reply<etcdserverpb::HashKVResponse> hash_kv(std::int64_t revision) const;
 
-  // Changes. If `needs_response` is false, no caller waits for the response, and the store does not
-  // read the values that only the response would contain. The changes are the same.
+  // Changes. delete_range() and txn() do everything in one call, however much it is; write_walk.h
+  // does the same in steps.
   //
   // Refusals: lease_not_found; key_not_found (ignore_value or ignore_lease on an absent key).
   api::Reply<Applied<etcdserverpb::PutResponse>> put(const etcdserverpb::PutRequest& request,
@@ -137,19 +146,14 @@ class Store {
   // Deletes the keys of the range that exist. If there are none, that is no error and makes no
   // revision.
   api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> delete_range(
-      const etcdserverpb::DeleteRangeRequest& request, bool needs_response = true);
+      const etcdserverpb::DeleteRangeRequest& request);
   // All compares, also nested ones, see the state before the transaction. Then the operations of
   // the chosen branches are checked, and only if none is refused are they carried out, each of
   // which sees the changes of those before it. Refusals: those of put(), and of range() for a range
-  // with a revision; too_many_operations if the compares cover more keys than can be looked at
-  // while everything else waits.
+  // with a revision; too_many_operations if the compares cover more keys than any transaction
+  // may look at.
   api::Reply<Applied<etcdserverpb::TxnResponse>> txn(const etcdserverpb::TxnRequest& request,
-                                                     const LeaseChecker& leases,
-                                                     bool needs_response = true);
-  // Deletes those of `keys` that exist, in the given order and in one revision. Revoking a lease
-  // uses it.
-  api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> delete_keys(
-      std::span<const std::string> keys);
+                                                     const LeaseChecker& leases);
   // Makes `revision` the oldest that can be read, at once. compaction_step() removes the records
   // later. Refusals: compacted (also for the compact revision itself), future_revision.
   api::Reply<etcdserverpb::CompactionResponse> compact(
@@ -190,6 +194,11 @@ class Store {
   const Batch& pending_batch() const { return overlay_.pending(); }
   // The bytes of all batches that are not committed yet, including the pending one.
   std::uint64_t uncommitted_bytes() const { return overlay_.uncommitted_bytes(); }
+  // The same without the records of deletions. There cannot be more of those than there are keys,
+  // so they are no reason to refuse other writes.
+  std::uint64_t uncommitted_growth_bytes() const {
+    return overlay_.uncommitted_bytes() - overlay_.deletion_bytes();
+  }
   // Closes the pending batch and hands it out; null if it is empty or the store has failed. Batches
   // must be committed in the order in which they were taken.
   std::shared_ptr<const Batch> take_batch();
@@ -198,7 +207,10 @@ class Store {
   void batch_committed();
 
  private:
-  class Transaction;
+  friend class Changes;
+  friend class WriteWalk;
+  friend class ResponseWalk;
+  friend class EventWalk;
   friend class Hold;
   friend class BranchWalk;
   friend class RangeWalk;
@@ -212,7 +224,7 @@ class Store {
   Result<void> load_revisions();
   void hash_step(std::size_t max_records);
   api::Refusal fail(Error error) const;
-  bool read_record(Revision revision, mvccpb::KeyValue& record) const;
+  bool read_record(Revision revision, mvccpb::KeyValue& record, bool deletion = false) const;
 
   static api::Reply<void> check_lease(const etcdserverpb::PutRequest& request,
                                       const LeaseChecker& leases);
@@ -230,7 +242,9 @@ class Store {
   Overlay overlay_;
   std::int64_t current_ = 1;
   std::int64_t compacted_ = -1;
+  bool is_changing_ = false;  // there are changes above current_; see Changes
   CompactionHashes hashes_;
+  HeldEventsMax held_events_max_;
   std::uint64_t response_bytes_max_ = 2'000'000'000;
   mutable std::map<std::int64_t, std::size_t> holds_;  // revision -> how many walks need it
   mutable std::optional<Error> failure_;

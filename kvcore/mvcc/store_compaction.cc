@@ -101,8 +101,8 @@ void Store::hash_step(std::size_t max_records) {
     hashed_.Clear();
     hashing_ = std::make_unique<HashWalk>(*this, revision, hashed_);
   }
-  WalkBudget budget = WalkBudget::unlimited();
-  budget.work = max_records * WalkBudget::kWorkOfValue;
+  constexpr std::uint64_t kBytesPerStep = 4 << 20;
+  WalkBudget budget{max_records * WalkBudget::kWorkOfValue, kBytesPerStep};
   const api::Reply<bool> done = hashing_->step(budget);
   if (!done || !*done) return;  // a refusal is a failure of the store
   hashing_.reset();

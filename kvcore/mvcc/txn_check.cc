@@ -52,8 +52,8 @@ bool matches_numbers(const Compare& compare, const KeyVersion& version, std::int
 
 }  // namespace
 
-BranchWalk::BranchWalk(const Store& store, const TxnRequest& request)
-    : store_(&store), request_(&request), revision_(store.current_) {}
+BranchWalk::BranchWalk(const Store& store, const TxnRequest& request, WalkBudget allowance)
+    : store_(&store), request_(&request), revision_(store.current_), allowance_(allowance) {}
 
 bool BranchWalk::step(WalkBudget& budget) {
   std::size_t next_branch = 0;
@@ -85,27 +85,30 @@ std::optional<bool> BranchWalk::holds(const Compare& compare, WalkBudget& budget
   const std::int64_t seen = CONCLAVE_PLANTED(compare_sees_older) ? revision_ - 1 : revision_;
   std::optional<std::string> stopped_at;
   bool all_match = true;
+  const auto may_look = [&](std::string_view key) {
+    if (budget.spent()) stopped_at = key;
+    budget.take(1);
+    return !stopped_at;
+  };
   const auto on_key = [&](std::string_view key, const KeyIndex::Entry& entry) {
-    // Deleted keys cost no budget: members remove them at different times, yet all members must
-    // accept or refuse the same transactions.
+    if (!may_look(key)) return false;
     const std::optional<KeyVersion> version = entry.at(seen);
     if (!version) return true;
-    if (budget.spent()) {
-      stopped_at = key;
-      return false;
-    }
-    budget.take(1);
+    is_too_much_ = allowance_.spent();
+    if (is_too_much_) return false;
+    allowance_.take(1);
     has_met_key_ = true;
     all_match = matches_key(compare, entry, *version, budget);
     return all_match;
   };
-  const auto on_block = [](std::string_view, std::size_t existing) {
-    return existing == 0 ? KeyTree::Next::skip : KeyTree::Next::visit;
+  const auto on_block = [&](std::string_view first_key, std::size_t existing) {
+    if (existing > 0) return KeyTree::Next::visit;
+    return may_look(first_key) ? KeyTree::Next::skip : KeyTree::Next::stop;
   };
   const KeyRange range(next_key_ ? *next_key_ : compare.key(), compare.range_end());
   store_->index_.visit_at(seen, range, on_key, on_block);
   next_key_ = std::move(stopped_at);
-  if (next_key_) return std::nullopt;
+  if (next_key_ || is_too_much_) return std::nullopt;
   if (std::exchange(has_met_key_, false)) return all_match;
   // The wire format cannot tell an absent value from an empty one, so a value compare never holds
   // for an absent key.
@@ -113,7 +116,7 @@ std::optional<bool> BranchWalk::holds(const Compare& compare, WalkBudget& budget
 }
 
 bool BranchWalk::matches_key(const Compare& compare, const KeyIndex::Entry& entry,
-                             const KeyVersion& version, WalkBudget& budget) const {
+                             const KeyVersion& version, WalkBudget& budget) {
   const bool by_value = compare.target() == Compare::VALUE;
   const bool is_newest = version.modified == entry.head().modified;
   if (!by_value && (is_newest || compare.target() != Compare::LEASE)) {
@@ -122,6 +125,7 @@ bool BranchWalk::matches_key(const Compare& compare, const KeyIndex::Entry& entr
   mvccpb::KeyValue record;
   if (!store_->read_record(version.modified, record)) return false;
   budget.take(WalkBudget::kWorkOfValue, record.value().size());
+  allowance_.take(WalkBudget::kWorkOfValue, record.value().size());
   if (!by_value) return matches_numbers(compare, version, record.lease());
   return matches(compare.result(), record.value() <=> compare.value());
 }

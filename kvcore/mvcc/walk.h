@@ -27,9 +27,10 @@ constexpr std::uint64_t response_bytes(std::size_t key_bytes, std::size_t value_
 }
 
 // How much one step of a walk may still do. Looking at a key of the index costs 1 `work`, reading a
-// value kWorkOfValue.
+// value kWorkOfValue, putting or deleting a key kWorkOfChange.
 struct WalkBudget {
   static constexpr std::size_t kWorkOfValue = 8;
+  static constexpr std::size_t kWorkOfChange = 16;
 
   std::size_t work = 0;
   std::uint64_t bytes = 0;
@@ -69,6 +70,13 @@ class RangeWalk {
             etcdserverpb::RangeResponse& response, std::int64_t now, std::int64_t compacted,
             std::uint64_t bytes_max, bool counts_all = true);
 
+  // Before the first step: the reader sees only the first `changes` changes of its revision.
+  void see_only(std::int64_t changes) { before_ = Revision{revision_, changes}; }
+  // Before the first step: the records go there instead of into the response.
+  void put_records_into(google::protobuf::RepeatedPtrField<mvccpb::KeyValue>& records) {
+    records_ = &records;
+  }
+
   // Returns true once the response is complete. Refusals: compacted, future_revision,
   // response_too_large, corrupt; after one the walk is over. Between two steps the caller must hold
   // the walk's revision (see Hold).
@@ -99,7 +107,9 @@ class RangeWalk {
   const Store* store_;
   const etcdserverpb::RangeRequest* request_;
   etcdserverpb::RangeResponse* response_;
+  google::protobuf::RepeatedPtrField<mvccpb::KeyValue>* records_;
   std::int64_t revision_;
+  std::optional<Revision> before_;  // see see_only()
   std::uint64_t bytes_max_;
   std::size_t limit_;  // most keys in the response
   // At most this many keys are considered for the response; the others are only counted.
@@ -128,10 +138,15 @@ class RangeWalk {
 // hold that revision. Request and store must outlive it.
 class BranchWalk {
  public:
-  BranchWalk(const Store& store, const etcdserverpb::TxnRequest& request);
+  // `allowance` bounds all steps together. Only keys that exist count against it: members remove
+  // deleted keys at different times, yet all must accept or refuse the same transactions.
+  BranchWalk(const Store& store, const etcdserverpb::TxnRequest& request,
+             WalkBudget allowance = WalkBudget::unlimited());
 
   // Returns true once branches() is complete, or the store has failed.
   bool step(WalkBudget& budget);
+  // Whether the walk has ended undecided, because the allowance is spent.
+  bool is_too_much() const { return is_too_much_; }
   // In the order in which the transactions stand in the request.
   const std::vector<bool>& branches() const { return branches_; }
 
@@ -139,11 +154,13 @@ class BranchWalk {
   bool decide(const etcdserverpb::TxnRequest& txn, std::size_t& next_branch, WalkBudget& budget);
   std::optional<bool> holds(const etcdserverpb::Compare& compare, WalkBudget& budget);
   bool matches_key(const etcdserverpb::Compare& compare, const KeyIndex::Entry& entry,
-                   const KeyVersion& version, WalkBudget& budget) const;
+                   const KeyVersion& version, WalkBudget& budget);
 
   const Store* store_;
   const etcdserverpb::TxnRequest* request_;
   std::int64_t revision_;
+  WalkBudget allowance_;
+  bool is_too_much_ = false;
   std::vector<bool> branches_;
   // Where the next step goes on: in which compare of the first transaction that is not decided, and
   // at which key.
@@ -187,6 +204,55 @@ class ReadWalk {
   std::optional<BranchWalk> compares_;
   std::vector<Range> ranges_;  // the ranges of a transaction
   std::size_t next_range_ = 0;
+  std::uint64_t finished_bytes_ = 0;
+  std::optional<Hold> hold_;
+};
+
+// Adds the records to the response of a change that is already applied: the results of its ranges,
+// and previous values. Each is read as its operation saw the store, whatever has changed since.
+// WriteWalk::respond() makes it. Request, response and store must outlive it.
+class ResponseWalk {
+ public:
+  // What one operation has to read. It is a range, a delete or a put, and has that one's fields.
+  struct Part {
+    std::int64_t revision = 0;                 // the newest that it sees
+    std::optional<std::int64_t> changes_seen;  // of that revision; none: all
+    const etcdserverpb::RangeRequest* range = nullptr;
+    etcdserverpb::RangeResponse* range_response = nullptr;
+    const etcdserverpb::DeleteRangeRequest* erase = nullptr;
+    etcdserverpb::DeleteRangeResponse* erase_response = nullptr;
+    Revision replaced;
+    etcdserverpb::PutResponse* put_response = nullptr;
+  };
+  // `before`: the store's revision before the change.
+  ResponseWalk(const Store& store, std::int64_t before, std::vector<Part> parts);
+
+  // As ReadWalk::step(). Make the first step before anything else changes the store. Refusals:
+  // response_too_large, corrupt; the change stands all the same.
+  api::Reply<bool> step(WalkBudget& budget);
+  std::uint64_t byte_count() const {
+    return finished_bytes_ + (current_ ? current_->byte_count() : 0);
+  }
+  // Keeps the owner of the request alive as long as the walk.
+  void keep(std::shared_ptr<const void> request_owner) { owner_ = std::move(request_owner); }
+
+ private:
+  struct Erased {
+    etcdserverpb::RangeRequest request;
+    etcdserverpb::RangeResponse response;
+  };
+  api::Reply<bool> read(const Part& part, WalkBudget& budget);
+  RangeWalk& begin_range(const Part& part);
+  void hold();
+
+  std::shared_ptr<const void> owner_;
+  const Store* store_;
+  std::int64_t before_;
+  std::int64_t compacted_;
+  std::vector<Part> parts_;
+  std::size_t next_part_ = 0;
+  std::unique_ptr<Erased> erased_;  // what current_ works on, if it reads for a delete
+  std::optional<RangeWalk> current_;
   std::uint64_t finished_bytes_ = 0;
   std::optional<Hold> hold_;
 };

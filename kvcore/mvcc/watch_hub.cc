@@ -13,8 +13,12 @@ namespace {
 // The approximate memory of a revision: its events as objects and encoded.
 std::uint64_t memory_of(const RevisionEvents& events) {
   constexpr std::uint64_t kPerRevision = 512;
-  return kPerRevision + 2 * events.byte_count;
+  constexpr std::uint64_t kPerFurtherEvent = 192;
+  return kPerRevision + kPerFurtherEvent * (events.events.size() - 1) + 2 * events.byte_count;
 }
+
+// One take() looks at no further revision once it has looked at this many events.
+constexpr std::size_t kExaminedPerTake = 16'384;
 
 }  // namespace
 
@@ -38,6 +42,7 @@ struct WatchHub::Watcher {
   bool lagging = false;
   bool announced = false;             // in ready_, or the consumer knows that there is more
   std::vector<std::int64_t> pending;  // ascending
+  std::int64_t long_revision = 0;     // the last one that was found to be long
 
   std::vector<std::uint32_t> select(const RevisionEvents& events) const {
     std::vector<std::uint32_t> selected;
@@ -47,10 +52,11 @@ struct WatchHub::Watcher {
     if (CONCLAVE_PLANTED(last_event_lost) && selected.size() > 1) selected.pop_back();
     return selected;
   }
-  // Whether the watcher wants any of the events. The index has already found that their keys are in
-  // its range.
-  bool wants_any(const RevisionEvents& events) const {
-    if (!spec.no_put && !spec.no_delete) return true;
+  // Whether the watcher may want any of the events. The index has already found that some of their
+  // keys are in its range. This runs for all watchers at once, so it looks at few events only.
+  bool may_want(const RevisionEvents& events) const {
+    constexpr std::size_t kFew = 8;
+    if ((!spec.no_put && !spec.no_delete) || events.events.size() > kFew) return true;
     return std::any_of(events.events.begin(), events.events.end(),
                        [this](const mvccpb::Event& event) { return spec.wants(event); });
   }
@@ -128,6 +134,7 @@ const SharedEvents* WatchHub::find_recent(std::int64_t revision) const {
 void WatchHub::notify(const SharedEvents& events) {
   if (!events) return;
   CONCLAVE_CHECK(events->revision > routed_, "revisions must come in order");
+  if (events->unheld) return notify_unheld(events->revision, *events->unheld);
   routed_ = events->revision;
   found_.clear();
   for (const mvccpb::Event& event : events->events) {
@@ -136,7 +143,7 @@ void WatchHub::notify(const SharedEvents& events) {
   if (events->events.size() > 1) std::sort(found_.begin(), found_.end());
   for (const WatcherId id : found_) {
     Watcher& watcher = *watchers_.at(id);
-    if (watcher.lagging || events->revision < watcher.next || !watcher.wants_any(*events)) continue;
+    if (watcher.lagging || events->revision < watcher.next || !watcher.may_want(*events)) continue;
     if (watcher.pending.size() >= options_.max_pending_revisions) {
       set_lagging(watcher, true);
       watcher.next = events->revision + (CONCLAVE_PLANTED(overflow_loses_revision) ? 1 : 0);
@@ -144,6 +151,25 @@ void WatchHub::notify(const SharedEvents& events) {
       keep_recent(events);
       watcher.pending.push_back(events->revision);
     }
+    announce(watcher);
+  }
+}
+
+// The watchers that may be concerned read this revision, and those after it, from the store.
+void WatchHub::notify_unheld(std::int64_t revision, const KeyBounds& keys) {
+  routed_ = store_.current_revision();
+  std::vector<WatcherId> concerned;
+  for (const auto& [id, watcher] : watchers_) {
+    const WatchSpec& spec = watcher->spec;
+    if (watcher->lagging || watcher->next > routed_ || spec.key > keys.last) continue;
+    if (spec.key < keys.first && KeyRange(spec.key, spec.range_end).is_past(keys.first)) continue;
+    concerned.push_back(id);
+  }
+  std::sort(concerned.begin(), concerned.end());
+  for (const WatcherId id : concerned) {
+    Watcher& watcher = *watchers_.at(id);
+    watcher.next = std::max(watcher.next, revision);
+    set_lagging(watcher, true);
     announce(watcher);
   }
 }
@@ -178,12 +204,14 @@ void WatchHub::take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& deli
   std::uint64_t bytes = 0;
   delivery.pieces.reserve(std::min(bounds.revisions, pending.size()));
   for (; taken < pending.size() && taken < bounds.revisions && bytes < bounds.bytes; ++taken) {
+    if (delivery.events_examined >= kExaminedPerTake) break;
     const SharedEvents* events = find_recent(pending[taken]);
     // recent_ drops the oldest first, so if any pending revision is missing, it is the first one.
     if (events == nullptr) return give_back(watcher.id, pending[taken]);
     bytes += (*events)->byte_count;
     delivery.events_examined += (*events)->events.size();
-    delivery.pieces.push_back({*events, watcher.select(**events)});
+    std::vector<std::uint32_t> selected = watcher.select(**events);
+    if (!selected.empty()) delivery.pieces.push_back({*events, std::move(selected)});
   }
   pending.erase(pending.begin(), pending.begin() + static_cast<std::ptrdiff_t>(taken));
   // Long queues are rare, so free the memory.
@@ -215,6 +243,7 @@ bool WatchHub::needs_storage(WatcherId id) const {
   if (it == watchers_.end()) return false;
   const Watcher& watcher = *it->second;
   return watcher.pending.empty() && watcher.lagging && watcher.next >= store_.compact_revision() &&
+         watcher.next != watcher.long_revision &&
          std::ranges::none_of(pages_, [&](const auto& page) { return page->has(watcher.next); });
 }
 
@@ -222,6 +251,10 @@ void WatchHub::catch_up(Watcher& watcher, Bounds bounds, WatchDelivery& delivery
   delivery.caught_up_from_store = true;
   if (watcher.next < store_.compact_revision()) {
     delivery.compact_revision = store_.compact_revision();
+    return;
+  }
+  if (watcher.next == watcher.long_revision) {
+    delivery.long_revision = watcher.next;
     return;
   }
   const std::shared_ptr<const Page> page = page_at(watcher.next, delivery);
@@ -232,6 +265,8 @@ void WatchHub::catch_up(Watcher& watcher, Bounds bounds, WatchDelivery& delivery
   std::uint64_t bytes = 0;
   for (; events != page->revisions.end(); ++events) {
     if (delivery.pieces.size() >= bounds.revisions || bytes >= bounds.bytes) break;
+    if (!(*events)->is_held()) watcher.long_revision = (*events)->revision;
+    if (watcher.long_revision == (*events)->revision) break;
     delivery.events_examined += (*events)->events.size();
     std::vector<std::uint32_t> selected = watcher.select(**events);
     if (selected.empty()) continue;
@@ -272,6 +307,16 @@ void WatchHub::give_back(WatcherId id, std::int64_t revision) {
   watcher.next = revision;
   watcher.announced = true;
   set_lagging(watcher, true);
+}
+
+void WatchHub::mark_long(WatcherId id, std::int64_t revision) {
+  watchers_.at(id)->long_revision = revision;
+}
+
+void WatchHub::pass(WatcherId id) {
+  Watcher& watcher = *watchers_.at(id);
+  ++watcher.next;
+  set_lagging(watcher, watcher.next <= store_.current_revision());
 }
 
 std::optional<std::int64_t> WatchHub::progress_revision(WatcherId id) const {

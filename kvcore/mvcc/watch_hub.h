@@ -52,6 +52,9 @@ struct WatchDelivery {
   // If not 0, the watcher's next revision is compacted: the watcher has been removed and gets
   // nothing more.
   std::int64_t compact_revision = 0;
+  // If not 0, there are no pieces, and the watcher's next revision is too long for one. Read it
+  // with an EventWalk, and then call pass().
+  std::int64_t long_revision = 0;
   // There is more to take now; take_ready() will not name the watcher again for it.
   bool more = false;
 };
@@ -123,6 +126,10 @@ class WatchHub {
   // Takes back the pieces from `revision` on, which could not be sent; take() will return them
   // again. take_ready() does not name the watcher for them, as if `more` had been set.
   void give_back(WatcherId id, std::int64_t revision);
+  // Makes take() report `revision` as long for this watcher, whose previous values make it so.
+  void mark_long(WatcherId id, std::int64_t revision);
+  // Lets the watcher go on after the long revision that take() has named. Take again afterwards.
+  void pass(WatcherId id);
 
   // The revision up to which the watcher has got everything, for a progress notification. Empty
   // while the watcher has something to take, or while its start revision is still to come: such a
@@ -139,6 +146,7 @@ class WatchHub {
   };
   void announce(Watcher& watcher);
   void set_lagging(Watcher& watcher, bool lagging);
+  void notify_unheld(std::int64_t revision, const KeyBounds& keys);
   void keep_recent(const SharedEvents& events);
   const SharedEvents* find_recent(std::int64_t revision) const;
   void take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& delivery);

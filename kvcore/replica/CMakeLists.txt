@@ -19,6 +19,7 @@ conclave_room(replica
           read_walks.cc reads.cc recovery.cc replica.cc revision_times.cc snapshot.cc
           snapshot_exchange.cc state_machine.cc state_machine_accounts.cc state_reader.cc submission.cc
           turn_requests.cc turns.cc
+          backlog.cc state_machine_keys.cc write_costs.cc
           ${REPLICA_OUT}/proposal.pb.cc ${REPLICA_OUT}/proposal.pb.h
           ${REPLICA_OUT}/peer.pb.cc ${REPLICA_OUT}/peer.pb.h
           ${REPLICA_OUT}/snapshot.pb.cc ${REPLICA_OUT}/snapshot.pb.h

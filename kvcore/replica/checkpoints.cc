@@ -27,6 +27,7 @@ void Checkpoints::take_batch(Instant now) {
     return;
   }
   if (batch_out_ || paused_) return;
+  if (core_.state.is_amid_entry() && !CONCLAVE_PLANTED(half_entry_committed)) return;
   const Options& options = core_.options;
   if (!flush_wanted_ && !releases_log && now - since_ < options.batch_age &&
       entry_count_ < options.batch_entries && pending.byte_count < options.batch_bytes) {

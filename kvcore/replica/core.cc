@@ -28,6 +28,18 @@ Core::Core(Options options_, raft::InitialState initial, StateMachine state_, Ra
       clock(CONCLAVE_PLANTED(stall_counts_in_full) ? std::chrono::hours(1)
                                                    : options.election_timeout()) {
   clock.observe(state.cluster_time_ms());
+  state.store().set_held_events_max(options.held_events_max);
+}
+
+// A client may repeat a write that was refused, so one that was carried out must never seem to be.
+void Core::answer_carried_out(Answer answer) {
+  const bool has_failed = carried_out.erase(answer.id) > 0 && answer.refusal;
+  if (has_failed && !CONCLAVE_PLANTED(failed_response_is_refusal)) {
+    answer.refusal = answer.refusal == api::Refusal::response_too_large
+                         ? api::Refusal::done_but_response_too_large
+                         : api::Refusal::timeout;
+  }
+  (is_own_call(answer.id) ? own_answers : output.answers).push_back(answer);
 }
 
 bool Core::is_grouped() const {

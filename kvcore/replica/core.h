@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,8 @@ struct Core {
   ClusterClock clock;
   Output output;
   std::vector<Answer> own_answers;  // see OwnCalls
+  // The writes that are applied, but whose responses are still being read.
+  std::unordered_set<RequestId> carried_out;
   bool draining = false;  // new requests are refused, while those under way are still answered
 
   bool leads() const { return raft.role() == raft::Role::leader; }
@@ -38,6 +41,7 @@ struct Core {
 
   void answer(RequestId id, std::optional<api::Refusal> refusal) { answer({id, refusal}); }
   void answer(const Answer& answer) {
+    if (!carried_out.empty()) return answer_carried_out(answer);
     (is_own_call(answer.id) ? own_answers : output.answers).push_back(answer);
   }
   void send(raft::NodeId to, PeerContent content) {
@@ -47,6 +51,9 @@ struct Core {
   }
   // Fills in every field but the revision.
   void fill_header(etcdserverpb::ResponseHeader* header) const;
+
+ private:
+  void answer_carried_out(Answer answer);
 };
 
 }  // namespace conclave::replica

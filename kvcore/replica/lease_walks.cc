@@ -12,8 +12,9 @@ constexpr std::uint64_t kBytesOfLease = 80;                 // in the response, 
 
 LeaseKeysWalk::LeaseKeysWalk(const lease::Lessor& lessor,
                              const etcdserverpb::LeaseTimeToLiveRequest& request,
-                             etcdserverpb::LeaseTimeToLiveResponse& response, std::int64_t now_ms)
-    : lessor_(&lessor), request_(&request), response_(&response) {
+                             etcdserverpb::LeaseTimeToLiveResponse& response, std::int64_t now_ms,
+                             LeaseGuard guard)
+    : lessor_(&lessor), request_(&request), response_(&response), guard_(std::move(guard)) {
   const auto found = lessor.time_to_live(request.id(), /*with_keys=*/false, now_ms);
   response.set_id(request.id());
   response.set_ttl(found ? found->remaining_s : -1);
@@ -29,6 +30,7 @@ api::Reply<bool> LeaseKeysWalk::step(mvcc::WalkBudget& budget) {
     return true;
   }
   if (!request_->keys()) return true;
+  if (const auto may = guard_ ? guard_(request_->id()) : true; !may || !*may) return may;
   for (auto key = keys->lower_bound(next_key_); key != keys->end(); ++key) {
     if (budget.spent()) {
       next_key_ = *key;
@@ -44,17 +46,23 @@ api::Reply<bool> LeaseKeysWalk::step(mvcc::WalkBudget& budget) {
 }
 
 api::Reply<bool> LeasesWalk::step(mvcc::WalkBudget& budget) {
+  if (const auto may = guard_ ? guard_(0) : true; !may || !*may) return may;
   const bool is_first_step = !next_;
   if (!is_first_step && told_.empty()) {
+    told_.reserve(lessor_->size());
     for (const auto& lease : response_->leases()) told_.insert(lease.id());
   }
   const lease::Lessor::Expiry from = next_.value_or(lease::Lessor::Expiry{
       std::numeric_limits<std::int64_t>::min(), std::numeric_limits<std::int64_t>::min()});
-  bool is_done = true;
+  api::Reply<bool> is_done = true;
   lessor_->visit_by_expiry(from, [&](const lease::Lessor::Expiry& expiry) {
     if (budget.spent()) {
       next_ = expiry;
       is_done = false;
+      return false;
+    }
+    if (const auto may = guard_ ? guard_(expiry.second) : true; !may) {
+      is_done = may;
       return false;
     }
     budget.take(1, kBytesOfLease);

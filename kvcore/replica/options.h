@@ -53,6 +53,9 @@ struct Options {
   // How much of the log the member keeps for lagging followers after the store has persisted it.
   std::uint64_t kept_log_bytes = 32 << 20;
   std::uint64_t kept_log_entries = 20000;
+  // How much of the committed entries one process() applies: a few milliseconds.
+  mvcc::WalkBudget apply_slice{.work = 32'768, .bytes = 4 << 20};
+  mvcc::HeldEventsMax held_events_max;
   ReadWalks::Limits walks;
   std::size_t max_watch_streams = watch::Limits().streams_max;
   std::size_t max_watchers_per_stream = watch::Limits().watchers_per_stream_max;

@@ -28,6 +28,7 @@ class PendingCalls {
     raft::Term term = 0;   // the term of the leader that was to append it
     std::string proposal;  // kept to be proposed again if it is surely lost; empty: never
     std::optional<int> rounds_left{};  // see take_lost(); only of a call whose caller has gone
+    std::size_t work = 0;              // WriteCosts::Cost::work
   };
 
   void add(std::uint64_t sequence, Pending pending) {
@@ -35,6 +36,7 @@ class PendingCalls {
     in_order_ =
         calls_.empty() || (in_order_ && pending.deadline >= calls_.rbegin()->second.deadline);
     bytes_ += pending.proposal.size();
+    work_ += pending.work;
     calls_.emplace_hint(calls_.end(), sequence, std::move(pending));
   }
 
@@ -44,7 +46,7 @@ class PendingCalls {
     const auto found = calls_.find(sequence);
     if (found == calls_.end()) return std::nullopt;
     Pending pending = std::move(found->second);
-    bytes_ -= pending.proposal.size();
+    count_out(pending);
     calls_.erase(found);
     return pending;
   }
@@ -71,6 +73,7 @@ class PendingCalls {
       std::optional<int>& rounds_left = call->second.rounds_left;
       if (rounds_left && --*rounds_left == 0) {
         lost.push_back(call->second.id);
+        count_out(call->second);
         call = calls_.erase(call);
       } else {
         ++call;
@@ -95,7 +98,7 @@ class PendingCalls {
     std::vector<Pending> taken;
     std::erase_if(calls_, [&](auto& item) {
       if (item.second.term >= term) return false;
-      bytes_ -= item.second.proposal.size();
+      count_out(item.second);
       taken.push_back(std::move(item.second));
       return true;
     });
@@ -107,7 +110,7 @@ class PendingCalls {
     for (auto call = calls_.begin(); call != calls_.end();) {
       if (call->second.deadline <= now) {
         expired.push_back(call->second.id);
-        bytes_ -= call->second.proposal.size();
+        count_out(call->second);
         call = calls_.erase(call);
       } else if (in_order_) {
         break;
@@ -123,6 +126,7 @@ class PendingCalls {
     for (const auto& [sequence, pending] : calls_) all.push_back(pending.id);
     calls_.clear();
     bytes_ = 0;
+    work_ = 0;
     return all;
   }
 
@@ -131,13 +135,26 @@ class PendingCalls {
     return calls_.empty() ? otherwise : calls_.begin()->first;
   }
 
+  // Takes the oldest call, if there is one and test(call) is true.
+  template <class Test>
+  std::optional<Pending> take_oldest_if(Test test) {
+    if (calls_.empty() || !test(calls_.begin()->second)) return std::nullopt;
+    return take(calls_.begin()->first);
+  }
+
   bool empty() const { return calls_.empty(); }
   std::size_t size() const { return calls_.size(); }
   // The size of the proposals that are kept.
   std::uint64_t bytes() const { return bytes_; }
+  std::size_t work() const { return work_; }
 
  private:
   using Calls = std::map<std::uint64_t, Pending>;
+
+  void count_out(const Pending& pending) {
+    bytes_ -= pending.proposal.size();
+    work_ -= pending.work;
+  }
 
   // Looks the call up in an index, because a client that disconnects may cancel thousands of calls
   // at once. Only this function updates the index, so ordinary writes do not pay for it.
@@ -160,6 +177,7 @@ class PendingCalls {
 
   Calls calls_;
   std::uint64_t bytes_ = 0;
+  std::size_t work_ = 0;
   bool in_order_ = true;  // the order of deadlines is that of sequence numbers
 
   // Indexes all calls with a sequence number below known_before_; may also list finished ones.

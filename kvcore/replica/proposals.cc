@@ -45,7 +45,9 @@ void Proposals::await(std::uint64_t sequence, RequestId id, Instant now) {
 
 std::optional<Refusal> Proposals::refuse_for_growth() const {
   const std::uint64_t bytes_max = core_.options.max_uncommitted_bytes;
-  if (core_.state.store().uncommitted_bytes() >= bytes_max) return Refusal::too_many_requests;
+  if (core_.state.store().uncommitted_growth_bytes() >= bytes_max) {
+    return Refusal::too_many_requests;
+  }
   // Entries that change nothing take no room in a batch for the store, but stay in the log until a
   // batch has committed their index.
   if (core_.raft.log().payload_bytes() >= 2 * bytes_max) return Refusal::too_many_requests;
@@ -68,16 +70,23 @@ void Proposals::begin_to_lead() {
 // Appends the write to the log if this member leads. Otherwise forwards it to the leader or, while
 // there is none, parks it.
 std::optional<Refusal> Proposals::send(Write write, Instant now) {
+  const WriteCosts::Cost cost = costs_.of(write.proposal);
+  if (const auto refusal = costs_.refusal_of(cost)) return refusal;
+  if (write.response != nullptr && !costs_.admits(cost.work, pending_.work())) {
+    delay(write, cost.work);
+    return std::nullopt;
+  }
   const std::uint64_t sequence = next_sequence_++;
   write.proposal.set_version(kProposalVersion);
   write.proposal.set_member(core_.options.self.id);
   write.proposal.set_incarnation(core_.options.incarnation);
   write.proposal.set_sequence(sequence);
   PendingCalls::Pending pending{write.id, write.response, write.deadline, core_.raft.term(), {}};
+  pending.work = cost.work;
   std::optional<Refusal> refusal = Refusal::no_leader;
   std::string payload;
   if (core_.leads()) {
-    refusal = append(write.proposal, payload, now);
+    refusal = append(write.proposal, cost, payload, now);
   } else {
     payload = serialized(write.proposal);
     if (core_.may_send()) {
@@ -98,6 +107,32 @@ std::optional<Refusal> Proposals::send(Write write, Instant now) {
   return std::nullopt;
 }
 
+void Proposals::delay(const Write& write, std::size_t work) {
+  PendingCalls::Pending call{write.id, write.response, write.deadline, core_.raft.term(),
+                             serialized(write.proposal)};
+  call.work = work;
+  (work < costs_.long_work() ? delayed_ : delayed_long_).add(next_parked_++, std::move(call));
+}
+
+// send() estimates the work anew, since the entries in between may have changed it.
+void Proposals::send_admitted(Instant now) {
+  if (!core_.may_send()) return;
+  const auto is_admitted = [this](const PendingCalls::Pending& call) {
+    return !refuse_for_growth() && costs_.admits(call.work, pending_.work());
+  };
+  for (PendingCalls* queue : {&delayed_long_, &delayed_}) {
+    while (const auto call = queue->take_oldest_if(is_admitted)) send_kept(*call, now);
+  }
+}
+
+void Proposals::send_kept(const PendingCalls::Pending& call, Instant now) {
+  Proposal proposal;
+  const bool readable = parse_proposal(call.proposal, proposal);
+  CONCLAVE_CHECK(readable, "a proposal of this member's own");
+  const auto refusal = send({call.id, call.response, proposal, call.deadline}, now);
+  if (refusal) core_.answer(call.id, refusal);
+}
+
 void Proposals::forward(std::uint64_t sequence, std::string proposal) {
   core_.output.to_peers.push_back(
       {core_.raft.leader(),
@@ -107,7 +142,9 @@ void Proposals::forward(std::uint64_t sequence, std::string proposal) {
 
 // Sets `payload` to the entry's bytes, which the caller keeps, to propose them again if the entry
 // is lost.
-std::optional<Refusal> Proposals::append(Proposal& proposal, std::string& payload, Instant now) {
+std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::Cost& cost,
+                                         std::string& payload, Instant now) {
+  if (const auto refusal = costs_.refuse_for_memory(cost)) return refusal;
   core_.clock.advance(now);
   proposal.set_cluster_time_ms(core_.clock.now_ms());
   payload = serialized(proposal);
@@ -122,17 +159,14 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, std::string& payloa
     return proposed.error() == raft::Refusal::too_many_uncommitted ? Refusal::too_many_requests
                                                                    : Refusal::no_leader;
   }
+  costs_.appended(cost);
   return std::nullopt;
 }
 
 void Proposals::send_parked(Instant now) {
   if (!core_.may_send()) return;
   for (PendingCalls::Pending& call : parked_.take_before(std::numeric_limits<raft::Term>::max())) {
-    Proposal proposal;
-    const bool readable = parse_proposal(call.proposal, proposal);
-    CONCLAVE_CHECK(readable, "a proposal of this member's own");
-    const auto refusal = send({call.id, call.response, proposal, call.deadline}, now);
-    if (refusal) core_.answer(call.id, refusal);
+    send_kept(call, now);
   }
 }
 
@@ -181,8 +215,11 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
   if (is_client_write(proposal)) {
     if (const auto refusal = refuse_for_growth()) return refuse(*refusal);
   }
+  // The follower cannot know the values that entries of other members are about to put.
+  const WriteCosts::Cost cost = costs_.of(proposal);
+  if (const auto refusal = costs_.refusal_of(cost)) return refuse(*refusal);
   std::string payload;
-  if (const auto refusal = append(proposal, payload, now)) refuse(*refusal);
+  if (const auto refusal = append(proposal, cost, payload, now)) refuse(*refusal);
 }
 
 void Proposals::receive(const ForwardRefused& refused) {
@@ -218,11 +255,10 @@ void Proposals::lose_before(raft::Term term) {
 // (forwarded_once.h). Rounds without a leader do not count, since the entry may still arrive.
 void Proposals::give_up(const google::protobuf::Message* response) {
   constexpr int kRounds = 60;  // of send_again(), at least a second each
-  if (const auto parked = parked_.take(response)) {
-    core_.answer(parked->id, Refusal::no_leader);
-  } else {
-    pending_.forget_proposal(response, kRounds);
+  for (PendingCalls* unsent : {&parked_, &delayed_, &delayed_long_}) {
+    if (const auto call = unsent->take(response)) return core_.answer(call->id, Refusal::no_leader);
   }
+  pending_.forget_proposal(response, kRounds);
 }
 
 void Proposals::expire(Instant now) {
@@ -231,13 +267,19 @@ void Proposals::expire(Instant now) {
   const std::size_t waiting = callers();
   for (const RequestId id : pending_.take_expired(now)) core_.answer(id, late);
   for (const RequestId id : parked_.take_expired(now)) core_.answer(id, Refusal::no_leader);
+  const Refusal busy = core_.has_leader() ? Refusal::too_many_requests : Refusal::no_leader;
+  for (PendingCalls* queue : {&delayed_, &delayed_long_}) {
+    for (const RequestId id : queue->take_expired(now)) core_.answer(id, busy);
+  }
   timed_out_ += waiting - callers();
 }
 
 void Proposals::abandon(Refusal refusal) {
   abandon_sent(refusal);
-  // Parked writes are in no log, so `no_leader` tells their clients that a retry is safe.
-  for (const RequestId id : parked_.take_all()) core_.answer(id, Refusal::no_leader);
+  // These writes are in no log, so `no_leader` tells their clients that a retry is safe.
+  for (PendingCalls* unsent : {&parked_, &delayed_, &delayed_long_}) {
+    for (const RequestId id : unsent->take_all()) core_.answer(id, Refusal::no_leader);
+  }
 }
 
 void Proposals::abandon_sent(Refusal refusal) {

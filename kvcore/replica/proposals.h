@@ -3,11 +3,13 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "conclave/replica/core.h"
 #include "conclave/replica/forwarded_once.h"
 #include "conclave/replica/member_changes.h"
 #include "conclave/replica/pending_calls.h"
+#include "conclave/replica/write_costs.h"
 
 namespace conclave::replica {
 
@@ -15,7 +17,8 @@ namespace conclave::replica {
 // them. It resends a write that is known to be lost; no write is ever applied twice.
 class Proposals {
  public:
-  Proposals(Core& core, MemberChanges& members) : core_(core), members_(members) {}
+  Proposals(Core& core, MemberChanges& members, WriteCosts::HasRoom has_room)
+      : core_(core), members_(members), costs_(core, std::move(has_room)) {}
 
   // Returns a refusal, or nothing; then the caller `id` is answered later, normally when the entry
   // is applied. At `deadline` it is refused as a timeout; by default that is
@@ -41,6 +44,11 @@ class Proposals {
   // Sends the writes that waited for a leader.
   void send_parked(Instant now);
   bool has_parked() const { return !parked_.empty(); }
+  // Sends the writes that waited because this member had too much work in flight; see
+  // WriteCosts::admits(). One that waits until its deadline is refused as too_many_requests.
+  void send_delayed(Instant now) {
+    if (!delayed_.empty() || !delayed_long_.empty()) send_admitted(now);
+  }
   // Resends forwarded writes that the leader should have appended by now.
   void send_again(Instant now);
 
@@ -61,11 +69,17 @@ class Proposals {
   void give_up(const google::protobuf::Message* response);
 
   // The size of the proposals that are kept to be sent again.
-  std::uint64_t bytes() const { return pending_.bytes() + parked_.bytes(); }
+  std::uint64_t bytes() const {
+    return pending_.bytes() + parked_.bytes() + delayed_.bytes() + delayed_long_.bytes();
+  }
+  // What the entries under way will add to the store beyond their own size.
+  std::uint64_t copies_under_way() const { return costs_.copies_under_way(); }
   // How many writes have reached their deadline since the start.
   std::uint64_t timed_out() const { return timed_out_; }
 
-  std::size_t callers() const { return pending_.size() + parked_.size(); }
+  std::size_t callers() const {
+    return pending_.size() + parked_.size() + delayed_.size() + delayed_long_.size();
+  }
   void expire(Instant now);
   void abandon(api::Refusal refusal);
   // Refuses only the callers whose write may be in a log.
@@ -81,15 +95,23 @@ class Proposals {
   };
 
   std::optional<api::Refusal> send(Write write, Instant now);
-  std::optional<api::Refusal> append(Proposal& proposal, std::string& payload, Instant now);
+  std::optional<api::Refusal> append(Proposal& proposal, const WriteCosts::Cost& cost,
+                                     std::string& payload, Instant now);
+  void delay(const Write& write, std::size_t work);
+  void send_admitted(Instant now);
+  void send_kept(const PendingCalls::Pending& call, Instant now);
   void forward(std::uint64_t sequence, std::string proposal);
   void park(PendingCalls::Pending call) { parked_.add(next_parked_++, std::move(call)); }
 
   Core& core_;
   MemberChanges& members_;
+  WriteCosts costs_;
   std::uint64_t next_sequence_ = 1;
   PendingCalls pending_;
   PendingCalls parked_;  // wait for a leader, under numbers of their own
+  // Wait for less work in flight, numbered like parked_.
+  PendingCalls delayed_;
+  PendingCalls delayed_long_;
   std::uint64_t next_parked_ = 0;
   ForwardedOnce forwarded_once_;  // in led_term_
   raft::Term led_term_ = 0;       // the last one that this member led in

@@ -15,7 +15,8 @@ std::uint64_t Quota::bytes_under_way() const {
   const raft::Log& log = core_.raft.log();
   // While a snapshot is being installed, the log begins beyond the applied index.
   const raft::Index first = std::max(core_.state.applied_index() + 1, log.first_index());
-  return std::max(log.payload_bytes(first, log.last_index()), proposals_.bytes());
+  return std::max(log.payload_bytes(first, log.last_index()), proposals_.bytes()) +
+         proposals_.copies_under_way();
 }
 
 bool Quota::has_room_for(std::uint64_t added_bytes) const {
@@ -24,7 +25,8 @@ bool Quota::has_room_for(std::uint64_t added_bytes) const {
   const std::uint64_t quota = core_.options.quota_bytes;
   if (CONCLAVE_PLANTED(quota_ignores_under_way)) return wanted < quota;
   // Usually there is room even for everything in memory, and the exact sum is not needed.
-  const std::uint64_t most = core_.raft.log().payload_bytes() + proposals_.bytes();
+  const std::uint64_t most =
+      core_.raft.log().payload_bytes() + proposals_.bytes() + proposals_.copies_under_way();
   return wanted + most < quota || wanted + bytes_under_way() < quota;
 }
 

@@ -33,7 +33,8 @@ namespace conclave::replica {
 // sent, and are refused beyond Limits::bytes_of_short.
 class ReadWalks {
  public:
-  using Walk = std::variant<mvcc::ReadWalk, mvcc::HashWalk, LeaseKeysWalk, LeasesWalk>;
+  using Walk =
+      std::variant<mvcc::ReadWalk, mvcc::HashWalk, LeaseKeysWalk, LeasesWalk, mvcc::ResponseWalk>;
   using Begin = std::function<Walk(Instant now)>;
   struct Limits {
     std::size_t count = 100;

@@ -1,5 +1,6 @@
 #include "conclave/replica/reads.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/base/overloaded.h"
@@ -20,7 +21,8 @@ void Reads::read_linearizable(RequestId id, const api::AnyCall& call, Instant no
 }
 
 void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
-  if (core_.state.accounts().enabled()) {
+  // The list of all leases needs rights to the keys of each, which its walk checks step by step.
+  if (core_.state.accounts().enabled() && !std::holds_alternative<api::LeaseLeasesCall>(call)) {
     if (const auto refusal = callers_.refusal_of(call, now)) return core_.answer(id, refusal);
   }
   const mvcc::Store& store = core_.state.store();
@@ -43,17 +45,17 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
                           walk(id, c.response, begin, now);
                         },
                         [&](const api::LeaseTimeToLiveCall& c) {
-                          const auto begin = [this, c](Instant later) {
+                          const auto begin = [this, c](Instant later, LeaseGuard guard) {
                             return LeaseKeysWalk(core_.state.lessor(), *c.request, *c.response,
-                                                 core_.clock.estimate_ms(later));
+                                                 core_.clock.estimate_ms(later), std::move(guard));
                           };
-                          walk_leases(id, c.response, begin, now);
+                          walk_leases(id, c, begin, now);
                         },
                         [&](const api::LeaseLeasesCall& c) {
-                          const auto begin = [this, c](Instant) {
-                            return LeasesWalk(core_.state.lessor(), *c.response);
+                          const auto begin = [this, c](Instant, LeaseGuard guard) {
+                            return LeasesWalk(core_.state.lessor(), *c.response, std::move(guard));
                           };
-                          walk_leases(id, c.response, begin, now);
+                          walk_leases(id, c, begin, now);
                         },
                         [&](const api::AuthenticateCall& c) { passwords_.check(id, c, now); },
                         [&](const auto& c) {
@@ -70,8 +72,8 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
 // Makes the first step of the walk at once. Nearly all walks end with it; only the others get into
 // the list.
 template <class Response, class Begin>
-void Reads::walk(RequestId id, Response* response, Begin begin, Instant now,
-                 mvcc::WalkBudget budget) {
+void Reads::walk(RequestId id, Response* response, Begin begin, Instant now) {
+  mvcc::WalkBudget budget = ReadWalks::budget_of_first_step();
   auto walk = begin(now);
   const api::Reply<bool> done = walk.step(budget);
   core_.fill_header(response->mutable_header());
@@ -92,17 +94,54 @@ void Reads::walk(RequestId id, Response* response, Begin begin, Instant now,
   walks_.add_later(id, response, begin_later, now);
 }
 
-// While authentication is on, the answer is made in one step: the rights that a client needs depend
-// on the keys of the lease, and no key may be added between the check and the answer.
-template <class Response, class Begin>
-void Reads::walk_leases(RequestId id, Response* response, Begin begin, Instant now) {
-  const auto begin_with_revision = [this, response, begin = std::move(begin)](Instant later) {
-    response->mutable_header()->set_revision(core_.state.store().current_revision());
-    return begin(later);
+// The rights that a client needs depend on the keys of a lease, which may change between two steps.
+// So the walk checks them whenever it looks at a lease.
+template <class Call, class Begin>
+void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now) {
+  const bool is_member = call.credentials != nullptr && call.credentials->is_member;
+  const api::Reply<auth::Caller> caller = core_.state.accounts().enabled() && !is_member
+                                              ? callers_.identify(call.credentials, now)
+                                              : auth::Caller();
+  if (!caller) return core_.answer(id, caller.error());
+  const LeaseGuard guard = [this, is_member,
+                            who = *caller](std::int64_t lease) -> api::Reply<bool> {
+    const StateMachine& state = core_.state;
+    if (state.is_changing_leases()) return false;
+    if (is_member || !state.accounts().enabled()) return true;
+    const auth::Needs needs{{auth::Need::Kind::read_lease, {}, {}, lease}};
+    if (const auto refusal = state.accounts().refusal_of(who, needs, state.lessor())) {
+      return *refusal;
+    }
+    return true;
   };
-  const bool in_one_go = core_.state.accounts().enabled();
-  walk(id, response, begin_with_revision, now,
-       in_one_go ? mvcc::WalkBudget::unlimited() : ReadWalks::budget_of_first_step());
+  const auto begin_with_revision = [this, response = call.response, guard,
+                                    begin = std::move(begin)](Instant later) {
+    response->mutable_header()->set_revision(core_.state.store().current_revision());
+    return begin(later, guard);
+  };
+  walk(id, call.response, begin_with_revision, now);
+}
+
+void Reads::complete_write(RequestId id, google::protobuf::Message* response,
+                           mvcc::ResponseWalk& walk, mvcc::WalkBudget& slice, Instant now) {
+  mvcc::WalkBudget given = ReadWalks::budget_of_first_step();
+  given.work = std::min(given.work, core_.options.apply_slice.work);
+  // A member's own writes read little, and must not end without their outcome.
+  if (is_own_call(id)) given = mvcc::WalkBudget::unlimited();
+  mvcc::WalkBudget budget = given;
+  const api::Reply<bool> done = walk.step(budget);
+  const std::uint64_t bytes = walk.byte_count();
+  slice.take(given.work - budget.work, bytes);
+  const bool is_short = bytes < ReadWalks::kLongResponse;
+  if (done && *done && (is_short || is_own_call(id))) return core_.answer(id, std::nullopt);
+  core_.carried_out.insert(id);
+  if (!done) return core_.answer(id, done.error());
+  if (*done && walks_.count_short(bytes)) return core_.answer({id, std::nullopt, response, bytes});
+  // Unlike a read, it cannot give back what it has and begin again when its turn comes.
+  if (*done || (!is_short && walks_.size() >= 2 * core_.options.walks.count)) {
+    return core_.answer(id, Refusal::too_many_requests);
+  }
+  walks_.add(id, response, std::move(walk), now);
 }
 
 void Reads::begin_round(Instant now) {

@@ -32,6 +32,11 @@ class Reads {
   // Checks the client's rights, then answers at once or, if the response is long, in steps.
   void read_applied(RequestId id, const api::AnyCall& call, Instant now);
 
+  // Reads the records for the response of a write that was just applied, and answers its caller:
+  // at once or, like a long read, in steps. The first step is paid from `slice`.
+  void complete_write(RequestId id, google::protobuf::Message* response, mvcc::ResponseWalk& walk,
+                      mvcc::WalkBudget& slice, Instant now);
+
   void begin_round(Instant now);
   void confirm(const std::vector<raft::ReadState>& states);
   void serve_confirmed(Instant now);
@@ -62,10 +67,9 @@ class Reads {
   };
 
   template <class Response, class Begin>
-  void walk(RequestId id, Response* response, Begin begin, Instant now,
-            mvcc::WalkBudget budget = ReadWalks::budget_of_first_step());
-  template <class Response, class Begin>
-  void walk_leases(RequestId id, Response* response, Begin begin, Instant now);
+  void walk(RequestId id, Response* response, Begin begin, Instant now);
+  template <class Call, class Begin>
+  void walk_leases(RequestId id, const Call& call, Begin begin, Instant now);
   void end_wait(const Waiting& read, api::Refusal refusal);
   std::string context() const;
 

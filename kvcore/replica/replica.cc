@@ -1,12 +1,9 @@
 #include "conclave/replica/replica.h"
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <string>
 #include <utility>
-
-#include <google/protobuf/arena.h>
 
 #include "conclave/api/limits.h"
 #include "conclave/base/planted_bugs.h"
@@ -97,7 +94,8 @@ Replica::Replica(Options options, const mvcc::Storage& storage, raft::InitialSta
       checkpoints_(core_, storage, now),
       snapshots_(core_, checkpoints_),
       outbox_(core_, snapshots_),
-      proposals_(core_, members_),
+      proposals_(core_, members_,
+                 [this](std::uint64_t bytes) { return quota_.has_room_for(bytes); }),
       publication_(core_, proposals_),
       leases_(core_, proposals_),
       quota_(core_, proposals_, checkpoints_),
@@ -189,17 +187,21 @@ Result<void> Replica::process(Instant now) {
   publication_.propose_if_due(now);
   if (core_.draining) elections_.hand_over();
   recovery_.proceed(now);
+  backlog_.begin_slice();
   // If this member learns of a leader in the first round, a second one sends the parked writes to
   // it.
   for (int round = 0; round == 0 || (round == 1 && core_.may_send() && proposals_.has_parked());
        ++round) {
     proposals_.send_parked(now);
+    proposals_.send_delayed(now);
     leases_.propose_due(now);
     quota_.watch(now);
     go_on_with_own_calls(now);
     reads_.begin_round(now);
-    while (core_.raft.has_ready()) {
-      if (Result<void> taken = take_ready(now); !taken) return taken;
+    while (core_.raft.has_ready() || backlog_.may_go_on()) {
+      if (core_.raft.has_ready()) take_ready(now);
+      if (Result<void> applied = apply_slice(now); !applied) return applied;
+      proposals_.send_delayed(now);
       callers_.go_on(now);
       reads_.serve_confirmed(now);
       go_on_with_own_calls(now);
@@ -255,7 +257,7 @@ void Replica::notice_leader(Instant now) {
   }
 }
 
-Result<void> Replica::take_ready(Instant now) {
+void Replica::take_ready(Instant now) {
   raft::Ready ready = core_.raft.take_ready();
   outbox_.send(std::move(ready.messages));
   if (ready.snapshot) {
@@ -270,13 +272,8 @@ Result<void> Replica::take_ready(Instant now) {
     outbox_.send_when_synced(ready.number, std::move(ready.messages_after_persist));
   }
   notice_leader(now);
-  for (const raft::Entry& entry : ready.committed) {
-    if (Result<void> applied = apply(entry); !applied) return applied;
-    core_.clock.note_observed(now);
-  }
-  if (!ready.committed.empty()) core_.raft.applied(ready.committed.back().index);
+  if (!ready.committed.empty()) backlog_.committed(ready.committed.back().index);
   reads_.confirm(ready.read_states);
-  return {};
 }
 
 Output Replica::take_output() {
@@ -284,7 +281,7 @@ Output Replica::take_output() {
   return std::exchange(core_.output, {});
 }
 
-Result<void> Replica::apply(const raft::Entry& entry) {
+Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
   checkpoints_.entry_applied();
   if (entry.term > core_.state.applied_term()) proposals_.lose_before(entry.term);
   if (entry.kind == raft::EntryKind::config_change) return apply_config(entry);
@@ -292,13 +289,7 @@ Result<void> Replica::apply(const raft::Entry& entry) {
     core_.state.skip(entry);
     return {};
   }
-  // A transaction consists of a dozen small messages; on the stack they need no allocation.
-  alignas(std::max_align_t) std::array<char, 2048> block;
-  google::protobuf::Arena arena(block.data(), block.size());
-  Proposal& proposal = *google::protobuf::Arena::CreateMessage<Proposal>(&arena);
-  if (!parse_proposal(entry.payload, proposal)) {
-    return Error{Errc::corrupt, "log entry " + std::to_string(entry.index) + " cannot be read"};
-  }
+  const Proposal& proposal = backlog_.proposal();
   const bool ours = proposals_.is_own(proposal);
   const auto waiting = ours ? proposals_.take(proposal.sequence()) : std::nullopt;
   if (ours) recovery_.own_entry_applied();
@@ -317,25 +308,14 @@ Result<void> Replica::apply(const raft::Entry& entry) {
   if (ours) quota_.settled(proposal.sequence());
   for (const mvcc::SharedEvents& events : outcome->events) {
     watches_.notify(events);
-    turns_.notify(*events);
+    events->is_held() ? turns_.notify(*events) : turns_.store_replaced();  // all look again
   }
   if (waiting) {
-    answer_applied(*waiting, proposal, outcome->refusal);
+    answer_applied(*waiting, proposal, *outcome, now);
   } else if (ours) {
     leases_.applied(proposal, *outcome);
   }
   return {};
-}
-
-void Replica::answer_applied(const PendingCalls::Pending& call, const Proposal& proposal,
-                             std::optional<Refusal> refusal) {
-  if (refusal) return core_.answer(call.id, refusal);
-  core_.fill_header(&header_of(*call.response));
-  if (proposal.has_compact() && proposal.compact().physical()) {
-    compactions_.await_removal(call.id, proposal.compact().revision(), call.deadline);
-  } else {
-    core_.answer(call.id, std::nullopt);
-  }
 }
 
 Result<void> Replica::apply_config(const raft::Entry& entry) {
@@ -487,7 +467,7 @@ bool Replica::idle() const {
 
 bool Replica::settled() const {
   const raft::Log& log = core_.raft.log();
-  return checkpoints_.is_settled() && log.persisted() == log.last_index();
+  return !backlog_.has_more() && checkpoints_.is_settled() && log.persisted() == log.last_index();
 }
 
 void Replica::abandon(Refusal refusal) {

@@ -13,6 +13,7 @@
 #include "conclave/base/result.h"
 #include "conclave/mvcc/storage.h"
 #include "conclave/raft/node.h"
+#include "conclave/replica/backlog.h"
 #include "conclave/replica/callers.h"
 #include "conclave/replica/checkpoints.h"
 #include "conclave/replica/compactions.h"
@@ -143,7 +144,7 @@ class Replica {
   // Whether there is more work that can be done at once: then call process() again soon.
   bool has_more() const {
     return watches_.has_more() || reads_.has_more() || compactions_.has_more() ||
-           own_calls_.has_more() || turns_.has_more();
+           own_calls_.has_more() || turns_.has_more() || backlog_.has_more();
   }
   // When process() has to be called next, if no other call comes before: a batch for the store or
   // gathered renewals are due, or lagging watchers may read on.
@@ -201,11 +202,12 @@ class Replica {
 
   std::optional<Error> reason_to_end(Instant now);
   void notice_leader(Instant now);
-  Result<void> take_ready(Instant now);
-  Result<void> apply(const raft::Entry& entry);
+  void take_ready(Instant now);
+  Result<void> apply_slice(Instant now);  // backlog.cc, as answer_applied()
+  Result<void> apply(const raft::Entry& entry, Instant now);
   Result<void> apply_config(const raft::Entry& entry);
   void answer_applied(const PendingCalls::Pending& call, const Proposal& proposal,
-                      std::optional<api::Refusal> refusal);
+                      StateMachine::Outcome& outcome, Instant now);
   void finish_installation();
   void go_on_with_own_calls(Instant now);
   void watch_if_allowed(watch::StreamId stream, const etcdserverpb::WatchCreateRequest& request,
@@ -218,6 +220,7 @@ class Replica {
   std::size_t callers() const;
 
   Core core_;
+  Backlog backlog_{core_};
   watch::Streams watches_;
   Elections elections_;
   MemberChanges members_;

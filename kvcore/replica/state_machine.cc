@@ -146,23 +146,14 @@ void StateMachine::keep_only(const Member& self, std::int64_t revision_bump) {
 
 Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& proposal,
                                                           google::protobuf::Message* response) {
+  if (takes_steps(proposal)) return conclude(proposal, response);
   Outcome outcome;
-  if (accounts_.enabled()) outcome.refusal = refuse_for_rights(proposal);
-  if (!outcome.refusal) outcome.refusal = alarms_.refusal_of(proposal);
+  outcome.refusal = refusal_of(proposal);
   if (outcome.refusal) return outcome;
   if (concerns_accounts(proposal)) return apply_to_accounts(proposal, response);
   switch (proposal.request_case()) {
     case Proposal::kPut:
-      keep(store_->put(proposal.put(), checker_of(lessor_)), response, outcome);
-      return outcome;
-    case Proposal::kDeleteRange:
-      keep(store_->delete_range(proposal.delete_range(), response != nullptr), response, outcome);
-      return outcome;
-    case Proposal::kTxn:
-      ++totals_.transactions;
-      keep(store_->txn(proposal.txn(), checker_of(lessor_), response != nullptr), response,
-           outcome);
-      return outcome;
+      return apply_put(proposal.put(), response);
     case Proposal::kCompact: {
       auto compacted = store_->compact(proposal.compact());
       if (!compacted) {
@@ -175,21 +166,10 @@ Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& propos
     }
     case Proposal::kLeaseGrant:
       return apply_lease_grant(proposal.lease_grant(), response);
-    case Proposal::kLeaseRevoke:
-      return apply_lease_revoke(proposal.lease_revoke(), response);
     case Proposal::kLeaseRenew: {
       const auto& ids = proposal.lease_renew().ids();
       outcome.renewed = lessor_.renew(std::span(ids.data(), static_cast<std::size_t>(ids.size())),
                                       cluster_time_ms_);
-      return outcome;
-    }
-    case Proposal::kLeaseExpire: {
-      const auto& ids = proposal.lease_expire().ids();
-      for (const lease::Revoked& revoked : lessor_.expire(
-               std::span(ids.data(), static_cast<std::size_t>(ids.size())), cluster_time_ms_)) {
-        delete_keys_of(revoked, outcome);
-        ++totals_.expired_leases;
-      }
       return outcome;
     }
     case Proposal::kAlarmChange:
@@ -204,38 +184,33 @@ Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& propos
                                   " is of a kind that this program does not know"};
 }
 
-template <class Response>
-void StateMachine::keep(api::Reply<mvcc::Applied<Response>> applied,
-                        google::protobuf::Message* response, Outcome& outcome) {
-  if (!applied) {
-    outcome.refusal = applied.error();
-    return;
+std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) const {
+  if (accounts_.enabled()) {
+    if (const auto refusal = refuse_for_rights(proposal)) return refusal;
   }
-  for (const mvcc::LeaseChange& change : applied->lease_changes) {
-    if (change.detached != 0 && !CONCLAVE_PLANTED(detach_forgotten)) {
-      lessor_.detach(change.detached, change.key);
-    }
-    if (change.attached != 0) lessor_.attach(change.attached, change.key);
-  }
-  keep(std::move(applied->events), outcome);
-  if (response == nullptr) return;
-  if (applied->response_too_large) outcome.refusal = api::Refusal::done_but_response_too_large;
-  // Swap() would copy both ways, since the caller's response is on an arena.
-  *static_cast<Response*>(response) = std::move(applied->response);
+  return alarms_.refusal_of(proposal);
 }
 
-// Each revoked lease makes one revision, or none if it had no keys.
-void StateMachine::delete_keys_of(const lease::Revoked& revoked, Outcome& outcome) {
-  auto deleted = store_->delete_keys(revoked.keys);
-  CONCLAVE_CHECK(deleted || store_->failure(), "deleting the keys of a lease cannot be refused");
-  if (deleted) keep(std::move(deleted->events), outcome);
+StateMachine::Outcome StateMachine::apply_put(const etcdserverpb::PutRequest& request,
+                                              google::protobuf::Message* response) {
+  Outcome outcome;
+  auto applied = store_->put(request, checker_of(lessor_));
+  if (!applied) {
+    outcome.refusal = applied.error();
+    return outcome;
+  }
+  move_keys(applied->lease_changes);
+  keep(std::move(applied->events), outcome);
+  if (response == nullptr) return outcome;
+  // Swap() would copy both ways, since the caller's response is on an arena.
+  *static_cast<etcdserverpb::PutResponse*>(response) = std::move(applied->response);
+  return outcome;
 }
 
 void StateMachine::keep(mvcc::SharedEvents events, Outcome& outcome) {
   if (events == nullptr) return;
-  for (const mvccpb::Event& event : events->events) {
-    ++(event.type() == mvccpb::Event::PUT ? totals_.puts : totals_.deletes);
-  }
+  totals_.puts += events->put_count;
+  totals_.deletes += events->delete_count;
   outcome.events.push_back(std::move(events));
 }
 
@@ -254,22 +229,6 @@ StateMachine::Outcome StateMachine::apply_lease_grant(
   return outcome;
 }
 
-StateMachine::Outcome StateMachine::apply_lease_revoke(
-    const etcdserverpb::LeaseRevokeRequest& request, google::protobuf::Message* response) {
-  Outcome outcome;
-  auto revoked = lessor_.revoke(request.id());
-  if (!revoked) {
-    outcome.refusal = revoked.error();
-    return outcome;
-  }
-  delete_keys_of(*revoked, outcome);
-  if (response != nullptr) {
-    auto* answer = static_cast<etcdserverpb::LeaseRevokeResponse*>(response);
-    answer->mutable_header()->set_revision(store_->current_revision());
-  }
-  return outcome;
-}
-
 // A request that exceeded the quota may wait for this entry, so raising the alarm yields no_space.
 StateMachine::Outcome StateMachine::apply_alarm_change(const AlarmChange& change,
                                                        google::protobuf::Message* response) {
@@ -283,6 +242,7 @@ StateMachine::Outcome StateMachine::apply_alarm_change(const AlarmChange& change
 }
 
 void StateMachine::take_over(StateMachine&& other) {
+  work_.reset();
   storage_ = other.storage_;
   store_->take_over(std::move(*other.store_));
   lessor_ = std::move(other.lessor_);

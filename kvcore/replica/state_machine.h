@@ -13,6 +13,7 @@
 #include "conclave/base/result.h"
 #include "conclave/lease/lessor.h"
 #include "conclave/mvcc/store.h"
+#include "conclave/mvcc/write_walk.h"
 #include "conclave/raft/types.h"
 #include "conclave/replica/alarms.h"
 #include "conclave/replica/membership.h"
@@ -21,6 +22,17 @@
 #include "conclave/replica/snapshot.h"
 
 namespace conclave::replica {
+
+// What StateMachine::prepare() has done of an entry so far.
+struct EntryWork {
+  std::optional<api::Refusal> refusal;
+  std::optional<mvcc::WriteWalk> walk;     // of a delete or a transaction
+  std::optional<mvcc::Changes> deletions;  // of the keys of leases that end
+  std::size_t next_lease = 0;
+  std::vector<mvcc::SharedEvents> events;  // of the leases before that one
+  bool has_changed_leases = false;
+  bool is_done = false;
+};
 
 // The applied state: keys, leases, users, alarms and members, and the position in the log that they
 // stand for.
@@ -37,6 +49,8 @@ class StateMachine {
     std::optional<api::Refusal> refusal;
     std::vector<mvcc::SharedEvents> events;  // in the order of revisions
     std::vector<lease::Renewed> renewed;     // of a lease_renew, in the order of its ids
+    // Set if the response still lacks records. It refers to the proposal and the response.
+    std::optional<mvcc::ResponseWalk> rest_of_response;
   };
 
   explicit StateMachine(const mvcc::Storage& storage);
@@ -50,6 +64,15 @@ class StateMachine {
   // Loads the state from the storage. An empty storage gives a new state at index 0.
   Result<void> load();
 
+  // Does as much of the next entry as the budget allows, and returns true once apply() has little
+  // left to do. Until apply(), the state is the one before the entry for all who read it; only the
+  // lists of the leases' keys change earlier. Pass the same object until then.
+  bool prepare(const Proposal& proposal, mvcc::WalkBudget& budget);
+  // Whether prepare() has begun an entry that is not applied yet. No batch can be taken meanwhile.
+  bool is_amid_entry() const { return work_.has_value(); }
+  // Whether that entry has attached keys to leases, or detached some.
+  bool is_changing_leases() const { return work_ && work_->has_changed_leases; }
+  // Applies the entry, with whatever prepare() has not done.
   // `response` must have the type that belongs to the entry, or be null if no caller waits; its
   // header gets the revision. Errc::corrupt: the entry has an unknown version or kind, or the store
   // failed.
@@ -114,16 +137,20 @@ class StateMachine {
   Outcome apply_to_accounts(const Proposal& proposal, google::protobuf::Message* response);
   api::Reply<void> log_in(const Login& login, google::protobuf::Message* response);
 
-  template <class Response>
-  void keep(api::Reply<mvcc::Applied<Response>> applied, google::protobuf::Message* response,
-            Outcome& outcome);
-  void delete_keys_of(const lease::Revoked& revoked, Outcome& outcome);
+  // state_machine_keys.cc
+  static bool takes_steps(const Proposal& proposal);
+  EntryWork& begin_work(const Proposal& proposal);
+  bool empty_leases(const Proposal& proposal, EntryWork& work, mvcc::WalkBudget& budget);
+  Outcome conclude(const Proposal& proposal, google::protobuf::Message* response);
+  void end_leases(const Proposal& proposal, google::protobuf::Message* response, Outcome& outcome);
+  void move_keys(const std::vector<mvcc::LeaseChange>& changes);
+
+  std::optional<api::Refusal> refusal_of(const Proposal& proposal) const;
+  Outcome apply_put(const etcdserverpb::PutRequest& request, google::protobuf::Message* response);
   void keep(mvcc::SharedEvents events, Outcome& outcome);
   Outcome apply_lease_grant(const etcdserverpb::LeaseGrantRequest& request,
                             google::protobuf::Message* response);
   Outcome apply_alarm_change(const AlarmChange& change, google::protobuf::Message* response);
-  Outcome apply_lease_revoke(const etcdserverpb::LeaseRevokeRequest& request,
-                             google::protobuf::Message* response);
 
   const mvcc::Storage* storage_;
   std::unique_ptr<mvcc::Store> store_;
@@ -136,6 +163,7 @@ class StateMachine {
   raft::Term applied_term_ = 0;
   std::int64_t cluster_time_ms_ = 0;
   Totals totals_;
+  std::optional<EntryWork> work_;
 };
 
 }  // namespace conclave::replica

@@ -357,6 +357,9 @@ void Replica::submit(RequestId id, const api::AnyCall& call, Instant now) {
 void Replica::carry_out(RequestId id, const api::AnyCall& call, Instant now,
                         std::optional<Instant> deadline) {
   if (auto refusal = std::visit(Submission{*this, id, now, deadline}, call)) {
+    const bool is_own_quota =
+        refusal == Refusal::no_space && !core_.state.alarms().any(etcdserverpb::NOSPACE);
+    if (is_own_quota) return quota_.refuse(id, now);  // by what the write copies
     core_.answer(id, refusal);
   }
 }

@@ -31,6 +31,7 @@ void Streams::request_progress(StreamId stream_id) {
 void Streams::tick(Instant now) {
   const bool first = now_ == Instant{};
   now_ = now;
+  long_revisions_.tick(now);
   if (active_.empty() && held_.empty()) forget_long_bodies();
   while (!progress_due_.empty() && progress_due_.begin()->first <= now) {
     const mvcc::WatcherId id = progress_due_.begin()->second;

@@ -29,8 +29,8 @@ constexpr std::uint64_t kBytesReadInMicrosecond = 128;
 constexpr Duration kReadingCredit = std::chrono::milliseconds(4);
 // While a client leaves this many answers unread, no more of its requests are taken.
 constexpr std::size_t kAnswersMax = 64;
-constexpr std::string_view kResponseTooLarge =
-    "the events of one revision make too large a response; watch with fragments";
+// A revision that makes more than this for a watcher is encoded in steps; see LongRevisions.
+constexpr std::uint64_t kRevisionBytesAtOnce = 8 << 20;
 
 // In a request, an empty key stands for the lowest one.
 mvcc::WatchSpec spec_of(WatchCreateRequest& request) {
@@ -351,11 +351,13 @@ void Streams::take(Round& round) {
     return;
   }
   bool more = taken.more;
+  if (taken.long_revision != 0) {
+    spent_bytes_ += kBytesPerCollect / 256 * take_long(round, id, taken.long_revision);
+  }
   if (!taken.pieces.empty()) {
     watcher->second.last_sent = now_;
     const mvcc::WatchSpec* spec = hub_.spec(id);
     const std::size_t sent = send_pieces(round, watch_id, *spec, taken);
-    if (!watchers_.contains(id)) return;
     if (sent < taken.pieces.size()) {
       hub_.give_back(id, taken.pieces[sent].events->revision);
       more = true;
@@ -380,8 +382,8 @@ const Streams::Encoded* Streams::find_encoded(const mvcc::WatchSpec& spec,
   return nullptr;
 }
 
-// Returns how many of the pieces were sent. If the next piece is too large for a response, removes
-// the watcher.
+// Returns how many of the pieces were sent. If the next piece is too long to be encoded at once,
+// the hub reports it as long from now on.
 std::size_t Streams::send_pieces(Round& round, std::int64_t watch_id, const mvcc::WatchSpec& spec,
                                  const mvcc::WatchDelivery& taken) {
   if (const Encoded* same = spec.fragment ? nullptr : find_encoded(spec, taken)) {
@@ -394,10 +396,8 @@ std::size_t Streams::send_pieces(Round& round, std::int64_t watch_id, const mvcc
     const std::size_t end = gather(taken, sent, spec, round.bytes_max, events);
     WatchResponse response;
     if (end == sent) {
-      response.set_canceled(true);
-      response.set_cancel_reason(std::string(kResponseTooLarge));
-      send(round, encode(watch_id, response, header_revision(taken, taken.pieces[sent])));
-      remove(round.stream, watch_id);
+      hub_.mark_long(round.stream.watchers.at(watch_id), taken.pieces[sent].events->revision);
+      spent_bytes_ += kRevisionBytesAtOnce;
       return sent;
     }
     const std::int64_t revision = header_revision(taken, taken.pieces[end - 1]);
@@ -419,7 +419,8 @@ std::size_t Streams::send_pieces(Round& round, std::int64_t watch_id, const mvcc
 std::size_t Streams::gather(const mvcc::WatchDelivery& taken, std::size_t begin,
                             const mvcc::WatchSpec& spec, std::uint64_t bytes_wanted,
                             mvcc::EncodedEvents& events) const {
-  const std::uint64_t bytes_max = spec.fragment ? UINT64_MAX : limits_.response_bytes_max;
+  const std::uint64_t bytes_max =
+      std::min(kRevisionBytesAtOnce, spec.fragment ? UINT64_MAX : limits_.response_bytes_max);
   std::size_t at = begin;
   for (; at < taken.pieces.size(); ++at) {
     const mvcc::SharedEncoding next =

@@ -16,6 +16,7 @@
 #include "conclave/api/watch_message.h"
 #include "conclave/base/clock.h"
 #include "conclave/mvcc/watch_hub.h"
+#include "conclave/watch/long_revisions.h"
 
 namespace conclave::watch {
 
@@ -59,6 +60,8 @@ struct Limits {
   // A protobuf message of 2 GiB cannot be encoded. If one revision would make a longer response
   // than this, the watcher is cancelled, unless it asked for fragments.
   std::uint64_t response_bytes_max = (std::uint64_t{2} << 30) - (1 << 20);
+  // The most that one revision may make for a watcher, also in fragments: it is all in memory.
+  std::uint64_t revision_bytes_max = 256 << 20;
 };
 
 // The watch streams of one member: which watchers each has, which of them may be sent something
@@ -188,6 +191,7 @@ class Streams {
   bool is_full(const Round& round) const;
   void send(Round& round, api::WatchMessage message);
   void take(Round& round);
+  std::uint64_t take_long(Round& round, mvcc::WatcherId id, std::int64_t revision);
   void let_held_go_on();
   bool hold_back(Round& round);
   void pay_for_reading(const mvcc::WatchDelivery& taken);
@@ -209,6 +213,7 @@ class Streams {
   const Limits limits_;
   Duration progress_interval_ = std::chrono::minutes(10);
   mvcc::WatchHub hub_;
+  LongRevisions long_revisions_{store_, limits_.fragment_bytes};
   mvcc::WatcherId next_watcher_ = 1;
   std::unordered_map<StreamId, Stream> streams_;
   std::size_t refused_streams_ = 0;

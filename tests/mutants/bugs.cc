@@ -65,7 +65,7 @@ constexpr Bug kBugs[] = {
     {"lost_expiry_awaited", &PlantedBugs::lost_expiry_awaited, "replica/lease_driver.cc"},
     {"keys_lose_lease_at_start", &PlantedBugs::keys_lose_lease_at_start,
      "replica/state_machine.cc"},
-    {"detach_forgotten", &PlantedBugs::detach_forgotten, "replica/state_machine.cc"},
+    {"detach_forgotten", &PlantedBugs::detach_forgotten, "replica/state_machine_keys.cc"},
     {"quota_ignores_under_way", &PlantedBugs::quota_ignores_under_way, "replica/quota.cc"},
     {"quota_alarm_needs_a_request", &PlantedBugs::quota_alarm_needs_a_request, "replica/quota.cc"},
     {"turn_taken_unseen", &PlantedBugs::turn_taken_unseen, "replica/turns.cc"},
@@ -88,8 +88,12 @@ constexpr Bug kBugs[] = {
     {"compaction_takes_deletion", &PlantedBugs::compaction_takes_deletion, "mvcc/key_index.cc"},
     {"compaction_forgotten", &PlantedBugs::compaction_forgotten, "mvcc/store.cc"},
     {"compare_sees_older", &PlantedBugs::compare_sees_older, "mvcc/txn_check.cc"},
-    {"large_answer_ends_txn", &PlantedBugs::large_answer_ends_txn, "mvcc/store_apply.cc"},
-    {"own_changes_unseen", &PlantedBugs::own_changes_unseen, "mvcc/store_apply.cc"},
+    {"own_changes_unseen", &PlantedBugs::own_changes_unseen, "mvcc/response_walk.cc"},
+    {"later_changes_seen", &PlantedBugs::later_changes_seen, "mvcc/response_walk.cc"},
+    {"half_entry_visible", &PlantedBugs::half_entry_visible, "mvcc/changes.cc"},
+    {"half_entry_committed", &PlantedBugs::half_entry_committed, "replica/checkpoints.cc"},
+    {"failed_response_is_refusal", &PlantedBugs::failed_response_is_refusal, "replica/core.cc"},
+    {"copies_are_free", &PlantedBugs::copies_are_free, "replica/write_costs.cc"},
 };
 
 static_assert(std::size(kBugs) == sizeof(PlantedBugs), "each of them, once");

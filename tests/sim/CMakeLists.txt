@@ -5,7 +5,7 @@ conclave_batch(sources conclave_sim
   lease_clients.cc lease_deadlines.cc ledger.cc lock_clients.cc network.cc node.cc node_disks.cc
   node_drain.cc node_snapshots.cc node_start.cc operator.cc plan.cc registry_clients.cc run.cc
   semaphore_clients.cc shard_clients.cc space_keeper.cc turn_call_client.cc turn_checker.cc
-  user_process.cc watch_clients.cc
+  user_process.cc watch_clients.cc node_slices.cc
   ../support/registry_lines.cc ../support/semaphore_checker.cc ../support/sim_world.cc)
 add_library(conclave_sim STATIC ${sources})
 target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})

@@ -25,6 +25,8 @@ void BatchClient::act() {
   ++count_;
   if (cluster_.world().chance(1, 4)) {
     keep_key();
+  } else if (cluster_.world().chance(1, 4)) {
+    delete_all();
   } else {
     change_several();
   }
@@ -61,6 +63,59 @@ void BatchClient::check_range(const etcdserverpb::TxnResponse& response) const {
                              " does not see what it has done");
 }
 
+// Deletes the first key, reads the others, and deletes those, too.
+void BatchClient::delete_all() {
+  etcdserverpb::TxnRequest request;
+  etcdserverpb::Compare& compare = *request.add_compare();
+  compare.set_key(kPrefix);
+  compare.set_range_end(kBatchPrefixEnd);
+  compare.set_result(etcdserverpb::Compare::GREATER);
+  compare.set_version(-1);
+  request.add_success()->mutable_request_delete_range()->set_key(key_of(0));
+  etcdserverpb::RangeRequest& range = *request.add_success()->mutable_request_range();
+  range.set_key(kPrefix);
+  range.set_range_end(kBatchPrefixEnd);
+  auto& erase = *request.add_success()->mutable_request_delete_range();
+  erase.set_key(kPrefix);
+  erase.set_range_end(kBatchPrefixEnd);
+  erase.set_prev_kv(true);
+  network_.call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
+      cluster_.any_node(), std::move(request), kPatience, [this](const auto& reply) {
+        if (reply.ok) check_deleted(reply.response);
+      });
+}
+
+void BatchClient::check_deleted(const etcdserverpb::TxnResponse& response) const {
+  const auto& erased = response.responses(2).response_delete_range();
+  const bool has_changed =
+      erased.deleted() + response.responses(0).response_delete_range().deleted() > 0;
+  const std::int64_t before = response.header().revision() - (has_changed ? 1 : 0);
+  std::string expected;
+  for (const auto* kv : cluster_.ledger().range(key_of(1), kBatchPrefixEnd, before)) {
+    kv->AppendToString(&expected);
+  }
+  for (const auto* kvs : {&response.responses(1).response_range().kvs(), &erased.prev_kvs()}) {
+    std::string found;
+    for (const mvccpb::KeyValue& kv : *kvs) kv.AppendToString(&found);
+    if (found == expected) continue;
+    cluster_.trace().violation("a transaction after revision ", before,
+                               " does not see the keys between its deletes");
+  }
+}
+
+// Gives the lease several keys, which go in one revision when it ends.
+void BatchClient::attach_several(std::int64_t lease) {
+  etcdserverpb::TxnRequest request;
+  for (int i = 0; i < kPutsAtOnce; ++i) {
+    etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
+    put.set_key(key_of(count_ + i));
+    put.set_value(new_value());
+    put.set_lease(lease);
+  }
+  network_.call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse>(
+      cluster_.any_node(), std::move(request), kPatience, [](const auto&) {});
+}
+
 void BatchClient::keep_key() {
   const std::int64_t lease = kFirstLease + count_;
   const std::string key = "kept/" + std::to_string(lease);
@@ -70,6 +125,7 @@ void BatchClient::keep_key() {
   network_.call<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse>(
       cluster_.any_node(), std::move(request), kPatience, [this, lease, key](const auto& reply) {
         if (!reply.ok) return;
+        attach_several(lease);
         put(key, lease, [this, key] { put(key, 0, [this, key] { kept_.insert(key); }); });
       });
 }

@@ -28,6 +28,9 @@ class BatchClient {
   void act();
   void change_several();
   void check_range(const etcdserverpb::TxnResponse& response) const;
+  void delete_all();
+  void check_deleted(const etcdserverpb::TxnResponse& response) const;
+  void attach_several(std::int64_t lease);
   void keep_key();
   void put(const std::string& key, std::int64_t lease, std::function<void()> done);
   std::string key_of(int number) const;

@@ -42,6 +42,7 @@ class Cluster {
   std::function<void(const DrainEnd&)> on_drained;
   // Called for each renewal that arrives at a member.
   std::function<std::shared_ptr<void>(std::int64_t lease)> on_renewal_asked;
+  void on_amid_entry(std::function<void(SimNode&)> call) { site_.amid_entry = std::move(call); }
 
  private:
   static std::vector<replica::Member> first_members(int count);

@@ -30,6 +30,21 @@ Faults::Faults(Cluster& cluster, ClientNetwork& network, Leases& leases, LeaseCl
         at_moments_.push_back(fault);
     }
   }
+  cluster.on_amid_entry([this](SimNode& node) { crash_amid_entry(node); });
+}
+
+// An entry is applied so quickly that a fault at a random moment would hardly ever meet one.
+void Faults::crash_amid_entry(SimNode& node) {
+  World& world = cluster_.world();
+  const Fault fault = world.chance(1, 2) ? Fault::kill : Fault::power_cut;
+  if (!cluster_.plan().has(fault) || !world.chance(1, 300)) return;
+  world.after(0us, [this, fault, &node] {
+    if (cluster_.healthy() || !node.is_running()) return;
+    cluster_.trace().note("fault: ", name_of(fault), " at ", node.id(), " amid an entry");
+    drains_.disturbed();
+    fault == Fault::kill ? node.kill() : node.power_cut();
+    stop_for_a_while(node);
+  });
 }
 
 void Faults::start() {

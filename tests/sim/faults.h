@@ -23,6 +23,7 @@ class Faults {
  private:
   void strike();
   void strike(Fault fault);
+  void crash_amid_entry(SimNode& node);
   void cut(bool both_ways);
   void stop_for_a_while(SimNode& node);
   void damage(SimNode& node, bool wipe);

@@ -141,7 +141,9 @@ void Ledger::check_state(raft::NodeId id, const replica::Replica& replica) {
   const raft::Index applied = replica.state().applied_index();
   if (applied % kDigestEvery != 0) return;
   const auto expected = digests_.find(applied);
-  if (expected == digests_.end() || std::exchange(compared_[id], applied) == applied) return;
+  if (expected == digests_.end()) return;
+  // Nothing of an entry may show before it is applied whole.
+  if (std::exchange(compared_[id], applied) == applied && !replica.state().is_amid_entry()) return;
   if (digest_of(replica.state()) != expected->second) {
     trace_.violation("node ", id, " has another state than the witness after entry ", applied);
   }

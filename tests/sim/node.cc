@@ -66,6 +66,7 @@ void SimNode::step() {
   }
   carry_out(replica_->take_output());
   if (drain_ && drained()) return end_drained();
+  if (replica_->state().is_amid_entry()) disturb_entry();
   plan_next_step();
 }
 
@@ -73,7 +74,7 @@ void SimNode::plan_next_step() {
   if (state_ != State::running) return;
   Duration local = next_tick_ - steady_now();
   if (replica_->has_more()) {
-    local = Duration(0);
+    local = replica_->state().is_amid_entry() ? site_.world.between(0us, 500us) : Duration(0);
   } else if (const auto deadline = replica_->next_deadline()) {
     local = std::min(local, *deadline - local_now());
   }

@@ -50,6 +50,8 @@ struct Site {
   // Called for each renewal. The member keeps the returned object until it has answered the
   // renewal, or never will.
   std::function<std::shared_ptr<void>(std::int64_t lease)> renewal_asked;
+  // Called after each step that leaves a member in the middle of an entry.
+  std::function<void(SimNode&)> amid_entry{};
 };
 
 // Gets the refusal, or the response if there is none.
@@ -236,6 +238,11 @@ class SimNode {
   void cut_jobs_short();
   Duration job_time();
   void run_later(Duration delay, Event job);  // held while the process is paused
+
+  // node_slices.cc
+  void disturb_entry();
+  void check_saved_snapshot(replica::Output::Snapshot snapshot);
+  std::map<raft::Index, std::uint64_t> saved_digests_;
 
   // node_snapshots.cc
   struct Outgoing;

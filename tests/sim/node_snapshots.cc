@@ -24,6 +24,7 @@ struct SimNode::Outgoing {
 };
 
 void SimNode::send_snapshot(replica::Output::Snapshot snapshot) {
+  if (snapshot.to == 0) return check_saved_snapshot(std::move(snapshot));
   site_.trace.note("node ", id(), " sends the snapshot of ", snapshot.state.head.place().index(),
                    " to ", snapshot.to);
   const auto outgoing = std::make_shared<Outgoing>(

@@ -38,6 +38,10 @@ replica::Options SimNode::replica_options() {
     options.kept_log_bytes = options.max_uncommitted_bytes / 2;
     options.batch_bytes = options.max_uncommitted_bytes / 4;
   }
+  if (site_.plan.slice_work > 0) {
+    options.apply_slice.work = site_.plan.slice_work;
+    options.held_events_max.count = 1 + id() % 3;
+  }
   options.retention.age = site_.plan.history;
   options.retention.yields_to_quota = true;
   options.progress_interval = 3s;

@@ -51,6 +51,7 @@ struct Plan {
   Duration batch_age{std::chrono::milliseconds(100)};  // short: power is cut between many batches
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;  // the smallest; others may have more
   bool has_users = false;                              // authentication is on
+  std::size_t slice_work = 0;  // above zero: entries are applied in slices as tiny as this
   Duration history{};  // above zero: older history goes by itself, and no operator compacts
 
   bool has(Fault fault) const { return faults.contains(fault); }

@@ -40,13 +40,13 @@ TEST(Overlay, CommitsInTheOrderOfTaking) {
   EXPECT_FALSE(overlay.find({3, 0}));
   EXPECT_EQ(overlay.find({4, 0}), "4");
   std::string seen;
-  overlay.visit(0, [&](std::string_view, std::string_view value) {
+  overlay.visit({0, 0}, [&](std::string_view, std::string_view value) {
     seen += value;
     return true;
   });
   EXPECT_EQ(seen, "45");
   seen.clear();
-  overlay.visit(5, [&](std::string_view, std::string_view value) {
+  overlay.visit({5, 0}, [&](std::string_view, std::string_view value) {
     seen += value;
     return true;
   });

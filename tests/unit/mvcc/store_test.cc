@@ -1,3 +1,5 @@
+#include "conclave/mvcc/write_walk.h"
+
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -135,14 +137,18 @@ TEST(Store, DeletesALeasesKeysInOneRevision) {
   StoreUnderTest store;
   store.put("a", "1", 5);
   store.put("b", "1", 5);
-  const std::vector<std::string> keys{"a", "absent", "b"};
-  auto applied = store->delete_keys(keys);
-  ASSERT_TRUE(applied);
-  EXPECT_EQ(applied->response.deleted(), 2);
-  EXPECT_EQ(applied->events->revision, 4);
-  EXPECT_EQ(applied->events->events.size(), 2U);
-  applied = store->delete_keys(keys);
-  EXPECT_EQ(applied->events, nullptr);
+  WalkBudget budget = WalkBudget::unlimited();
+  Changes changes(*store);
+  for (const std::string key : {"a", "absent", "b"}) {
+    EXPECT_EQ(changes.erase(key, budget), key != "absent");
+  }
+  const SharedEvents events = changes.end_revision();
+  EXPECT_EQ(events->revision, 4);
+  EXPECT_EQ(events->events.size(), 2U);
+  EXPECT_FALSE(changes.erase("a", budget));
+  EXPECT_EQ(changes.end_revision(), nullptr);
+  EXPECT_EQ(store->current_revision(), 3);
+  EXPECT_EQ(changes.publish(), nullptr);
   EXPECT_EQ(store->current_revision(), 4);
 }
 

@@ -109,7 +109,7 @@ TEST_F(Txn, ComparesEveryKeyOfARange) {
   EXPECT_FALSE(holds(compare("p/", Compare::VERSION, Compare::EQUAL, 0, kNoEnd)));
 }
 
-// Nothing can come between the compares and the changes, so everything else waits for them.
+// Nothing can come between the compares and the changes, so all other writes wait for them.
 TEST_F(Txn, ComparesThatCoverTooManyKeysAreRefused) {
   for (int i = 0; i < 2000; ++i) store.put("k" + std::to_string(i), "");
   const Compare all = compare("k", Compare::VERSION, Compare::GREATER, 0, "l");

@@ -5,5 +5,6 @@ conclave_test(replica_test
           log_release_test.cc membership_test.cc peer_message_test.cc power_cut_test.cc read_round_test.cc read_walks_test.cc
           repair_test.cc replica_test.cc revision_times_test.cc snapshot_test.cc state_machine_test.cc
           turns_test.cc
+          slices_test.cc
   LINKS conclave_test_member
   LABELS core)

@@ -21,13 +21,16 @@ TEST(StateMachine, AnAnswerThatIsTooLargeIsRefusedButNotTheChange) {
   ASSERT_TRUE(state.load());
   state.store().set_response_bytes_max(500);
   etcdserverpb::TxnResponse response;
-  const auto asked = state.apply({.term = 1, .index = 1, .payload = {}}, proposal, &response);
+  auto asked = state.apply({.term = 1, .index = 1, .payload = {}}, proposal, &response);
   ASSERT_TRUE(asked);
-  EXPECT_EQ(asked->refusal, api::Refusal::done_but_response_too_large);
+  ASSERT_TRUE(asked->rest_of_response);
+  mvcc::WalkBudget budget = mvcc::WalkBudget::unlimited();
+  EXPECT_EQ(asked->rest_of_response->step(budget).error(), api::Refusal::response_too_large);
   EXPECT_EQ(asked->events.size(), 1U);
   const auto unasked = state.apply({.term = 1, .index = 2, .payload = {}}, proposal, nullptr);
   ASSERT_TRUE(unasked);
   EXPECT_EQ(unasked->refusal, std::nullopt);
+  EXPECT_FALSE(unasked->rest_of_response) << "only the member that answers reads the ranges";
   EXPECT_EQ(state.store().current_revision(), 3);
 }
 

@@ -1,0 +1,140 @@
+#include "conclave/watch/long_revisions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/watch/streams.h"
+
+namespace conclave::watch {
+namespace {
+
+constexpr mvcc::WalkBudget kLittleOfRevision{.work = 512, .bytes = 64 << 10};
+constexpr mvcc::WalkBudget kStepOfRevision{.work = 16'384, .bytes = 2 << 20};
+
+bool gets_the_same(const mvcc::WatchSpec& left, const mvcc::WatchSpec& right) {
+  return left.key == right.key && left.range_end == right.range_end &&
+         left.no_put == right.no_put && left.no_delete == right.no_delete &&
+         left.prev_kv == right.prev_kv && left.fragment == right.fragment;
+}
+
+}  // namespace
+
+LongRevisions::Making::Making(const mvcc::Store& store, const Wanted& wanted)
+    : walk(store, wanted.revision, wanted.spec),
+      header(wanted.header),
+      bytes_max(wanted.bytes_max) {}
+
+std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted& wanted,
+                                                                    std::size_t patience,
+                                                                    mvcc::WalkBudget& budget) {
+  was_asked_ = true;
+  if (fetched_.revision == wanted.revision && gets_the_same(fetched_.spec, wanted.spec)) {
+    if (auto shared = fetched_.responses.lock()) return shared;
+  }
+  if (making_ && making_->walk.revision() < store_.compact_revision()) making_.reset();
+  bool is_own = making_ && making_->walk.revision() == wanted.revision &&
+                gets_the_same(making_->walk.spec(), wanted.spec);
+  if (!is_own) {
+    Making own(store_, wanted);
+    mvcc::WalkBudget little = kLittleOfRevision;
+    advance(own, little);
+    budget.take(kLittleOfRevision.work - little.work);
+    if (own.is_done) return own.responses;
+    is_own = !making_ || (making_->is_done && ++making_->passed_over > patience);
+    if (is_own) making_ = std::move(own);
+  }
+  if (!making_) return nullptr;
+  if (!making_->is_done) advance(*making_, budget);
+  if (!is_own || !making_->is_done) return nullptr;
+  std::shared_ptr<const Responses> responses = std::move(making_->responses);
+  making_.reset();
+  fetched_ = {wanted.revision, wanted.spec, responses};
+  return responses;
+}
+
+void LongRevisions::advance(Making& making, mvcc::WalkBudget& budget) const {
+  std::string& bytes = making.events.bytes;
+  // Growing would copy it all in one step. Room that stays unused takes no memory.
+  const std::size_t room = making.bytes_max + 4 * kStepOfRevision.bytes;
+  if (!making.walk.spec().fragment && bytes.size() > kStepOfRevision.bytes) bytes.reserve(room);
+  making.is_done = making.walk.step(budget, making.events);
+  if (making.body_bytes + bytes.size() > making.bytes_max) {
+    *making.responses = {{}, true};
+    std::string().swap(bytes);
+    making.is_done = true;
+    return;
+  }
+  if (making.walk.spec().fragment) {
+    cut_fragments(making);
+  } else {
+    making.events.ends.clear();
+  }
+  if (!making.is_done || bytes.empty()) return;
+  bytes += making.header;  // the fields of a message may come in any order
+  making.responses->bodies.push_back(std::move(bytes));
+}
+
+// Makes bodies of the fragments that are full. The last event always stays, since only the end of
+// the walk shows whether its fragment is the last.
+void LongRevisions::cut_fragments(Making& making) const {
+  etcdserverpb::WatchResponse mark;
+  mark.set_fragment(true);
+  mvcc::EncodedEvents& events = making.events;
+  std::size_t begin = 0;
+  for (std::size_t i = 0; i + 1 < events.ends.size(); ++i) {
+    if (events.ends[i + 1] - begin <= fragment_bytes_) continue;
+    std::string& body = making.responses->bodies.emplace_back(making.header);
+    mark.AppendToString(&body);
+    body.append(events.bytes, begin, events.ends[i] - begin);
+    begin = events.ends[i];
+  }
+  making.body_bytes += begin;
+  events.bytes.erase(0, begin);
+  std::erase_if(events.ends, [begin](std::size_t end) { return end <= begin; });
+  for (std::size_t& end : events.ends) end -= begin;
+}
+
+void LongRevisions::tick(Instant now) {
+  constexpr Duration kKept = std::chrono::seconds(30);
+  if (std::exchange(was_asked_, false)) last_asked_ = now;
+  if (now - last_asked_ > kKept) making_.reset();
+}
+
+// Makes one step for a watcher whose next revision is long, and sends it if it is complete. Returns
+// the share of a whole step that this took, in 1/256.
+std::uint64_t Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t revision) {
+  Watcher& watcher = watchers_.at(id);
+  const std::int64_t watch_id = watcher.watch_id;
+  const mvcc::WatchSpec& spec = *hub_.spec(id);
+  const std::uint64_t bytes_max =
+      std::min(limits_.revision_bytes_max, spec.fragment ? UINT64_MAX : limits_.response_bytes_max);
+  etcdserverpb::WatchResponse response;
+  const api::WatchMessage header = encode(watch_id, response, revision);
+  mvcc::WalkBudget budget = kStepOfRevision;
+  const auto responses =
+      long_revisions_.step({revision, spec, *header.body, bytes_max}, 2 * watchers_.size(), budget);
+  if (responses && responses->is_too_large) {
+    response.set_canceled(true);
+    response.set_cancel_reason("the events of one revision take more than " +
+                               std::to_string(bytes_max) +
+                               " bytes; watch fewer keys, or without previous values");
+    send(round, encode(watch_id, response, revision));
+    remove(round.stream, watch_id);
+  } else if (responses && !store_.failure()) {
+    for (const std::string& bytes : responses->bodies) {
+      std::shared_ptr<const std::string> body(responses, &bytes);
+      watcher.last_sent = now_;
+      if (is_full(round)) {
+        round.stream.answers.push_back({watch_id, {}, std::move(body)});
+      } else {
+        send(round, {watch_id, std::move(body)});
+      }
+    }
+    hub_.pass(id);
+  }
+  constexpr std::uint64_t kWhole = 256;
+  if (!responses || budget.spent()) return kWhole;
+  return kWhole * (kStepOfRevision.work - budget.work) / kStepOfRevision.work;
+}
+
+}  // namespace conclave::watch

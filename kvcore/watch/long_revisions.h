@@ -1,0 +1,74 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/mvcc/event_walk.h"
+
+namespace conclave::watch {
+
+// Makes, in steps, the responses for revisions that are too long for one step, such as the deletion
+// of a million keys. A watcher that wants little of such a revision gets it at once. Of the other
+// responses one is made at a time, which bounds the memory: every watcher that waits works on that
+// one, and watchers that want the same events share it.
+class LongRevisions {
+ public:
+  struct Responses {
+    std::vector<std::string> bodies;  // one, or its fragments; none if no event is wanted
+    bool is_too_large = false;
+  };
+  struct Wanted {
+    std::int64_t revision;  // not below the compact revision
+    const mvcc::WatchSpec& spec;
+    std::string_view header;  // an encoded WatchResponse with nothing else
+    std::uint64_t bytes_max;
+  };
+
+  LongRevisions(const mvcc::Store& store, std::uint64_t fragment_bytes)
+      : store_(store), fragment_bytes_(fragment_bytes) {}
+
+  // Returns the responses, or null if the watcher has to ask again. Finished responses that their
+  // watcher does not fetch give way after `patience` calls of others.
+  std::shared_ptr<const Responses> step(const Wanted& wanted, std::size_t patience,
+                                        mvcc::WalkBudget& budget);
+  // Frees what no watcher has asked for in a long time.
+  void tick(Instant now);
+
+ private:
+  struct Making {
+    Making(const mvcc::Store& store, const Wanted& wanted);
+
+    mvcc::EventWalk walk;
+    std::string header;
+    std::uint64_t bytes_max;
+    mvcc::EncodedEvents events;  // that are in no body yet
+    std::uint64_t body_bytes = 0;
+    std::shared_ptr<Responses> responses = std::make_shared<Responses>();
+    bool is_done = false;
+    std::size_t passed_over = 0;
+  };
+  // Responses that a watcher has fetched; others may use them as long as they are being sent.
+  struct Fetched {
+    std::int64_t revision = 0;
+    mvcc::WatchSpec spec;
+    std::weak_ptr<const Responses> responses;
+  };
+
+  void advance(Making& making, mvcc::WalkBudget& budget) const;
+  void cut_fragments(Making& making) const;
+
+  const mvcc::Store& store_;
+  const std::uint64_t fragment_bytes_;
+  std::optional<Making> making_;
+  Fetched fetched_;
+  bool was_asked_ = false;  // since the last tick
+  Instant last_asked_{};
+};
+
+}  // namespace conclave::watch
