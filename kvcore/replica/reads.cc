@@ -124,23 +124,20 @@ void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now
 
 void Reads::complete_write(RequestId id, google::protobuf::Message* response,
                            mvcc::ResponseWalk& walk, mvcc::WalkBudget& slice, Instant now) {
-  mvcc::WalkBudget given = ReadWalks::budget_of_first_step();
-  given.work = std::min(given.work, core_.options.apply_slice.work);
+  // Unlike a read, it cannot give back what it has and begin again later. So it makes only a short
+  // response before it asks for memory.
+  constexpr std::uint64_t kShortBytes = 64 << 10;
+  mvcc::WalkBudget given{
+      std::min(ReadWalks::budget_of_first_step().work, core_.options.apply_slice.work),
+      kShortBytes};
   // A member's own writes read little, and must not end without their outcome.
   if (is_own_call(id)) given = mvcc::WalkBudget::unlimited();
-  mvcc::WalkBudget budget = given;
-  const api::Reply<bool> done = walk.step(budget);
-  const std::uint64_t bytes = walk.byte_count();
-  slice.take(given.work - budget.work, bytes);
-  const bool is_short = bytes < ReadWalks::kLongResponse;
-  if (done && *done && (is_short || is_own_call(id))) return core_.answer(id, std::nullopt);
+  mvcc::WalkBudget left = given;
+  const api::Reply<bool> done = walk.step(left);
+  slice.take(given.work - left.work, walk.byte_count());
+  if (done && *done && left.bytes > 0) return core_.answer(id, std::nullopt);
   core_.carried_out.insert(id);
   if (!done) return core_.answer(id, done.error());
-  if (*done && walks_.count_short(bytes)) return core_.answer({id, std::nullopt, response, bytes});
-  // Unlike a read, it cannot give back what it has and begin again when its turn comes.
-  if (*done || (!is_short && walks_.size() >= 2 * core_.options.walks.count)) {
-    return core_.answer(id, Refusal::too_many_requests);
-  }
   walks_.add(id, response, std::move(walk), now);
 }
 

@@ -22,7 +22,7 @@ bool StateMachine::takes_steps(const Proposal& proposal) {
 }
 
 bool StateMachine::prepare(const Proposal& proposal, mvcc::WalkBudget& budget) {
-  if (!takes_steps(proposal) || proposal.version() != kProposalVersion) {
+  if (!takes_steps(proposal)) {
     const bool copies = proposal.put().ignore_value() || proposal.put().prev_kv();
     budget.take(static_cast<std::size_t>(proposal.lease_renew().ids_size()) * 4,
                 copies ? store_->value_bytes({proposal.put().key(), {}}) : 0);

@@ -138,7 +138,7 @@ TEST(Store, DeletesALeasesKeysInOneRevision) {
   store.put("a", "1", 5);
   store.put("b", "1", 5);
   WalkBudget budget = WalkBudget::unlimited();
-  Changes changes(*store);
+  mvcc::Changes changes(*store);
   for (const std::string key : {"a", "absent", "b"}) {
     EXPECT_EQ(changes.erase(key, budget), key != "absent");
   }

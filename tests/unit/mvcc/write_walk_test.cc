@@ -115,6 +115,28 @@ TEST(WriteWalk, NobodySeesAStepAndEachOperationSeesThoseBeforeIt) {
   }
 }
 
+TEST(WriteWalk, ValuesForAResponseAreNotReadIfNobodyWaits) {
+  StoreUnderTest store;
+  store.put("j", "old");
+  store.put("k", "old");
+  store.commit();
+  Batch loss;  // a read of either value would fail the store
+  for (const std::int64_t revision : {2, 3}) {
+    loss.writes.push_back({Table::records, record_key({revision, 0}, false), std::nullopt});
+  }
+  ASSERT_TRUE(store.storage.commit(loss));
+  auto replacement = put_request("j", "new");
+  replacement.set_prev_kv(true);
+  auto removal = delete_request("k");
+  removal.set_prev_kv(true);
+  const auto request = txn_request({}, {op(range_request("k")), op(removal), op(replacement)});
+  WriteWalk walk(*store, request);
+  WalkBudget budget = WalkBudget::unlimited();
+  ASSERT_TRUE(*walk.step(StoreUnderTest::any_lease(), budget));
+  EXPECT_EQ(walk.changes().publish()->events.size(), 2U);
+  EXPECT_FALSE(store->failure());
+}
+
 // Members with other slices, also those of other releases, must refuse the same transactions.
 TEST(WriteWalk, TheLimitOfComparesDoesNotDependOnTheSteps) {
   StoreUnderTest store;

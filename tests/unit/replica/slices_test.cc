@@ -41,6 +41,7 @@ class SlicesTest : public testing::Test {
     for (int i = 0; i < kKeys; ++i) {
       submit<PutRequest, PutResponse>("lease: 7 value: 'v' key: 'k" + std::to_string(i) + "'");
     }
+    settle();
     replica_->flush();
     settle();
   }
@@ -176,11 +177,11 @@ TEST_F(SlicesTest, TheStoreNeverHoldsAPartOfAnEntry) {
 
 TEST_F(SlicesTest, AListOfALeasesKeysNeverShowsAPartOfAnEntry) {
   start_with_keys();
-  for (int i = 0; i < 12'000; ++i) {
-    submit<PutRequest, PutResponse>("lease: 7 key: 'z" + std::to_string(i) + "'");
+  for (int i = 0; i < 40; ++i) {
+    call<PutRequest, PutResponse>("lease: 7 key: 'a" + std::to_string(i) +
+                                  std::string(100'000, 'a') + "'");
   }
-  settle();
-  submit<DeleteRangeRequest, DeleteRangeResponse>("key: 'z9' range_end: 'z:'");
+  submit<DeleteRangeRequest, DeleteRangeResponse>(kAll);
   const auto list = submit<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>("ID: 7 keys: true");
   step_into_entry();
   while (replica_->state().is_amid_entry()) {
@@ -188,7 +189,7 @@ TEST_F(SlicesTest, AListOfALeasesKeysNeverShowsAPartOfAnEntry) {
     step();
   }
   settle();
-  EXPECT_EQ(list->response.keys_size(), kKeys + 12'000 - 1111);
+  EXPECT_EQ(list->response.keys_size(), 40);
 }
 
 TEST_F(SlicesTest, AListOfKeysEndsWhenTheLeaseGetsOneThatTheUserMayNotRead) {

@@ -273,7 +273,7 @@ TEST_F(WatchRoundsTest, HoweverManyCatchUpOneRoundIsBounded) {
 
 // All streams share a page of history, but each has to look through it.
 TEST_F(WatchRoundsTest, LookingThroughUnwantedEventsIsBoundedToo) {
-  constexpr int kKeys = 5000;
+  constexpr int kKeys = 4000;  // few enough for the page to hold them
   constexpr int kStreams = 40;
   constexpr int kWatchers = 20;
   for (int i = 0; i < kKeys; ++i) put("key" + std::to_string(i), "x");
