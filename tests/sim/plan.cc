@@ -88,7 +88,7 @@ Plan draw_plan(World& world, int nodes) {
     if (world.chance(1, 2)) plan.history = world.between(500ms, 3s);
   }
   plan.has_users = world.chance(1, 4);
-  if (world.chance(1, 3)) plan.slice_work = 1 + world.random().below(40);
+  if (world.chance(1, 3)) plan.slice_work = 1 + world.random().below(20);
   return plan;
 }
 
