@@ -49,7 +49,7 @@ void Changes::erase_existing(std::string_view key) {
   write(std::move(event), KeyVersion{{revision_, count_}, 0, 0});
 }
 
-void Changes::write(mvccpb::Event event, const KeyVersion& version) {
+void Changes::write(mvccpb::Event&& event, const KeyVersion& version) {
   const bool deletion = version.is_deletion();
   mvccpb::KeyValue& kv = *event.mutable_kv();
   const std::int64_t lease = kv.lease();
@@ -68,7 +68,7 @@ void Changes::write(mvccpb::Event event, const KeyVersion& version) {
   if (CONCLAVE_PLANTED(half_entry_visible)) store_->current_ = revision_;
 }
 
-void Changes::keep_event(mvccpb::Event event, std::size_t bytes) {
+void Changes::keep_event(mvccpb::Event&& event, std::size_t bytes) {
   if (!events_) {
     events_ = std::make_shared<RevisionEvents>();
     events_->revision = revision_;

@@ -43,8 +43,8 @@ class Changes {
   friend class WriteWalk;
 
   void erase_existing(std::string_view key);
-  void write(mvccpb::Event event, const KeyVersion& version);
-  void keep_event(mvccpb::Event event, std::size_t bytes);
+  void write(mvccpb::Event&& event, const KeyVersion& version);
+  void keep_event(mvccpb::Event&& event, std::size_t bytes);
   void make_room();
 
   Store* store_;
