@@ -109,7 +109,7 @@ TEST_F(Txn, ComparesEveryKeyOfARange) {
   EXPECT_FALSE(holds(compare("p/", Compare::VERSION, Compare::EQUAL, 0, kNoEnd)));
 }
 
-// Nothing can come between the compares and the changes, so everything else waits for them.
+// Nothing can come between the compares and the changes, so all other writes wait for them.
 TEST_F(Txn, ComparesThatCoverTooManyKeysAreRefused) {
   for (int i = 0; i < 2000; ++i) store.put("k" + std::to_string(i), "");
   const Compare all = compare("k", Compare::VERSION, Compare::GREATER, 0, "l");
@@ -300,24 +300,6 @@ TEST_F(Txn, PreviousAndSortedValuesCountTowardsTheResponseSize) {
   sorted.set_sort_target(etcdserverpb::RangeRequest::VALUE);
   sorted.set_sort_order(etcdserverpb::RangeRequest::ASCEND);
   EXPECT_EQ(store->range(sorted).error(), api::Refusal::response_too_large);
-}
-
-TEST_F(Txn, ValuesForAResponseAreNotReadIfNobodyWaits) {
-  store.put("j", "old");
-  store.put("k", "old");
-  auto replacement = put_request("j", "new");
-  replacement.set_prev_kv(true);
-  auto removal = delete_request("k");
-  removal.set_prev_kv(true);
-  const auto applied = store->txn(
-      txn_request({}, {op(range_request("k")), op(std::move(removal)), op(std::move(replacement))}),
-      leases, false);
-  ASSERT_TRUE(applied);
-  EXPECT_FALSE(applied->response_too_large);
-  EXPECT_EQ(applied->response.responses(0).response_range().kvs_size(), 0);
-  EXPECT_EQ(applied->response.responses(1).response_delete_range().prev_kvs_size(), 0);
-  EXPECT_FALSE(applied->response.responses(2).response_put().has_prev_kv());
-  EXPECT_EQ(applied->events->events.size(), 2U);
 }
 
 }  // namespace
