@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -24,12 +25,20 @@ struct WatchMessage {
   etcdserverpb::WatchResponse decode() const;
 };
 
+// The memory of a watcher with this range, about. The core has the keys twice.
+constexpr std::uint64_t watcher_bytes(std::size_t key_bytes) {
+  return 512 + 2 * key_bytes;
+}
+
 // The responses that one stream gets at a time.
 struct WatchBatch {
   std::vector<WatchMessage> messages;  // in the order of the wire
   // How many of the stream's requests the core has handled since it last reported any. The front
   // uses this for flow control.
   int requests_taken = 0;
+  // The memory that the core now holds for the stream: its watchers, and responses that wait for
+  // the next round. The front charges it to the client.
+  std::uint64_t held_bytes = 0;
 };
 
 }  // namespace conclave::api

@@ -10,10 +10,12 @@
 #include <boost/intrusive/list.hpp>
 
 #include "conclave/api/errors.h"
+#include "conclave/front/admission.h"
 #include "conclave/front/front_counts.h"
 #include "conclave/front/mailbox.h"
 #include "conclave/front/method_counts.h"
 #include "conclave/front/pacer.h"
+#include "conclave/front/request_cost.h"
 #include "conclave/front/request_handler.h"
 #include "conclave/front/timers.h"
 
@@ -44,6 +46,8 @@ class OpenCall : public boost::intrusive::list_base_hook<
 };
 
 struct CallLimits {
+  std::uint64_t memory_bytes_max = kDefaultClientMemoryBytes;  // see MemoryAccount
+  std::size_t fields_max = fields_max_for(128);                // of a request
   std::size_t message_bytes_max = 2 << 20;
   Clock::duration watch_response_cost{};  // see Pacer
 };
@@ -68,6 +72,11 @@ class Calls {
   Timers& timers;
   const CallLimits limits;
   Pacer pacer;
+  const std::shared_ptr<MemoryAccount> account =
+      std::make_shared<MemoryAccount>(limits.memory_bytes_max);
+  Admission admission;
+  // The connection that is opening a call.
+  std::shared_ptr<Client> client = std::make_shared<Client>(account);
   // The user named by the client certificate of the connection that is opening a call; "" if none.
   std::string certificate_name;
   FrontCounts counts;

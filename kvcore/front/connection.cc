@@ -10,7 +10,10 @@ namespace conclave::front {
 namespace {
 
 constexpr std::size_t kReadBytes = 64 << 10;
+constexpr std::size_t kLateReadBytes = 2 << 10;  // see Loop::is_late()
 constexpr std::size_t kWriteBytes = 64 << 10;
+// Otherwise a client that reads quickly would keep the loop until its long response is sent.
+constexpr int kWritesPerTurn = 32;
 constexpr std::chrono::seconds kClosePatience{1};
 // How long a half-closed connection waits for its response. Most such clients are already gone.
 constexpr std::chrono::seconds kAnswerPatience{5};
@@ -24,12 +27,15 @@ constexpr std::string_view kHttp2Begins = "PRI ";
 }  // namespace
 
 Connection::Connection(Loop& loop, std::unique_ptr<Socket> socket, const Service& service,
-                       FrontCounts& counts)
+                       FrontCounts& counts, std::shared_ptr<MemoryAccount> account)
     : loop_(loop),
       socket_(std::move(socket)),
       service_(service),
       certificate_name_(service.certificates_name_users ? socket_->certificate_name() : ""),
       counts_(counts),
+      client_(std::make_shared<Client>(std::move(account))),
+      kept_(client_->share, Use::kept),
+      unsent_(client_->share, Use::unsent),
       liveness_(service.liveness, loop.timers().now()),
       resets_(service.resets_per_second, kResetBurst_s * service.resets_per_second,
               loop.timers().now()),
@@ -67,6 +73,24 @@ void Connection::cut(Cut why) {
   end();
 }
 
+// A client of HTTP/1.1 is told nothing: it would take an error for the refusal of a request that
+// may have been carried out.
+void Connection::evict() {
+  if (is_http2_ && session_ != nullptr) {
+    session_->refuse("this connection holds too much of --max-client-memory");
+    write_some();
+  }
+  cut(Cut::memory);
+}
+
+void Connection::count_holdings() {
+  const Session::Holdings holdings =
+      session_ != nullptr ? session_->holdings() : Session::Holdings();
+  kept_.set(holdings.kept_bytes);
+  unsent_.set(holdings.unsent_bytes + held_.size());
+  client_->share.note_sending();
+}
+
 // Without this limit, a client could hold a connection at almost no cost by sending a head byte by
 // byte.
 bool Connection::is_head_overdue() {
@@ -82,9 +106,13 @@ bool Connection::is_head_overdue() {
 void Connection::look_after() {
   const Time now = loop_.timers().now();
   if (finished_at_ < now - kClosePatience) return end();
+  if (is_over_ || finished_at_ != Time::max()) return;
   if (input_ended_at_ < now - kAnswerPatience) return end();
   if (is_head_overdue()) return cut(Cut::slow_head);
   rest_if_idle();
+  if (session_ != nullptr) session_->recount();
+  count_holdings();
+  pace_.look(client_->share.held(), bytes_);
   switch (liveness_.judge(now)) {
     case Liveness::Verdict::fine:
       return;
@@ -109,7 +137,7 @@ void Connection::send_away() {
 }
 
 void Connection::go_away() {
-  session_ != nullptr ? session_->go_away() : end();
+  if (finished_at_ == Time::max()) session_ != nullptr ? session_->go_away() : end();
 }
 
 void Connection::on_ready(std::uint32_t events) {
@@ -128,7 +156,8 @@ void Connection::read_some() {
     return;
   }
   static thread_local std::array<char, kReadBytes> buffer;
-  const Socket::Received received = socket_->receive(buffer);
+  const Socket::Received received =
+      socket_->receive(std::span(buffer).first(loop_.is_late() ? kLateReadBytes : kReadBytes));
   if (received.bytes > 0 && finished_at_ == Time::max()) {
     liveness_.on_received(loop_.timers().now());
     counts_.received_bytes += received.bytes;
@@ -150,6 +179,7 @@ bool Connection::take(std::string_view bytes) {
   Session::Host& host = *this;
   const std::string_view begin = std::string_view(opening_).substr(0, kHttp2Begins.size());
   if (begin == kHttp2Begins) {
+    is_http2_ = true;
     session_ = std::make_unique<Http2Session>(service_.http2, host);
   } else if (!kHttp2Begins.starts_with(begin)) {
     session_ = std::make_unique<Http1Session>(service_.http1, host);
@@ -162,6 +192,11 @@ bool Connection::take(std::string_view bytes) {
 
 void Connection::flush() {
   is_to_be_flushed_ = false;
+  write_some();
+  count_holdings();
+}
+
+void Connection::write_some() {
   if (is_over_ || finished_at_ != Time::max() || session_ == nullptr || !send(held_)) return;
   if (std::exchange(is_reading_paused_, false)) loop_.look_again(*this);
   static thread_local std::string out;
@@ -173,7 +208,9 @@ void Connection::flush() {
   } else if (session_->is_over()) {
     finish();
   } else if (is_more) {
-    output_is_due();
+    if (std::exchange(written_in_turn_, loop_.turn()) != loop_.turn()) writes_ = 0;
+    if (++writes_ < kWritesPerTurn) return output_is_due();
+    if (!std::exchange(is_to_be_flushed_, true)) loop_.flush_next_turn(*this);
   }
 }
 
@@ -197,10 +234,15 @@ void Connection::finish() {
   if (input_ended_at_ != Time::max()) return end();
   finished_at_ = loop_.timers().now();
   socket_->finish();
+  session_.reset();  // calls that are left would go on without their client
 }
 
 void Connection::end() {
   if (std::exchange(is_over_, true)) return;
+  // The node learns now that the calls are gone, before it can give one of them a lock.
+  session_.reset();
+  held_.clear();
+  count_holdings();
   loop_.forget(socket_->fd(), *this);
 }
 

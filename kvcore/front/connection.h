@@ -8,6 +8,8 @@
 #include <boost/intrusive/list.hpp>
 
 #include "conclave/base/socket.h"
+#include "conclave/front/admission.h"
+#include "conclave/front/evictions.h"
 #include "conclave/front/front_counts.h"
 #include "conclave/front/http1_session.h"
 #include "conclave/front/http2_session.h"
@@ -26,7 +28,8 @@ struct Service {
   Clock::duration head_time_max = std::chrono::seconds(10);  // to receive a request's head
   std::uint32_t resets_per_second = 1000;                    // a burst may be ten times as many
   // Creates the exchange that answers a request.
-  std::function<std::shared_ptr<Exchange>(const Fields& head, const std::string& certificate_name)>
+  std::function<std::shared_ptr<Exchange>(const Fields& head, const std::string& certificate_name,
+                                          const std::shared_ptr<Client>& client)>
       open;
   // Whether the common name in a client's certificate is its user name.
   bool certificates_name_users = false;
@@ -40,7 +43,7 @@ class Connection final : public Pollable,
                          private Session::Host {
  public:
   Connection(Loop& loop, std::unique_ptr<Socket> socket, const Service& service,
-             FrontCounts& counts);
+             FrontCounts& counts, std::shared_ptr<MemoryAccount> account);
   ~Connection() override;
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -56,16 +59,23 @@ class Connection final : public Pollable,
   void go_away();
   // Ends the connection at once, even if calls are open.
   void end();
+  bool is_over() const { return is_over_; }
+
+  Holder holder() const { return {&client_->share.held(), pace_.is_slow()}; }
+  // Ends the connection because of the memory that it holds.
+  void evict();
 
  private:
   std::shared_ptr<Exchange> open(const Fields& head) override {
-    return service_.open(head, certificate_name_);
+    return service_.open(head, certificate_name_, client_);
   }
   void output_is_due() override;
   void on_ping() override;
   void on_reset() override;
   void on_pong() override { liveness_.on_received(loop_.timers().now()); }
 
+  void write_some();
+  void count_holdings();
   void read_some();
   bool take(std::string_view bytes);
   bool send(std::string& bytes);
@@ -79,6 +89,13 @@ class Connection final : public Pollable,
   const Service& service_;
   const std::string certificate_name_;  // "" if certificates name no users
   FrontCounts& counts_;
+  const std::shared_ptr<Client> client_;
+  Charge kept_;
+  Charge unsent_;
+  Pace pace_;
+  std::uint64_t written_in_turn_ = 0;  // the turn of the loop in which writes_ were made
+  int writes_ = 0;
+  bool is_http2_ = false;
   Liveness liveness_;
   RateLimit resets_;
   Time head_began_at_;                 // approximate; Time::max(): no head is being received
@@ -94,7 +111,7 @@ class Connection final : public Pollable,
   std::uint64_t bytes_before_ = 0;    // bytes_ at the last look_after()
   int idle_looks_ = 0;                // calls of look_after() without traffic
   std::string opening_;               // the first bytes, until they show the protocol
-  std::unique_ptr<Session> session_;  // null until then
+  std::unique_ptr<Session> session_;  // null until then, and after the end
 };
 
 }  // namespace conclave::front

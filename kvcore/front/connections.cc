@@ -7,6 +7,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kCarePause{500};
 constexpr std::chrono::milliseconds kClosePause{5};
+// Memory that another thread frees does not wake the loop, so waiting calls look for it this often.
+constexpr std::chrono::milliseconds kAdmissionPause{5};
 // Clients need a moment to move to another member. So they are served until no call has come for
 // kQuiet, or at the latest until after kQuietPatience.
 constexpr std::chrono::milliseconds kQuiet{30};
@@ -17,21 +19,49 @@ constexpr std::chrono::milliseconds kReadPatience{500};
 }  // namespace
 
 void Connections::start() {
+  loop_.after_each_turn([this] { return after_turn(); });
+  look_after_regularly();
+}
+
+void Connections::look_after_regularly() {
   loop_.timers().at(loop_.timers().now() + kCarePause, [this] {
     look_after();
-    start();
+    look_after_regularly();
   });
 }
 
 void Connections::look_after() {
   calls_->sweep();
   for (auto next = open_.begin(); next != open_.end();) (next++)->look_after();
+  const Tally& held = calls_->account->held();
+  calls_->counts.held_bytes = held.counted() + held.overdrawn();
+  if (calls_->account->take_demand()) evict(in_the_way);
+}
+
+Time Connections::after_turn() {
+  const bool has_evicted = calls_->account->is_exceeded() && evict(beyond_the_account);
+  if (calls_->admission.begin_turn() || has_evicted) return {};
+  return calls_->admission.has_waiters() ? loop_.timers().now() + kAdmissionPause : Time::max();
+}
+
+bool Connections::evict(Choice choose) {
+  std::vector<Connection*> connections;
+  std::vector<Holder> holders;
+  for (Connection& connection : open_) {
+    if (connection.is_over()) continue;
+    connections.push_back(&connection);
+    holders.push_back(connection.holder());
+  }
+  const std::vector<std::size_t> chosen = choose(holders, calls_->account->bytes_max());
+  for (const std::size_t position : chosen) connections[position]->evict();
+  return !chosen.empty();
 }
 
 void Connections::add(std::unique_ptr<Socket> socket, const Service& service) {
   if (calls_->counts.open() >= open_max_) return calls_->counts.cut(Cut::too_many);
   const int fd = socket->fd();
-  auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts);
+  auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts,
+                                                 calls_->account);
   open_.push_back(*connection);
   loop_.watch(fd, std::move(connection));
 }

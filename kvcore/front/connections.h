@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
+#include <vector>
 
 #include <boost/intrusive/list.hpp>
 
@@ -13,8 +15,8 @@
 
 namespace conclave::front {
 
-// The open connections of a front: checks them regularly, and closes them in an orderly way. Use it
-// on the loop's thread only.
+// The open connections of a front: checks them regularly, ends those that hold too much memory, and
+// closes them in an orderly way. Use it on the loop's thread only.
 class Connections {
  public:
   // While `open_max` connections are open, new ones are closed at once.
@@ -36,7 +38,12 @@ class Connections {
   // The steps of close(), in order.
   enum class Closing { no, sending_away, answering_calls, closing_connections };
 
+  using Choice = std::vector<std::size_t> (*)(std::span<const Holder>, std::uint64_t bytes_max);
+
   void look_after();
+  Time after_turn();
+  bool evict(Choice choose);
+  void look_after_regularly();
   void close_on();
   bool is_step_done();
   void begin_next_step();

@@ -32,7 +32,7 @@ class Exchange {
     // The head of the answer, or all of the answer if `has_body` is false.
     virtual void on_answer(Exchange& exchange, std::span<const HeaderField> fields,
                            bool has_body) = 0;
-    // The body of the answer has grown by `bytes`, or is complete.
+    // The body of the answer has grown by `bytes` of memory, or is complete.
     virtual void on_more(Exchange& exchange, std::size_t bytes) = 0;
 
    protected:
@@ -48,6 +48,9 @@ class Exchange {
   // Call consume() after processing these bytes, to reopen the client's flow-control window.
   virtual void on_body(std::string_view bytes) = 0;
   virtual void on_end() = 0;  // the request is complete
+  // A client of HTTP/1.1 sends nothing more on its connection. It has most likely gone, but may
+  // still read the answer.
+  virtual void on_input_ended() {}
   // The carrier has written out everything that was given to send().
   virtual void on_drained() {}
   // The last call: all was sent, or the client or the connection is gone. The carrier no longer
@@ -55,6 +58,9 @@ class Exchange {
   virtual void on_close() = 0;
 
  protected:
+  // Counts the memory of the unsent answer anew; see OutgoingBody.
+  virtual void recount() { body_.recount(); }
+
   bool is_open() const { return carrier_ != nullptr; }
   void consume(std::size_t bytes) {
     if (is_open()) carrier_->on_consumed(*this, bytes);
@@ -95,6 +101,7 @@ class Exchange {
   // Only an HTTP/2 session uses the rest.
   std::shared_ptr<Exchange> self_;  // keeps the exchange while its stream is open
   std::int32_t stream_ = 0;
+  std::size_t stream_bytes_ = 0;                // see bytes_of_stream()
   std::optional<std::uint64_t> missing_bytes_;  // of the request's body, if its length is known
   bool is_complete_ = false;                    // the client has sent everything
   bool is_idle_ = false;                        // nothing to send at the moment

@@ -53,6 +53,7 @@ class Fields {
     return {};
   }
 
+  std::size_t size_bytes() const { return bytes_.size(); }
   bool is_too_long() const { return is_too_long_; }
 
  private:

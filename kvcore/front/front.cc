@@ -92,7 +92,9 @@ Service Front::Parts::service_for(const PortTraits& port) {
   service.resets_per_second = options.max_resets_per_second;
   service.liveness = {options.ping_interval_min, options.ping_interval, options.ping_timeout};
   service.certificates_name_users = options.certificates_name_users;
-  service.open = [this, port](const Fields& head, const std::string& certificate_name) {
+  service.open = [this, port](const Fields& head, const std::string& certificate_name,
+                              const std::shared_ptr<Client>& client) {
+    if (calls->client != client) calls->client = client;
     calls->certificate_name = certificate_name;
     return router.open(port, calls, head);
   };
@@ -142,8 +144,10 @@ Result<std::unique_ptr<Front>> Front::open(const FrontOptions& options) {
 
 Result<void> Front::serve(RequestHandler& handler, Driven* driven) {
   Parts& parts = *parts_;
-  const CallLimits limits{parts.options.max_request_bytes + api::kWireOverheadBytes,
-                          kWatchResponseCost};
+  const CallLimits limits{
+      std::max(parts.options.max_client_memory_bytes, 8 * parts.options.max_request_bytes),
+      fields_max_for(parts.options.max_txn_operations),
+      parts.options.max_request_bytes + api::kWireOverheadBytes, kWatchResponseCost};
   parts.calls = std::make_shared<Calls>(handler, parts.loop.mailbox(), parts.loop.timers(), limits);
   parts.connections =
       std::make_unique<Connections>(parts.loop, parts.calls, parts.options.max_connections);

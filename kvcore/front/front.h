@@ -9,6 +9,7 @@
 #include "conclave/base/result.h"
 #include "conclave/base/url.h"
 #include "conclave/front/driven.h"
+#include "conclave/front/memory_account.h"
 #include "conclave/front/request_handler.h"
 #include "conclave/front/web_access.h"
 #include "conclave/tls/files.h"
@@ -26,6 +27,8 @@ struct FrontOptions {
   // A client without a token acts as the user whom its certificate names.
   bool certificates_name_users = false;
   std::uint64_t max_request_bytes = 1572864;
+  std::size_t max_txn_operations = 128;  // bounds the fields of a request; the handler enforces it
+  std::uint64_t max_client_memory_bytes = kDefaultClientMemoryBytes;  // of all connections
   std::uint32_t max_concurrent_streams = UINT32_MAX;  // per connection
   std::uint64_t max_connections = UINT64_MAX;         // further ones are closed at once
   std::uint64_t max_header_bytes = 16 << 10;          // of one request

@@ -14,6 +14,8 @@ void FrontCounts::write_metrics(MetricsText& text) const {
                "Requests for /health that were answered with a failure.",
                static_cast<double>(found_unhealthy));
   text.gauge("conclave_connections", "Open connections of clients.", static_cast<double>(open()));
+  text.gauge("conclave_client_memory_bytes", "Memory held for clients (--max-client-memory).",
+             static_cast<double>(held_bytes));
   text.counter("conclave_connections_opened_total", "Connections opened by clients.",
                static_cast<double>(opened));
   text.begin("conclave_connections_cut_total", "counter",

@@ -19,7 +19,8 @@ enum class Cut {
   resets,
   pings,
   protocol,
-  silence
+  silence,
+  memory
 };
 
 // Counts what happens on a front's connections. Use it on the loop's thread only, except for cut(),
@@ -32,6 +33,7 @@ class FrontCounts {
   std::uint64_t sent_bytes = 0;
   std::uint64_t found_healthy = 0;  // answers of /health
   std::uint64_t found_unhealthy = 0;
+  std::uint64_t held_bytes = 0;  // of the MemoryAccount, at the last look
 
   std::uint64_t open() const { return opened - closed; }
   void cut(Cut why) {
@@ -40,9 +42,9 @@ class FrontCounts {
   void write_metrics(MetricsText& text) const;
 
  private:
-  static constexpr std::array<std::string_view, 8> kCuts{
-      "too_many",        "slow_handshake", "failed_handshake", "slow_head",
-      "too_many_resets", "too_many_pings", "protocol_error",   "silence"};
+  static constexpr std::array<std::string_view, 9> kCuts{
+      "too_many",       "slow_handshake", "failed_handshake", "slow_head", "too_many_resets",
+      "too_many_pings", "protocol_error", "silence",          "memory"};
 
   std::array<std::atomic<std::uint64_t>, kCuts.size()> cuts_{};
 };

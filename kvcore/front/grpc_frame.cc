@@ -5,8 +5,6 @@
 #include "conclave/base/check.h"
 
 namespace conclave::front {
-namespace {
-
 std::size_t message_bytes(std::string_view frame) {
   std::size_t size = 0;
   for (std::size_t i = 1; i < kFrameHeadBytes; ++i) {
@@ -14,8 +12,6 @@ std::size_t message_bytes(std::string_view frame) {
   }
   return size;
 }
-
-}  // namespace
 
 std::string frame_head(std::size_t message_bytes) {
   CONCLAVE_CHECK(message_bytes <= UINT32_MAX, "a message too long for a frame");
@@ -27,7 +23,10 @@ std::string frame_head(std::size_t message_bytes) {
 }
 
 std::string framed(const google::protobuf::MessageLite& message) {
-  const std::size_t size = message.ByteSizeLong();
+  return framed(message, message.ByteSizeLong());
+}
+
+std::string framed(const google::protobuf::MessageLite& message, std::size_t size) {
   std::string frame = frame_head(size);
   frame.resize(kFrameHeadBytes + size);
   message.SerializeWithCachedSizesToArray(
@@ -51,10 +50,24 @@ std::optional<Deframer::Message> Deframer::next() {
   return message;
 }
 
+std::optional<Deframer::Head> Deframer::next_head() const {
+  if (rest_.size() < kFrameHeadBytes) return std::nullopt;
+  const std::size_t size = message_bytes(rest_);
+  if (size > message_bytes_max_) return std::nullopt;
+  return Head{size, rest_[0] != 0, rest_.size() - kFrameHeadBytes >= size};
+}
+
+void Deframer::clear() {
+  rest_ = {};
+  keep();
+}
+
 void Deframer::keep() {
   if (rest_.empty()) {
     // Most requests arrive in one piece, so that there is nothing to free.
     if (is_held_) std::string().swap(held_);
+  } else if (is_held_ && rest_.size() < held_.size() / 2) {
+    std::string(rest_).swap(held_);  // frees the memory of a long message
   } else if (is_held_) {
     held_.erase(0, held_.size() - rest_.size());
   } else {

@@ -14,7 +14,11 @@ namespace conclave::front {
 inline constexpr std::size_t kFrameHeadBytes = 5;
 
 std::string frame_head(std::size_t message_bytes);
+// The length that a frame names. At least its head must be there.
+std::size_t message_bytes(std::string_view frame);
 std::string framed(const google::protobuf::MessageLite& message);
+// The same if the caller has just called ByteSizeLong().
+std::string framed(const google::protobuf::MessageLite& message, std::size_t size);
 
 // Splits the bytes of a request into messages, in whatever pieces the bytes arrive.
 //
@@ -28,12 +32,24 @@ class Deframer {
     bool is_compressed = false;
   };
 
+  struct Head {
+    std::size_t size = 0;
+    bool is_compressed = false;
+    bool has_arrived = false;  // the whole message
+  };
+
   explicit Deframer(std::size_t message_bytes_max) : message_bytes_max_(message_bytes_max) {}
 
   void add(std::string_view bytes);
   // The next message; nothing if it has not arrived completely.
   std::optional<Message> next();
   void keep();
+  // Drops the bytes that next() has not returned.
+  void clear();
+
+  // The head of the next message; nothing if it has not arrived, or names too long a message.
+  std::optional<Head> next_head() const;
+  std::size_t held_bytes() const { return rest_.size(); }
 
   // Whether the next message is longer than allowed, as its frame says. next() then returns no
   // more.

@@ -132,7 +132,7 @@ std::shared_ptr<Exchange> GrpcRoutes::open(const std::shared_ptr<Calls>& calls,
   return open(calls, head, head.find(":path"));
 }
 
-std::shared_ptr<Exchange> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, const Fields& head,
+std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, const Fields& head,
                                            std::string_view path) {
   if (head.is_too_long()) {
     return std::make_shared<RefusedCall>(

@@ -25,7 +25,7 @@ class GrpcRoutes {
   // Never null.
   std::shared_ptr<Exchange> open(const std::shared_ptr<Calls>& calls, const Fields& head);
   // The same for a JSON request: `path` is that of the gRPC method, not that of the request.
-  std::shared_ptr<Exchange> open(const std::shared_ptr<Calls>& calls, const Fields& head,
+  std::shared_ptr<GrpcCall> open(const std::shared_ptr<Calls>& calls, const Fields& head,
                                  std::string_view path);
 
   void write_metrics(MetricsText& text) const;

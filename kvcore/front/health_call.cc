@@ -1,11 +1,13 @@
 #include "conclave/front/health_call.h"
 
+#include <utility>
+
 namespace conclave::front {
 
 void HealthCall::on_message(std::string_view message) {
-  is_asked_ = true;
+  if (std::exchange(is_asked_, true)) return;
   grpc::health::v1::HealthCheckRequest request;
-  if (!decode(message, request)) return end(unreadable_request());
+  if (const auto refusal = read_request(message, request)) return end(*refusal);
   // As in etcd, a learner refuses the check. Clients that choose a member by its health then choose
   // another one.
   if (calls().handler.is_learner()) {

@@ -138,6 +138,7 @@ bool Http1Session::is_within_head() const {
 
 bool Http1Session::end_input() {
   has_input_ended_ = true;
+  if (exchange_ != nullptr) exchange_->on_input_ended();
   return !due_.empty() || (exchange_ != nullptr && parser_->is_done());
 }
 
@@ -146,6 +147,8 @@ void Http1Session::take_input() {
   while (taken_ < input_.size() && !is_last_ && take_request()) {
   }
   is_receiving_ = false;
+  constexpr std::size_t kKeptBytes = 16 << 10;
+  if (input_.capacity() > kKeptBytes) rest();
 }
 
 // False if nothing more can be taken now.
@@ -173,6 +176,7 @@ void Http1Session::begin_request() {
   exchange_ = host_.open(parser_->head());
   exchange_->carrier_ = this;
   exchange_->on_begin();
+  if (has_input_ended_) exchange_->on_input_ended();
 }
 
 void Http1Session::close_exchange() {
@@ -210,6 +214,7 @@ void Http1Session::on_more(Exchange&, std::size_t) {
 void Http1Session::write(std::string& out, std::size_t bytes_max) {
   while (!is_over_) {
     out.append(std::exchange(due_, {}));
+    if (out.size() >= bytes_max && exchange_ != nullptr && !is_begun_) return;
     if (exchange_ == nullptr) {
       is_over_ = is_last_ || has_input_ended_;
       return;
@@ -273,6 +278,16 @@ void Http1Session::end_answer(std::string& out) {
   is_begun_ = false;
   close_exchange();
   parser_.reset();
+}
+
+Session::Holdings Http1Session::holdings() const {
+  const std::size_t ahead = taken_ < input_.size() ? input_.size() : 0;
+  if (exchange_ == nullptr) return {ahead, 0};
+  return {ahead + bytes_of_stream(parser_->head()), exchange_->body_.held_bytes()};
+}
+
+void Http1Session::recount() {
+  if (exchange_ != nullptr) exchange_->recount();
 }
 
 void Http1Session::rest() {

@@ -32,6 +32,8 @@ class Http1Session final : public Session, private Exchange::Carrier {
   bool end_input() override;
   void write(std::string& out, std::size_t bytes_max) override;
   bool is_over() const override { return is_over_; }
+  Holdings holdings() const override;
+  void recount() override;
   void rest() override;
   // HTTP/1 has no pings. A client that waits for an answer counts as alive.
   void ping() override;

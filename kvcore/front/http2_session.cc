@@ -108,12 +108,10 @@ struct Http2Session::Callbacks {
   static int on_data(nghttp2_session* session, std::uint8_t, std::int32_t id,
                      const std::uint8_t* data, std::size_t size, void*) {
     Exchange* exchange = exchange_of(session, id);
-    if (exchange != nullptr) {
-      if (exchange->missing_bytes_) *exchange->missing_bytes_ -= size;
-      exchange->on_body(view(data, size));
-    } else {
-      nghttp2_session_consume(session, id, size);
-    }
+    nghttp2_session_consume_connection(session, size);
+    if (exchange == nullptr) return 0;
+    if (exchange->missing_bytes_) *exchange->missing_bytes_ -= size;
+    exchange->on_body(view(data, size));
     return 0;
   }
 
@@ -156,8 +154,9 @@ struct Http2Session::Callbacks {
     if (session.out_->size() >= session.out_bytes_max_) return NGHTTP2_ERR_WOULDBLOCK;
     auto* exchange = static_cast<Exchange*>(source->ptr);
     session.out_->append(view(frame_head, kHttp2HeadBytes));
+    session.holdings_.unsent_bytes -= exchange->body_.held_bytes();
     exchange->body_.take(size, *session.out_);
-    session.unsent_bytes_ -= size;
+    session.holdings_.unsent_bytes += exchange->body_.held_bytes();
     // Each part of a long answer counts, so that the client may ping in between: Go's client pings
     // again and again while it reads one, to measure the connection.
     ++session.answers_;
@@ -237,6 +236,14 @@ bool Http2Session::is_over() const {
          (nghttp2_session_want_write(session_) == 0 && nghttp2_session_want_read(session_) == 0);
 }
 
+void Http2Session::recount() {
+  if (std::exchange(holdings_.unsent_bytes, 0) == 0) return;
+  for (Exchange* exchange = first_; exchange != nullptr; exchange = exchange->next_) {
+    exchange->recount();
+    holdings_.unsent_bytes += exchange->body_.held_bytes();
+  }
+}
+
 void Http2Session::rest() {
   if (nghttp2_session_want_write(session_) == 0) memory_.give_back();
   if (!is_within_head_) head_.release();
@@ -272,15 +279,13 @@ void Http2Session::open_stream(std::int32_t id) {
     Callbacks::reset(session_, id);
     return;
   }
-  if (unsent_bytes_ > limits_.unsent_bytes_max) {
-    nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
-    return;
-  }
   std::shared_ptr<Exchange> opened = host_.open(head_);
   Exchange* exchange = opened.get();
   exchange->self_ = std::move(opened);
   exchange->carrier_ = this;
   exchange->stream_ = id;
+  exchange->stream_bytes_ = bytes_of_stream(head_);
+  holdings_.kept_bytes += exchange->stream_bytes_;
   exchange->missing_bytes_ = rules_.content_length();
   exchange->next_ = first_;
   if (first_ != nullptr) first_->previous_ = exchange;
@@ -294,7 +299,8 @@ void Http2Session::remove(Exchange& exchange) {
   if (exchange.next_ != nullptr) exchange.next_->previous_ = exchange.previous_;
   const std::shared_ptr<Exchange> last = std::move(exchange.self_);
   exchange.carrier_ = nullptr;
-  unsent_bytes_ -= exchange.body_.size();
+  holdings_.kept_bytes -= exchange.stream_bytes_;
+  holdings_.unsent_bytes -= exchange.body_.held_bytes();
   exchange.body_ = {};
   exchange.on_close();
 }
@@ -313,12 +319,12 @@ void Http2Session::on_answer(Exchange& exchange, std::span<const HeaderField> fi
 }
 
 void Http2Session::on_consumed(Exchange& exchange, std::size_t bytes) {
-  nghttp2_session_consume(session_, exchange.stream_, bytes);
+  nghttp2_session_consume_stream(session_, exchange.stream_, bytes);
   if (!is_receiving_) host_.output_is_due();
 }
 
 void Http2Session::on_more(Exchange& exchange, std::size_t bytes) {
-  unsent_bytes_ += bytes;
+  holdings_.unsent_bytes += bytes;
   if (std::exchange(exchange.is_idle_, false)) {
     nghttp2_session_resume_data(session_, exchange.stream_);
   }

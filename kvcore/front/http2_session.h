@@ -19,13 +19,11 @@ class Http2Session final : public Session, private Exchange::Carrier {
     // The names and values of one request's header fields. If they are longer,
     // Fields::is_too_long() is true.
     std::size_t header_bytes_max = 16 << 10;
-    // How many bytes a client may send that are not consumed yet: of one request, and of all
-    // requests on the connection.
+    // How many bytes of one request a client may send that are not consumed yet.
     std::int32_t stream_window_bytes = 256 << 10;
+    // How many bytes may be on their way. This window opens again as soon as they arrive, so that a
+    // request that waits, or ends early, holds up no other.
     std::int32_t connection_window_bytes = 16 << 20;
-    // While more than this waits to be sent to a client, its new requests are refused with
-    // REFUSED_STREAM, which says that nothing was done.
-    std::size_t unsent_bytes_max = 64 << 20;
   };
 
   Http2Session(const Limits& limits, Host& host);
@@ -37,6 +35,8 @@ class Http2Session final : public Session, private Exchange::Carrier {
   bool end_input() override { return false; }  // HTTP/2 needs both directions
   void write(std::string& out, std::size_t bytes_max) override;
   bool is_over() const override;
+  Holdings holdings() const override { return holdings_; }
+  void recount() override;
   void rest() override;
   void ping() override;
   void send_away() override;
@@ -61,7 +61,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   Fields head_;
   HeadRules rules_;
   Exchange* first_ = nullptr;
-  std::size_t unsent_bytes_ = 0;
+  Holdings holdings_;
   std::uint64_t answers_ = 0;
   bool is_receiving_ = false;
   bool is_within_head_ = false;

@@ -21,21 +21,6 @@ std::unique_ptr<google::protobuf::Message> new_message(const google::protobuf::D
 
 }  // namespace
 
-Result<std::string> message_of_json(std::string_view json,
-                                    const google::protobuf::Descriptor& type) {
-  const auto message = new_message(type);
-  google::protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  const auto parsed = google::protobuf::util::JsonStringToMessage(
-      google::protobuf::StringPiece(json.data(), json.size()), message.get(), options);
-  if (!parsed.ok()) {
-    // Further lines only point at the place in the text.
-    const std::string why(parsed.message());
-    return Error{Errc::invalid_argument, why.substr(0, why.find('\n'))};
-  }
-  return message->SerializeAsString();
-}
-
 Result<std::string> json_of_message(std::string_view message,
                                     const google::protobuf::Descriptor& type) {
   const auto decoded = new_message(type);

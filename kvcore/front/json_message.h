@@ -9,13 +9,8 @@
 
 namespace conclave::front {
 
-// Converts messages as etcd's gateway does: fields have the names of the .proto files, 64-bit
+// Writes messages as etcd's gateway does: fields have the names of the .proto files, 64-bit
 // numbers are strings, bytes are base64, and fields that are zero or empty are left out.
-
-// Returns the encoded message that `json` stands for. Ignores fields that the type does not have.
-// Errors: Errc::invalid_argument.
-Result<std::string> message_of_json(std::string_view json,
-                                    const google::protobuf::Descriptor& type);
 
 // Returns the JSON text for an encoded message of this type. Errors: Errc::refused, if it is nested
 // more deeply than protobuf can write.

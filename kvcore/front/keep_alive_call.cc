@@ -6,11 +6,12 @@ namespace conclave::front {
 
 void KeepAliveCall::on_message(std::string_view message) {
   if (last_) return;
+  etcdserverpb::LeaseKeepAliveRequest request;
+  if (const auto refusal = read_request(message, request)) return end_after_replies(*refusal);
+  if (client().share.keeps_too_much()) return end_after_replies(too_much_kept());
   Renewal& renewal = in_flight_.emplace_back();
-  if (!decode(message, renewal.request)) {
-    in_flight_.pop_back();
-    return end_after_replies(unreadable_request());
-  }
+  renewal.request.set_id(request.id());  // without unknown fields, which may be long
+  hold(in_flight_.size() * kBytesOfRenewal, Use::kept);
   if (in_flight_.size() + unsent_ >= kInFlightMax) hold_back();
   calls().handler.submit(
       api::LeaseKeepAliveCall{{&renewal.request, &renewal.response, credentials_.get()}},
@@ -30,6 +31,7 @@ void KeepAliveCall::take_answer(Renewal& renewal, const api::Outcome& outcome) {
     reply(framed(first.response));
     in_flight_.pop_front();
   }
+  hold(in_flight_.size() * kBytesOfRenewal, Use::kept);
   if (in_flight_.empty() && last_) end(*last_);
 }
 

@@ -25,6 +25,7 @@ class KeepAliveCall final : public GrpcCall {
 
  private:
   static constexpr std::size_t kInFlightMax = 512;
+  static constexpr std::size_t kBytesOfRenewal = 512;  // here and in the node
 
   struct Renewal {
     etcdserverpb::LeaseKeepAliveRequest request;

@@ -14,6 +14,8 @@ namespace conclave::front {
 namespace {
 
 constexpr std::size_t kEventsMax = 256;
+// The time for reading in one turn. Clients that have only just sent something are read first.
+constexpr std::chrono::milliseconds kReadingTime{5};
 
 int checked(int fd) {
   CONCLAVE_CHECK(fd >= 0, "no file descriptor is left to serve clients with");
@@ -94,6 +96,8 @@ bool Loop::take_turn(std::uint64_t number, Time& next) {
   if (!handling_.compare_exchange_strong(handling, 0)) return false;
   // Sending answers may have made work for the handler: it may prepare the next ones.
   if (flush_all()) next = Time();
+  if (after_turn_) next = std::min(next, after_turn_());
+  ++turn_;
   return true;
 }
 
@@ -131,7 +135,8 @@ void Loop::watch(int fd, std::unique_ptr<Pollable> pollable) {
 
 void Loop::forget(int fd, Pollable& pollable) {
   epoll_ctl(epoll_, EPOLL_CTL_DEL, fd, nullptr);
-  std::erase(unread_, &pollable);
+  if (pollable.is_unread_) std::erase(unread_, &pollable);
+  std::erase(to_flush_next_, &pollable);
   forgotten_.push_back(std::move(watched_.extract(&pollable).mapped()));
 }
 
@@ -145,19 +150,32 @@ void Loop::poll(Time until) {
   }
   const int count = epoll_wait(epoll_, events.data(), events.size(), wait_ms);
   timers_.set_now(Clock::now());
-  for (Pollable* pollable : std::exchange(unread_, {})) pollable->on_ready(EPOLLIN);
+  const Time late = timers_.now() + kReadingTime;
+  const std::size_t unread = unread_.size();
+  is_late_ = false;
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<std::size_t>(i)];
-    if (event.data.ptr != nullptr) static_cast<Pollable*>(event.data.ptr)->on_ready(event.events);
+    if (event.data.ptr == nullptr) continue;
+    is_late_ = is_late_ || (i > 0 && Clock::now() > late);
+    static_cast<Pollable*>(event.data.ptr)->on_ready(event.events);
+  }
+  is_late_ = false;
+  for (std::size_t i = 0; i < unread && !unread_.empty() && (i == 0 || Clock::now() <= late); ++i) {
+    Pollable& pollable = *unread_.front();
+    unread_.pop_front();
+    pollable.is_unread_ = false;
+    pollable.on_ready(EPOLLIN);
   }
 }
 
-// Returns whether there was anything to flush.
+// Returns whether there was anything to flush, or to forget: the handler has to learn at once that
+// the calls of a connection are gone.
 bool Loop::flush_all() {
-  const bool any = !to_flush_.empty();
+  const bool any = !to_flush_.empty() || !forgotten_.empty();
   // By index, since flushing may end calls, which may add connections to the list.
   for (std::size_t i = 0; i < to_flush_.size(); ++i) to_flush_[i]->flush();
   to_flush_.clear();
+  to_flush_.swap(to_flush_next_);
   forgotten_.clear();
   return any;
 }

@@ -3,11 +3,13 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "conclave/front/driven.h"
@@ -26,6 +28,10 @@ class Pollable {
   virtual void on_ready(std::uint32_t events) = 0;
   // Called once after flush_soon(), when the handler has done its work for this turn.
   virtual void flush() = 0;
+
+ private:
+  friend class Loop;
+  bool is_unread_ = false;  // after look_again()
 };
 
 // The thread of a front. It works in turns: it reads what clients have sent, has the handler do its
@@ -58,8 +64,16 @@ class Loop {
   void watch(int fd, std::unique_ptr<Pollable> pollable);
   // Destroys the object at the end of the turn.
   void forget(int fd, Pollable& pollable);
-  void look_again(Pollable& pollable) { unread_.push_back(&pollable); }
+  void look_again(Pollable& pollable) {
+    if (!std::exchange(pollable.is_unread_, true)) unread_.push_back(&pollable);
+  }
   void flush_soon(Pollable& pollable) { to_flush_.push_back(&pollable); }
+  void flush_next_turn(Pollable& pollable) { to_flush_next_.push_back(&pollable); }
+  // Reading has taken its time in this turn. Read little now, and the rest after look_again().
+  bool is_late() const { return is_late_; }
+  std::uint64_t turn() const { return turn_; }
+  // Sets what runs at the end of each turn. It returns the time at which it wants the next turn.
+  void after_each_turn(std::function<Time()> work) { after_turn_ = std::move(work); }
 
  private:
   void run(std::uint64_t number);
@@ -83,8 +97,12 @@ class Loop {
 
   // The loop's thread only.
   Timers timers_;
-  std::vector<Pollable*> unread_;
+  std::deque<Pollable*> unread_;
   std::vector<Pollable*> to_flush_;
+  std::vector<Pollable*> to_flush_next_;
+  bool is_late_ = false;
+  std::uint64_t turn_ = 0;
+  std::function<Time()> after_turn_;
   std::unordered_map<const Pollable*, std::unique_ptr<Pollable>> watched_;
   std::vector<std::unique_ptr<Pollable>> forgotten_;
 

@@ -5,11 +5,18 @@
 #include "conclave/api/calls.h"
 
 namespace conclave::front {
+namespace {
+
+// In the read, the watcher, and the keys of the leader.
+constexpr std::uint64_t kCopiesOfName = 8;
+
+}  // namespace
 
 void ObserveCall::on_message(std::string_view message) {
   if (stream_ != nullptr) return;
   v3electionpb::LeaderRequest request;
-  if (!decode(message, request)) return end(unreadable_request());
+  if (const auto refusal = read_request(message, request)) return end(*refusal);
+  hold(kCopiesOfName * request.name().size(), Use::kept);
   oldest_.set_key(request.name() + "/");
   oldest_.set_range_end(request.name() + "0");  // the next character
   oldest_.set_sort_target(etcdserverpb::RangeRequest::CREATE);
@@ -27,19 +34,23 @@ void ObserveCall::on_last_message() {
 void ObserveCall::ask() {
   if (std::exchange(is_asking_, true)) return;
   response_.Clear();
-  calls().handler.submit(api::RangeCall{{&oldest_, &response_, credentials_.get()}},
-                         [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
-                           calls().mailbox->post([this, self, refusal] { take_leader(refusal); });
-                         });
+  calls().handler.submit_in(
+      space_, api::RangeCall{{&oldest_, &response_, credentials_.get()}},
+      [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
+        calls().mailbox->post([this, self, refusal] { take_leader(refusal); });
+      });
 }
 
 void ObserveCall::take_leader(std::optional<api::Refusal> refusal) {
   is_asking_ = false;
+  const etcdserverpb::RangeResponse response = std::move(response_);
+  space_.release();
+  space_.drained();
   if (is_ended() || stream_ == nullptr) return;
   if (refusal) return end(status_without_code(*refusal));
-  leader_ = response_.kvs_size() == 0 ? "" : response_.kvs(0).key();
-  if (response_.kvs_size() > 0) tell(response_.header(), response_.kvs(0));
-  watch(response_.header().revision());
+  leader_ = response.kvs_size() == 0 ? "" : response.kvs(0).key();
+  if (response.kvs_size() > 0) tell(response.header(), response.kvs(0));
+  watch(response.header().revision());
 }
 
 void ObserveCall::watch(std::int64_t after) {
@@ -98,6 +109,7 @@ void ObserveCall::give_up(api::Refusal reason) {
 }
 
 void ObserveCall::on_over() {
+  space_.close();
   stream_.reset();
   if (sink_ != nullptr) sink_->forget();
 }

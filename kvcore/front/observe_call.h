@@ -11,6 +11,7 @@
 #include "conclave/front/call_sink.h"
 #include "conclave/front/credentials.h"
 #include "conclave/front/grpc_call.h"
+#include "conclave/front/response_space.h"
 
 namespace conclave::front {
 
@@ -47,6 +48,7 @@ class ObserveCall final : public GrpcCall {
   // watch can begin right after it.
   etcdserverpb::RangeRequest oldest_;
   etcdserverpb::RangeResponse response_;
+  ResponseSpace space_{client().share, response_};
   bool is_asking_ = false;
   std::shared_ptr<CallSink<ObserveCall>> sink_;
   std::unique_ptr<WatchStream> stream_;

@@ -18,14 +18,23 @@ class OutgoingBody {
     if (bytes.empty()) return;
     size_ += bytes.size();
     pieces_.push_back({std::move(bytes), nullptr});
+    held_bytes_ += weigh(pieces_.back());
   }
   // `shared` follows `own`; together they are not empty.
   void add(std::string own, std::shared_ptr<const std::string> shared) {
     size_ += own.size() + shared->size();
     pieces_.push_back({std::move(own), std::move(shared)});
+    held_bytes_ += weigh(pieces_.back());
   }
 
   std::size_t size() const { return size_; }
+  // The memory of the pieces. Shared bytes are divided among those who held them at add() or at the
+  // last recount().
+  std::size_t held_bytes() const { return held_bytes_; }
+  void recount() {
+    held_bytes_ = 0;
+    for (std::size_t i = first_; i < pieces_.size(); ++i) held_bytes_ += weigh(pieces_[i]);
+  }
 
   // Moves the next `bytes` to the end of `out`. There must be at least as many.
   void take(std::size_t bytes, std::string& out) {
@@ -46,19 +55,29 @@ class OutgoingBody {
 
   void clear() {
     pieces_.clear();
-    first_ = taken_ = size_ = 0;
+    first_ = taken_ = size_ = held_bytes_ = 0;
   }
 
  private:
   struct Piece {
     std::string own;
     std::shared_ptr<const std::string> shared;
+    std::size_t weight = 0;
   };
+
+  static std::size_t weigh(Piece& piece) {
+    piece.weight = sizeof(Piece) + piece.own.size();
+    if (piece.shared != nullptr) {
+      piece.weight += piece.shared->size() / static_cast<std::size_t>(piece.shared.use_count());
+    }
+    return piece.weight;
+  }
 
   static constexpr std::size_t kSentPiecesMax = 1024;
 
   void next_piece() {
-    pieces_[first_] = {};
+    held_bytes_ -= pieces_[first_].weight;
+    std::exchange(pieces_[first_], {});  // an assignment would keep the string's memory
     taken_ = 0;
     ++first_;
     // Removes the sent pieces now and then, also if a stream always has something left to send.
@@ -71,6 +90,7 @@ class OutgoingBody {
   std::size_t first_ = 0;  // the pieces before it are sent
   std::size_t taken_ = 0;  // of the first one
   std::size_t size_ = 0;
+  std::size_t held_bytes_ = 0;
 };
 
 }  // namespace conclave::front

@@ -26,7 +26,8 @@ void RangeStreamCall::on_message(std::string_view message) {
   if (calls().handler.is_learner()) {
     return end(status_of(api::Refusal::not_supported_for_learner));
   }
-  if (!decode(message, request_)) return end(unreadable_request());
+  if (const auto refusal = read_request(message, request_)) return end(*refusal);
+  hold(decoded_bytes(), Use::kept);
   const bool by_key = request_.sort_target() == RangeRequest::KEY;
   if (request_.sort_order() == RangeRequest::DESCEND ||
       (request_.sort_order() == RangeRequest::ASCEND && !by_key)) {
@@ -43,7 +44,14 @@ void RangeStreamCall::on_last_message() {
   read_part();
 }
 
+void RangeStreamCall::on_over() {
+  space_.close();
+  if (!is_reading_) return space_.drained();
+  calls().handler.abandon(&response_, [self = shared_from_this()] {});
+}
+
 void RangeStreamCall::on_drained() {
+  if (!is_reading_) space_.drained();
   if (header_ && !is_reading_ && !is_ended()) read_part();
 }
 
@@ -53,14 +61,16 @@ void RangeStreamCall::read_part() {
   if (!is_whole_) request_.set_limit(limit_ > 0 ? std::min(left, part_keys_) : part_keys_);
   response_.Clear();
   is_reading_ = true;
-  calls().handler.submit(api::RangeCall{{&request_, &response_, credentials_.get()}, is_last_},
-                         [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
-                           calls().mailbox->run([this, self, refusal] { take_part(refusal); });
-                         });
+  calls().handler.submit_in(space_,
+                            api::RangeCall{{&request_, &response_, credentials_.get()}, is_last_},
+                            [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
+                              calls().mailbox->run([this, self, refusal] { take_part(refusal); });
+                            });
 }
 
 void RangeStreamCall::take_part(std::optional<api::Refusal> refusal) {
   is_reading_ = false;
+  space_.release();
   if (is_ended()) return;
   if (refusal) return end(status_of(*refusal));
   if (!header_) {

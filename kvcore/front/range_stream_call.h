@@ -8,6 +8,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/front/credentials.h"
 #include "conclave/front/grpc_call.h"
+#include "conclave/front/response_space.h"
 
 namespace conclave::front {
 
@@ -27,6 +28,7 @@ class RangeStreamCall final : public GrpcCall {
   void on_message(std::string_view message) override;
   void on_last_message() override;
   void on_drained() override;
+  void on_over() override;
 
   void read_part();
   void take_part(std::optional<api::Refusal> refusal);
@@ -36,6 +38,7 @@ class RangeStreamCall final : public GrpcCall {
   // Of the part that is being read; the handler uses them until it answers.
   etcdserverpb::RangeRequest request_;
   etcdserverpb::RangeResponse response_;
+  ResponseSpace space_{client().share, response_};
   bool is_reading_ = false;
   bool is_last_ = false;
   bool is_whole_ = false;  // read in one part: only a count, or not in the order of the keys

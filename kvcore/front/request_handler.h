@@ -11,6 +11,7 @@
 #include "conclave/api/calls.h"
 #include "conclave/api/errors.h"
 #include "conclave/api/outcome.h"
+#include "conclave/api/response_room.h"
 #include "conclave/api/watch_message.h"
 #include "conclave/base/result.h"
 
@@ -79,6 +80,13 @@ class RequestHandler {
   virtual ~RequestHandler() = default;
 
   virtual void submit(const api::AnyCall& call, Done done) = 0;
+  // The same for a call whose response has to find room, which lives until `done`.
+  virtual void submit_in(api::ResponseRoom& /*room*/, const api::AnyCall& call, Done done) {
+    submit(call, std::move(done));
+  }
+  // Whether the handler asks that room before the response of a read grows. If not, the front lets
+  // a connection have fewer reads under way.
+  virtual bool asks_for_room() const { return true; }
 
   // Takes a snapshot of the present state, for a client that api::SnapshotRightCall has allowed to
   // read it. `opened` runs once, with null if the node stops.

@@ -2,9 +2,9 @@
 
 #include <memory>
 #include <string_view>
-#include <utility>
 
 #include "conclave/front/grpc_routes.h"
+#include "conclave/front/web_answer.h"
 #include "conclave/front/web_routes.h"
 
 namespace conclave::front {
@@ -20,13 +20,21 @@ struct PortTraits {
 // Creates the exchange that answers a request, in any version of HTTP.
 class Router {
  public:
-  explicit Router(WebAccess access) : web_(std::move(access), grpc_) {}
+  explicit Router(const WebAccess& access)
+      : access_(access),
+        is_open_to_all_(access.allows_any_origin() && access.allows_host("*")),
+        web_(access, grpc_) {}
 
   // Never null.
   std::shared_ptr<Exchange> open(const PortTraits& port, const std::shared_ptr<Calls>& calls,
                                  const Fields& head);
 
  private:
+  const FixedAnswer::Text* refusal_of(const PortTraits& port, const Fields& head,
+                                      bool is_grpc) const;
+
+  const WebAccess access_;
+  const bool is_open_to_all_;
   GrpcRoutes grpc_;
   WebRoutes web_;
 };

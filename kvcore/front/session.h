@@ -11,6 +11,12 @@
 
 namespace conclave::front {
 
+// The memory of an open request with this head, about: in the session, the call and the node. They
+// keep copies of some header fields, such as the token.
+inline std::size_t bytes_of_stream(const Fields& head) {
+  return 3584 + 3 * head.size_bytes();
+}
+
 // The server side of HTTP on one connection: parses requests and serializes responses. Pure: it has
 // no socket, thread or clock.
 //
@@ -63,6 +69,15 @@ class Session {
 
   // All answers are written and no request can follow: the connection can be closed.
   virtual bool is_over() const = 0;
+
+  // The memory that the session holds for the client.
+  struct Holdings {
+    std::size_t kept_bytes = 0;  // open requests, and input that is not processed yet
+    std::size_t unsent_bytes = 0;
+  };
+  virtual Holdings holdings() const = 0;
+  // Counts the unsent bytes anew: others may have let go of those that they shared.
+  virtual void recount() = 0;
 
   // Frees memory that an idle connection does not need. Call it when nothing was sent or received
   // for a while.

@@ -8,7 +8,11 @@ namespace conclave::front {
 
 void SnapshotCall::on_message(std::string_view message) {
   if (is_asked_) return;
-  if (!decode(message, request_)) return end(unreadable_request());
+  if (const auto refusal = read_request(message, request_)) return end(*refusal);
+  // For the piece that is being read, and the copy of the leases and members.
+  constexpr std::uint64_t kBytesOfSnapshot = 16 << 20;
+  if (client().share.keeps_too_much()) return end(too_much_kept());
+  hold(kBytesOfSnapshot + decoded_bytes(), Use::kept);
   is_asked_ = true;
   if (!calls().handler.needs_credentials()) return open();
   calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},

@@ -1,99 +1,103 @@
 #pragma once
 
+#include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <google/protobuf/arena.h>
 
 #include "conclave/api/calls.h"
 #include "conclave/front/credentials.h"
 #include "conclave/front/grpc_call.h"
+#include "conclave/front/response_bounds.h"
+#include "conclave/front/response_space.h"
 
 namespace conclave::front {
 
-// One unary call of the API. The object embeds the first block of its protobuf arena, so that a
-// small call needs only one allocation.
+// One unary call of the API, whatever its messages. The object embeds the first block of its
+// protobuf arena, so that a small call needs only one allocation.
 //
 // Lifetime: the handler may answer on any thread, and after the client has left. Until then the
 // call holds a pointer to itself.
-template <class ApiCall>
-class UnaryCall final : public GrpcCall {
+class UnaryCallBase : public GrpcCall {
  public:
-  UnaryCall(std::shared_ptr<Calls> calls, const Fields& head)
-      : GrpcCall(std::move(calls), head, Kind::answered_once), arena_(options(block_)) {
-    request_ = google::protobuf::Arena::CreateMessage<typename ApiCall::Request>(&arena_);
-    response_ = google::protobuf::Arena::CreateMessage<typename ApiCall::Response>(&arena_);
-    if (this->calls().handler.needs_credentials()) {
-      credentials_ = credentials_of(this->calls(), head);
-    }
-  }
+  void give_up(api::Refusal reason) override;
 
-  void give_up(api::Refusal reason) override {
-    end(status_of(reason));
-    abandon();
-  }
+ protected:
+  struct Traits {
+    const google::protobuf::Message& request;  // prototypes
+    const google::protobuf::Message& response;
+    bool hides_codes;
+    bool waits_for_turn;  // and leaves a key behind unless the node learns that the client has gone
+  };
+
+  UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits);
+
+  virtual api::AnyCall as_call(const google::protobuf::Message* request,
+                               google::protobuf::Message* response,
+                               const api::Credentials* credentials) const = 0;
 
  private:
-  static google::protobuf::ArenaOptions options(std::byte (&block)[1024]) {
-    google::protobuf::ArenaOptions options;
-    options.initial_block = reinterpret_cast<char*>(block);
-    options.initial_block_size = sizeof(block);
-    return options;
-  }
+  // A response in its frame: in `whole` if it is short, else in `pieces`.
+  struct Encoded {
+    std::string whole{};
+    std::vector<std::string> pieces{};
+    std::size_t size = 0;
+  };
 
-  void on_message(std::string_view message) override {
-    if (std::exchange(has_request_, true)) {
-      return end({api::StatusCode::internal, "grpc: a unary call with a second request"});
-    }
-    if (!decode(message, *request_)) end(unreadable_request());
-  }
+  void on_message(std::string_view message) override;
+  void on_last_message() override;
+  void on_input_ended() override;
+  void on_answer_admitted() override { submit(); }
+  void on_over() override;
 
-  void on_last_message() override {
-    if (!has_request_) return end(missing_request());
-    self_ = shared_from_this();
-    // Captures a bare pointer, so that std::function allocates nothing.
-    calls().handler.submit(ApiCall{{request_, response_, credentials_.get()}},
-                           [this](api::Outcome outcome) { answer(std::move(outcome)); });
-  }
+  void submit();
+  void answer(const api::Outcome& outcome);
+  Encoded encode();
+  void send_answer(Encoded encoded, const api::Outcome& outcome);
+  void abandon();
 
-  void on_over() override { abandon(); }
-
-  // Called on any thread, which encodes the response, so that a long one does not delay other
-  // calls.
-  void answer(api::Outcome outcome) {
-    std::string frame = outcome.is_refused() ? std::string() : framed(*response_);
-    const std::shared_ptr<Mailbox>& mailbox = calls().mailbox;
-    if (mailbox->is_here()) return send_answer(std::move(frame), outcome);
-    const bool posted = mailbox->post([this, frame = std::move(frame), outcome]() mutable {
-      send_answer(std::move(frame), outcome);
-    });
-    if (!posted) std::shared_ptr<GrpcCall>().swap(self_);
-  }
-
-  void send_answer(std::string frame, const api::Outcome& outcome) {
-    const std::shared_ptr<GrpcCall> self = std::move(self_);
-    if (!outcome.is_refused()) reply(std::move(frame));
-    end(ApiCall::kHidesCodes ? status_without_code(outcome) : status_of(outcome));
-  }
-
-  // Tells the handler that the client no longer waits, so that it need not complete the answer.
-  void abandon() {
-    if (self_ == nullptr || std::exchange(is_abandoned_, true)) return;
-    calls().handler.abandon(response_, [self = self_] {});
-  }
-
+  const bool hides_codes_;
+  const bool waits_for_turn_;
   std::unique_ptr<const api::Credentials> credentials_;
   bool has_request_ = false;
   bool is_abandoned_ = false;
-  std::shared_ptr<GrpcCall> self_;  // while the handler has the request
+  std::uint64_t request_bytes_ = 0;
+  std::uint64_t reserved_bytes_ = 0;  // in the connection's AnswerWindow
+  std::shared_ptr<GrpcCall> self_;    // while the handler has the request
   alignas(std::max_align_t) std::byte block_[1024];
   google::protobuf::Arena arena_;
-  typename ApiCall::Request* request_;
-  typename ApiCall::Response* response_;
+  // Both lie in block_, so their addresses stay this call's own after answer() has freed them.
+  google::protobuf::Message* const request_;
+  google::protobuf::Message* const response_;
+  ResponseSpace space_;
+};
+
+template <class ApiCall>
+class UnaryCall final : public UnaryCallBase {
+ public:
+  UnaryCall(std::shared_ptr<Calls> calls, const Fields& head)
+      : UnaryCallBase(
+            std::move(calls), head,
+            {Request::default_instance(), Response::default_instance(), ApiCall::kHidesCodes,
+             std::same_as<ApiCall, api::LockCall> || std::same_as<ApiCall, api::CampaignCall>}) {}
+
+ private:
+  using Request = typename ApiCall::Request;
+  using Response = typename ApiCall::Response;
+
+  api::AnyCall as_call(const google::protobuf::Message* request,
+                       google::protobuf::Message* response,
+                       const api::Credentials* credentials) const override {
+    return ApiCall{
+        {static_cast<const Request*>(request), static_cast<Response*>(response), credentials}};
+  }
 };
 
 }  // namespace conclave::front

@@ -1,5 +1,6 @@
 #include "conclave/front/watch_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/api/rpc.pb.h"
@@ -13,11 +14,17 @@ void WatchCall::on_open() {
 
 void WatchCall::on_message(std::string_view message) {
   etcdserverpb::WatchRequest request;
-  if (!decode(message, request)) {
+  std::optional<GrpcStatus> refusal = read_request(message, request);
+  if (!refusal && request.has_create_request() && client().share.keeps_too_much()) {
+    refusal = too_much_kept();
+  }
+  if (refusal) {
     stream_.reset();
-    return end(unreadable_request());
+    return end(*refusal);
   }
   if (stream_ == nullptr || request.request_union_case() == request.REQUEST_UNION_NOT_SET) return;
+  requests_bytes_ += decoded_bytes();
+  hold(requests_bytes_ + watchers_bytes_, Use::kept);
   if (++requests_under_way_ >= kRequestsMax) hold_back();
   if (request.has_create_request()) {
     stream_->create(std::move(*request.mutable_create_request()));
@@ -37,7 +44,15 @@ void WatchCall::take(const api::WatchBatch& batch) {
   if (unacknowledged_ > kUnacknowledgedMax) {
     return end(status_of(api::Refusal::too_many_requests));
   }
+  if (batch.requests_taken > 0) {
+    // The oldest requests are taken first; their sizes are not known any more.
+    const int left = std::max(requests_under_way_ - batch.requests_taken, 0);
+    requests_bytes_ = requests_bytes_ * static_cast<std::uint64_t>(left) /
+                      static_cast<std::uint64_t>(left + batch.requests_taken);
+  }
   requests_under_way_ -= batch.requests_taken;
+  watchers_bytes_ = batch.held_bytes;
+  hold(requests_bytes_ + watchers_bytes_, Use::kept);
   if (requests_under_way_ <= kRequestsMax / 2) read_on();
 }
 
@@ -55,6 +70,7 @@ void WatchCall::give_up(api::Refusal reason) {
 }
 
 void WatchCall::on_over() {
+  hold(0, Use::kept);
   stream_.reset();
   if (sink_ != nullptr) sink_->forget();
 }

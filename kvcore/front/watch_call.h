@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string_view>
 
@@ -45,6 +46,8 @@ class WatchCall final : public GrpcCall {
   std::unique_ptr<WatchStream> stream_;
   int requests_under_way_ = 0;  // that the core has not taken yet
   int unacknowledged_ = 0;      // responses delivered since the last acknowledge()
+  std::uint64_t requests_bytes_ = 0;  // of those under way
+  std::uint64_t watchers_bytes_ = 0;  // that the core holds for this stream
 };
 
 }  // namespace conclave::front

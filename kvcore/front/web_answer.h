@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "conclave/api/errors.h"
+#include "conclave/front/admission.h"
 #include "conclave/front/exchange.h"
 #include "conclave/front/fields.h"
 
@@ -19,6 +20,15 @@ std::string_view http_status(api::StatusCode code);
 // The answer to a request that is no gRPC call.
 class WebAnswer : public Exchange {
  public:
+  ~WebAnswer() override {
+    if (page_of_ != nullptr) --page_of_->pages;
+  }
+  // Counts this object in Client::pages for as long as it exists.
+  void count_as_page_of(std::shared_ptr<Client> client) {
+    page_of_ = std::move(client);
+    ++page_of_->pages;
+  }
+
   void on_begin() override {}
   void on_body(std::string_view bytes) override { consume(bytes.size()); }
   void on_end() override {}
@@ -43,6 +53,7 @@ class WebAnswer : public Exchange {
 
   const bool is_for_head_;  // the answer has no body then
   const std::string readers_;
+  std::shared_ptr<Client> page_of_;
 };
 
 // An answer with a constant text.

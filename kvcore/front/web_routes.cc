@@ -113,40 +113,45 @@ constexpr FixedAnswer::Text kNoPage{"404", kPlainText, "404 page not found\n"};
 constexpr FixedAnswer::Text kOnlyGet{"405", kPlainText, "Method Not Allowed\n", "GET"};
 constexpr FixedAnswer::Text kPreflight{"200", {}, {}};
 constexpr FixedAnswer::Text kTooLong{"431", kPlainText, "the header fields are too long\n"};
-constexpr FixedAnswer::Text kUnknownHost{"421", kPlainText,
-                                         "this server has no such name (--host-whitelist)\n"};
+constexpr FixedAnswer::Text kTooManyPages{"429", kPlainText,
+                                          "a connection may wait for 16 pages at a time\n"};
 constexpr FixedAnswer::Text kNoJsonPath{"404", kJson,
                                         R"({"error":"Not Found","code":5,"message":"Not Found"})"};
 constexpr FixedAnswer::Text kOnlyPost{
     "501", kJson, R"({"error":"Method Not Allowed","code":12,"message":"Method Not Allowed"})"};
 
-bool contains(const std::vector<std::string>& list, std::string_view value) {
-  return std::ranges::find(list, value) != list.end();
-}
+// Each page is a request to the node, or a long text.
+constexpr int kOpenPagesMax = 16;
 
 }  // namespace
 
 std::shared_ptr<Exchange> WebRoutes::open(const std::shared_ptr<Calls>& calls, const Fields& head,
-                                          const Port& port) {
+                                          bool has_api) {
   const std::string readers = readers_of(head);
   const auto fixed = [&](const FixedAnswer::Text& text) {
     return std::make_shared<FixedAnswer>(head, readers, text);
   };
   if (head.is_too_long()) return fixed(kTooLong);
-  if (!port.has_tls && !is_known_host(head.find(":authority"))) return fixed(kUnknownHost);
   const std::string_view method = head.find(":method");
   if (method == "OPTIONS") return fixed(kPreflight);
   const Target target(head.find(":path"));
   if (const std::string_view name = target.json_name(); !name.empty()) {
-    return port.has_api && access_.has_api ? open_json(calls, head, readers, name) : fixed(kNoPage);
+    return has_api && access_.has_api ? open_json(calls, head, readers, name) : fixed(kNoPage);
   }
   const bool is_health = HealthPage::has(target.path);
   const bool is_metrics = target.path == "/metrics";
   if (!is_health && !is_metrics && target.path != "/version") return fixed(kNoPage);
   if (method != "GET") return fixed(kOnlyGet);
-  if (is_metrics) return std::make_shared<MetricsPage>(head, readers, calls, calls_, worker());
-  if (!is_health) return fixed({"200", kJson, version_text()});
-  return std::make_shared<HealthPage>(head, readers, calls, target.path, target.query);
+  if (!is_health && !is_metrics) return fixed({"200", kJson, version_text()});
+  if (calls->client->pages >= kOpenPagesMax) return fixed(kTooManyPages);
+  std::shared_ptr<WebAnswer> page;
+  if (is_metrics) {
+    page = std::make_shared<MetricsPage>(head, readers, calls, calls_, workers().quick);
+  } else {
+    page = std::make_shared<HealthPage>(head, readers, calls, target.path, target.query);
+  }
+  page->count_as_page_of(calls->client);
+  return page;
 }
 
 std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& calls,
@@ -160,33 +165,22 @@ std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& cal
   // Web pages of any origin may send this request, and the browser would add its user's
   // certificate. So, as in etcd, only a token tells who the user is.
   calls->certificate_name.clear();
-  // Base64 makes a message a third longer, and JSON may write one character as six.
-  constexpr std::size_t kTextPerByte = 2;
   const std::string path = "/" + method->service()->full_name() + "/" + method->name();
-  return std::make_shared<JsonCall>(
-      head, readers, calls_.open(calls, head, path), *method,
-      JsonCall::Translation{calls->mailbox, worker(),
-                            kTextPerByte * calls->limits.message_bytes_max});
+  return std::make_shared<JsonCall>(head, readers, calls, calls_.open(calls, head, path), *method,
+                                    workers());
 }
 
-WorkThread& WebRoutes::worker() {
-  if (worker_ == nullptr) worker_ = std::make_unique<WorkThread>();
-  return *worker_;
+JsonCall::Workers WebRoutes::workers() {
+  if (quick_worker_ == nullptr) {
+    quick_worker_ = std::make_unique<WorkThread>();
+    slow_worker_ = std::make_unique<WorkThread>();
+  }
+  return {*quick_worker_, *slow_worker_};
 }
 
+// The router has refused other origins than the allowed ones.
 std::string WebRoutes::readers_of(const Fields& head) const {
-  if (contains(access_.origins, "*")) return "*";
-  const std::string_view origin = head.find("origin");
-  return contains(access_.origins, origin) ? std::string(origin) : "";
-}
-
-bool WebRoutes::is_known_host(std::string_view authority) const {
-  if (contains(access_.hosts, "*")) return true;
-  // Compares without the port. The colons of an IPv6 address are in brackets.
-  const std::size_t colon = authority.rfind(':');
-  const bool has_port =
-      colon != std::string_view::npos && authority.find(']', colon) == std::string_view::npos;
-  return contains(access_.hosts, has_port ? authority.substr(0, colon) : authority);
+  return std::string(access_.allows_any_origin() ? "*" : head.find("origin"));
 }
 
 }  // namespace conclave::front

@@ -11,6 +11,7 @@
 #include "conclave/front/exchange.h"
 #include "conclave/front/fields.h"
 #include "conclave/front/grpc_routes.h"
+#include "conclave/front/json_call.h"
 #include "conclave/front/web_access.h"
 
 namespace conclave::front {
@@ -20,26 +21,21 @@ class WebRoutes {
  public:
   WebRoutes(WebAccess access, GrpcRoutes& calls) : access_(std::move(access)), calls_(calls) {}
 
-  // The port on which a request has arrived.
-  struct Port {
-    bool has_api = true;  // else only the pages for health, version and metrics
-    bool has_tls = false;
-  };
-
-  // Never null.
+  // Never null. Without `has_api` the port has only the pages for health, version and metrics.
   std::shared_ptr<Exchange> open(const std::shared_ptr<Calls>& calls, const Fields& head,
-                                 const Port& port);
+                                 bool has_api);
 
  private:
   std::shared_ptr<Exchange> open_json(const std::shared_ptr<Calls>& calls, const Fields& head,
                                       const std::string& readers, std::string_view name);
-  WorkThread& worker();
+  JsonCall::Workers workers();
   std::string readers_of(const Fields& head) const;
-  bool is_known_host(std::string_view authority) const;
 
   const WebAccess access_;
   GrpcRoutes& calls_;
-  std::unique_ptr<WorkThread> worker_;  // null until a request needs it
+  // Null until a request needs them.
+  std::unique_ptr<WorkThread> quick_worker_;
+  std::unique_ptr<WorkThread> slow_worker_;
 };
 
 }  // namespace conclave::front

@@ -103,6 +103,7 @@ class WatchHub {
   // compacted.
   bool remove(WatcherId id);
   std::size_t size() const { return watchers_.size(); }
+  void set_max_pending_revisions(std::size_t count) { options_.max_pending_revisions = count; }
 
   void notify(const SharedEvents& events);
   // Tells the hub that the store has taken over a later state. Watchers read the revisions in

@@ -7,6 +7,7 @@
 #include "conclave/client/convert.h"
 #include "conclave/client/verdict.h"
 #include "conclave/front/grpc_call.h"
+#include "conclave/front/packed_ranges.h"
 #include "conclave/proxy/relayed.h"
 
 namespace conclave::proxy {
@@ -240,7 +241,7 @@ void Core::pass_on(const ApiCall& call, Done done) {
                const bool serves = asks_for_health && answers_health(reply.error(), *call.response);
                return finish(id, serves ? Outcome() : relayed(reply.error(), last));
              }
-             if (!front::decode(*reply, *call.response)) {
+             if (!front::decode_response(*reply, *call.response)) {
                return finish(id, relayed({Errc::unknown_outcome, "a malformed reply"}, {}));
              }
              // After a change of users or roles, no client may use answers or tokens from before.
@@ -281,7 +282,7 @@ void Core::read(const api::RangeCall& call, Done done) {
   const ReadCache::Waiter waiter = [this, id, response = call.response](const Outcome& outcome,
                                                                         const std::string& bytes) {
     if (!is_pending(id)) return;
-    const bool is_readable = outcome.is_refused() || front::decode(bytes, *response);
+    const bool is_readable = outcome.is_refused() || front::decode_response(bytes, *response);
     finish(id, is_readable ? outcome : relayed({Errc::unavailable, "a malformed reply"}, {}));
   };
   const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
@@ -291,11 +292,12 @@ void Core::read(const api::RangeCall& call, Done done) {
   send(call, *bearer,
        [this, waiter, read = found.read](const Result<std::string>& reply, const CallStatus& last) {
          const Outcome outcome = reply ? Outcome() : relayed(reply.error(), last);
-         etcdserverpb::RangeResponse response;
-         if (reply && response.ParseFromString(*reply)) memory_.note(response.header());
-         waiter(outcome, reply ? *reply : std::string());
-         memory_.reads.end(read, outcome, reply ? *reply : std::string(),
-                           response.header().revision());
+         const std::string none;
+         const std::string& bytes = reply ? *reply : none;
+         const etcdserverpb::ResponseHeader header = front::header_in(bytes);
+         memory_.note(header);
+         waiter(outcome, bytes);
+         memory_.reads.end(read, outcome, bytes, header.revision());
        });
 }
 

@@ -56,6 +56,7 @@ class Proxy final : public front::RequestHandler {
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
   void collect_metrics(std::function<void(std::string)> done) override;
   std::unique_ptr<front::WatchStream> open_watch(std::shared_ptr<front::WatchSink> sink) override;
+  bool asks_for_room() const override { return false; }
   bool needs_credentials() const override { return true; }
   bool has_leader() const override;
   bool is_cut_off() const override { return !has_leader(); }

@@ -53,6 +53,8 @@ void WatchStreams::create(StreamId id, const WatchCreateRequest& request) {
     watcher->filter.no_put |= filter == WatchCreateRequest::NOPUT;
     watcher->filter.no_delete |= filter == WatchCreateRequest::NODELETE;
   }
+  stream->key_bytes_max =
+      std::max(stream->key_bytes_max, request.key().size() + request.range_end().size());
   ClientWatcher& added = *watcher;
   stream->requests.push_back({Request::Kind::create, 0, std::move(watcher)});
   watches_.add(added, {.token = stream->token,
@@ -334,6 +336,7 @@ void WatchStreams::collect(Stream& stream) {
   }
   if (!batch.messages.empty()) stream.is_unacknowledged = true;
   if (batch.messages.empty() && batch.requests_taken == 0) return;
+  batch.held_bytes = stream.watchers.size() * api::watcher_bytes(stream.key_bytes_max);
   clients_.deliver(stream.id, std::move(batch));
 }
 

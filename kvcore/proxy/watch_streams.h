@@ -91,6 +91,7 @@ class WatchStreams final : private SharedWatches::Owner {
     int requests_taken = 0;          // not reported to the client's call yet
     std::map<std::int64_t, WatcherPointer> watchers{};
     std::int64_t next_watch_id = 0;
+    std::size_t key_bytes_max = 0;            // of the watchers so far; bounds their memory
     std::deque<api::WatchMessage> answers{};  // are sent before events
     std::deque<ClientWatcher*> ready{};       // have events
     bool is_unacknowledged = false;

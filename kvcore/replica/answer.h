@@ -20,14 +20,10 @@ constexpr bool is_own_call(RequestId id) {
 }
 
 // Tells the caller that a call has ended: its response is filled in, or `refusal` says why not.
-//
-// Long responses take memory until they are sent. Where `held` is set, the caller tells
-// Replica::response_sent(held_bytes) once that message is gone.
 struct Answer {
   RequestId id;
   std::optional<api::Refusal> refusal;
-  google::protobuf::Message* held = nullptr;
-  std::uint64_t held_bytes = 0;
+  std::uint64_t bytes = 0;  // of the response, about, if a long read has made it
 };
 
 // Every response has its header in field 1.

@@ -36,8 +36,7 @@ class OwnCalls {
   }
 
   // `carry_out` takes a call as if it were a client's.
-  OwnCalls(Core& core, Reads& reads, CarryOut carry_out)
-      : core_(core), reads_(reads), carry_out_(std::move(carry_out)) {}
+  OwnCalls(Core& core, CarryOut carry_out) : core_(core), carry_out_(std::move(carry_out)) {}
 
   // Makes the call. A later proceed() calls `then` with the refusal, the response and the time. A
   // write is given up at `deadline`, by default when a client's write would be.
@@ -71,7 +70,6 @@ class OwnCalls {
         CONCLAVE_CHECK(!call.empty(), "each call is answered once");
         by_client_.erase(call.mapped().client_response);
         call.mapped().then(answer.refusal, now);
-        if (answer.held != nullptr) reads_.response_sent(answer.held_bytes);
       }
     }
   }
@@ -95,7 +93,6 @@ class OwnCalls {
   };
 
   Core& core_;
-  Reads& reads_;
   const CarryOut carry_out_;
   std::map<RequestId, Call> calls_;
   // Maps a client's response to the one own call that is in flight for it.

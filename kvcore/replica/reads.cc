@@ -72,18 +72,17 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
 template <class Response, class Begin>
 void Reads::walk(RequestId id, Response* response, Begin begin, Instant now,
                  mvcc::WalkBudget budget) {
-  auto walk = begin(now);
-  const api::Reply<bool> done = walk.step(budget);
-  core_.fill_header(response->mutable_header());
-  if (!done) return core_.answer(id, done.error());
-  if (*done) {
-    const std::uint64_t bytes = walk.byte_count();
-    if (bytes < ReadWalks::kLongResponse) return core_.answer(id, std::nullopt);
-    if (!walks_.count_short(bytes)) return core_.answer(id, Refusal::too_many_requests);
-    return core_.answer({id, std::nullopt, response, bytes});
+  const ReadWalks::FirstStep first = walks_.plan_first_step(id, budget);
+  if (mvcc::WalkBudget left = first.budget; !left.spent()) {
+    auto walk = begin(now);
+    const api::Reply<bool> done = walk.step(left);
+    core_.fill_header(response->mutable_header());
+    const bool stands = walks_.end_first_step(first, left, walk.byte_count(), done && *done);
+    if (!done) return core_.answer(id, done.error());
+    if (stands && *done) return core_.answer({id, std::nullopt, walk.byte_count()});
+    if (stands) return walks_.add(id, response, std::move(walk), now);
+    response->Clear();
   }
-  if (!walks_.full()) return walks_.add(id, response, std::move(walk), now);
-  response->Clear();
   const auto begin_later = [this, response, begin = std::move(begin)](Instant later) {
     auto walk = begin(later);
     core_.fill_header(response->mutable_header());
@@ -149,10 +148,10 @@ void Reads::serve_confirmed(Instant now) {
 }
 
 void Reads::step(Instant now) {
-  const std::optional<ReadWalks::Done> done = walks_.step(now);
-  if (!done) return;
-  const bool holds = done->held_bytes > 0;
-  core_.answer({done->id, done->refusal, holds ? done->response : nullptr, done->held_bytes});
+  do {
+    if (const std::optional<Answer> done = walks_.step(now)) core_.answer(*done);
+  } while (walks_.has_time() && walks_.has_more());
+  walks_.end_turn();
 }
 
 bool Reads::give_up(const google::protobuf::Message* response) {

@@ -38,10 +38,11 @@ class Reads {
   // Requeues the reads of the current round: the old leader may have dropped the ReadIndex request.
   void leader_changed();
 
-  // Goes on with one long read.
+  // Goes on with long reads, and ends the turn.
   void step(Instant now);
   bool has_more() const { return walks_.has_more(); }
-  void response_sent(std::uint64_t held_bytes) { walks_.sent(held_bytes); }
+  bool has_long_reads() const { return !walks_.empty(); }
+  void set_rooms(ReadWalks::Rooms rooms) { walks_.set_rooms(std::move(rooms)); }
   // Ends the long read that makes this response; false: there is none.
   bool give_up(const google::protobuf::Message* response);
   // Refuses the long reads in progress, since they cannot continue in the new store.

@@ -105,7 +105,7 @@ Replica::Replica(Options options, const mvcc::Storage& storage, raft::InitialSta
       callers_(core_),
       passwords_(core_, proposals_),
       reads_(core_, checkpoints_, callers_, passwords_),
-      own_calls_(core_, reads_,
+      own_calls_(core_,
                  [this](RequestId id, const api::AnyCall& call, Instant at,
                         std::optional<Instant> deadline) { carry_out(id, call, at, deadline); }),
       turns_(core_, callers_, proposals_, own_calls_),

@@ -120,8 +120,10 @@ class Replica {
   // and removes a lock waiter from its queue. It stops proposing a write that is in no log (there
   // was no leader, or the proposal was lost), since that could undo the client's later writes.
   void give_up(const google::protobuf::Message* response);
-  // To be called when the message that an Answer held has been freed.
-  void response_sent(std::uint64_t held_bytes) { reads_.response_sent(held_bytes); }
+  // Tells the replica where the responses of calls grow. Nothing reports that there is room again,
+  // so call process() every few milliseconds while has_long_reads().
+  void set_rooms(ReadWalks::Rooms rooms) { reads_.set_rooms(std::move(rooms)); }
+  bool has_long_reads() const { return reads_.has_long_reads(); }
   // Reports the result of an Output::PasswordJob. `text` is the new token if the password had to be
   // checked, or its hash; nothing if the password is wrong or cannot be hashed.
   void password_done(std::uint64_t number, std::optional<std::string> text, Instant now) {

@@ -17,8 +17,6 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
     : tick_(parts.tick),
       queue_length_max_(parts.queue_length_max),
       on_failure_(std::move(on_failure)),
-      held_responses_(
-          [this](std::uint64_t bytes) { post([this, bytes] { replica_->response_sent(bytes); }); }),
       replica_(std::move(parts.replica)),
       next_tick_(steady_clock::now()),
       repairs_(parts.repairs),
@@ -27,6 +25,8 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
       notice_(std::move(parts.notice)),
       store_(std::move(parts.store)),
       disk_(std::move(parts.disk)) {
+  replica_->set_rooms(
+      [this](replica::RequestId id) { return id < rooms_.size() ? rooms_[id] : nullptr; });
   // A disk thread may still fail after the core has ended, in its last sync.
   const auto report_failure = [this](const Error& error) {
     if (!post([this, error] { fail(error); })) tell_failure(error);
@@ -117,7 +117,6 @@ void CoreThread::stop() {
   thread_.join();
   if (links_ != nullptr) links_->stop();
   links_.reset();
-  held_responses_.close();
   answer_thread_.reset();
   password_thread_.reset();
   // Stop the log thread first: the log must hold every entry that the store is about to commit.
@@ -129,6 +128,14 @@ void CoreThread::stop() {
 }
 
 void CoreThread::submit(const api::AnyCall& call, Done done) {
+  enqueue({call, std::move(done), nullptr});
+}
+
+void CoreThread::submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) {
+  enqueue({call, std::move(done), &room});
+}
+
+void CoreThread::enqueue(Submission submission) {
   std::optional<api::Refusal> refusal;
   {
     const std::lock_guard guard(mutex_);
@@ -138,10 +145,11 @@ void CoreThread::submit(const api::AnyCall& call, Done done) {
       refusal = api::Refusal::too_many_requests;
     } else {
       if (submissions_.empty() && events_.empty()) wake_driver();
-      submissions_.push_back({call, std::move(done)});
+      submissions_.push_back(std::move(submission));
+      return;
     }
   }
-  if (refusal) done(refusal);
+  submission.done(refusal);
 }
 
 bool CoreThread::post(Event event) {
@@ -176,6 +184,7 @@ void CoreThread::run() {
   for (const Submission& submission : taken_submissions_) {
     submission.done(api::Refusal::stopped);
   }
+  give_up_abandoned();
   replica_->abandon(api::Refusal::timeout);
   carry_out(replica_->take_output());
   write_log();
@@ -209,14 +218,17 @@ void CoreThread::step() {
     if (free_slots_.empty()) {
       free_slots_.push_back(slots_.size());
       slots_.emplace_back();
+      rooms_.emplace_back();
     }
     const std::uint64_t slot = free_slots_.back();
     free_slots_.pop_back();
     slots_[slot] = std::move(submission.done);
+    rooms_[slot] = submission.room;
     ++unanswered_;
     replica_->submit(slot, submission.call, now);
   }
   taken_submissions_.clear();
+  give_up_abandoned();
   const auto steady = steady_clock::now();
   const bool tick_due = steady >= next_tick_;
   // Skip missed ticks: replaying them after a process stall would trigger an immediate election.
@@ -252,8 +264,8 @@ void CoreThread::step() {
 }
 
 void CoreThread::note_leader(Instant now) {
-  ready_.store(!failure_ && replica_->may_serve(), std::memory_order_release);
   needs_credentials_.store(replica_->needs_credentials(), std::memory_order_release);
+  ready_.store(!failure_ && replica_->may_serve(), std::memory_order_release);
   has_leader_.store(replica_->accepts_leader_calls(now), std::memory_order_release);
   is_cut_off_.store(replica_->is_cut_off(now), std::memory_order_release);
   is_learner_.store(replica_->is_learner(), std::memory_order_release);

@@ -15,7 +15,6 @@
 #include "conclave/replica/disk_order.h"
 #include "conclave/replica/replica.h"
 #include "conclave/server/data_directory.h"
-#include "conclave/server/held_responses.h"
 #include "conclave/server/node.h"
 #include "conclave/server/node_threads.h"
 #include "conclave/server/password_thread.h"
@@ -59,6 +58,7 @@ class CoreThread final : public Node {
   bool is_ready() const override { return ready_.load(std::memory_order_acquire); }
 
   void submit(const api::AnyCall& call, Done done) override;
+  void submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) override;
   void snapshot(const api::Credentials* credentials,
                 std::function<void(std::shared_ptr<SnapshotPieces>)> opened) override;
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
@@ -77,6 +77,11 @@ class CoreThread final : public Node {
   struct Submission {
     api::AnyCall call;
     Done done;
+    api::ResponseRoom* room;  // may be null
+  };
+  struct Abandoned {
+    const google::protobuf::Message* response;
+    std::function<void()> forgotten;
   };
   using Event = std::function<void()>;
 
@@ -84,6 +89,8 @@ class CoreThread final : public Node {
 
   void wake_driver();  // mutex_ must be held
 
+  void enqueue(Submission submission);
+  void give_up_abandoned();
   void run();
   void wait_for_work();
   void step();
@@ -94,7 +101,6 @@ class CoreThread final : public Node {
   void carry_out(replica::Output output);
   void answer(replica::Output& output);
   Done take_done(const replica::Answer& answer);
-  void count_until_sent(const replica::Answer& answer);
   void carry_out_for_peers(replica::Output& output);
   void write_log();
   void exchange_stores_if_due();
@@ -121,7 +127,6 @@ class CoreThread final : public Node {
   const Duration tick_;
   const std::size_t queue_length_max_;
   const OnFailure on_failure_;
-  HeldResponses held_responses_;
 
   // Protected by mutex_.
   std::mutex mutex_;
@@ -160,7 +165,9 @@ class CoreThread final : public Node {
   std::vector<Submission> taken_submissions_;
   std::vector<Event> taken_events_;
   replica::DiskOrder disk_order_;
+  std::vector<Abandoned> abandoned_;
   std::vector<Done> slots_;
+  std::vector<api::ResponseRoom*> rooms_;  // of the slots
   std::vector<std::uint64_t> free_slots_;
   std::unordered_map<watch::StreamId, std::shared_ptr<WatchSink>> sinks_;
   std::optional<Error> failure_;

@@ -8,8 +8,9 @@ namespace conclave::server {
 namespace {
 
 // Long responses are encoded on a thread of their own, since that takes a while.
-bool is_encoded_apart(const replica::Answer& answer) {
-  return answer.held_bytes >= replica::ReadWalks::budget_of_first_step().bytes;
+bool is_encoded_apart(const replica::Answer& answer, const api::ResponseRoom* room) {
+  if (room != nullptr) return room->is_long();
+  return answer.bytes >= replica::ReadWalks::budget_of_first_step().bytes;
 }
 
 }  // namespace
@@ -17,9 +18,9 @@ bool is_encoded_apart(const replica::Answer& answer) {
 void CoreThread::answer(replica::Output& output) {
   for (const replica::Answer& answer : output.answers) {
     Done done = take_done(answer);
-    count_until_sent(answer);
-    if (is_encoded_apart(answer)) {
-      answer_thread_->run_soon([done = std::move(done)] { done(std::nullopt); });
+    if (is_encoded_apart(answer, std::exchange(rooms_[answer.id], nullptr))) {
+      answer_thread_->run_soon(
+          [done = std::move(done), refusal = answer.refusal] { done(refusal); });
     } else {
       done(answer.refusal);
     }
@@ -34,11 +35,6 @@ CoreThread::Done CoreThread::take_done(const replica::Answer& answer) {
   free_slots_.push_back(answer.id);
   --unanswered_;
   return std::exchange(slots_[answer.id], nullptr);
-}
-
-void CoreThread::count_until_sent(const replica::Answer& answer) {
-  if (answer.held == nullptr || held_responses_.watch(*answer.held, answer.held_bytes)) return;
-  replica_->response_sent(answer.held_bytes);
 }
 
 void CoreThread::collect_metrics(std::function<void(std::string)> done) {

@@ -68,10 +68,17 @@ std::unique_ptr<WatchStream> CoreThread::open_watch(std::shared_ptr<WatchSink> s
 void CoreThread::abandon(const google::protobuf::Message* response,
                          std::function<void()> forgotten) {
   const bool posted = post([this, response, forgotten] {
-    replica_->give_up(response);
-    forgotten();
+    abandoned_.push_back({response, forgotten});
   });
   if (!posted) forgotten();
+}
+
+// Runs after the submissions of a step: a call may be submitted and abandoned within one.
+void CoreThread::give_up_abandoned() {
+  for (const Abandoned& call : std::exchange(abandoned_, {})) {
+    replica_->give_up(call.response);
+    call.forgotten();
+  }
 }
 
 // Reads the pieces of a snapshot on the thread that encodes long responses. While a snapshot is

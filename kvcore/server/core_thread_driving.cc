@@ -127,6 +127,9 @@ void CoreThread::let_go() {
     } else if (const auto deadline = replica_->next_deadline()) {
       next_step = std::min(next_step, now + (*deadline - BootClock::now()));
     }
+    // Nothing tells the core that a response has room again.
+    constexpr std::chrono::milliseconds kRoomPause{2};
+    if (replica_->has_long_reads()) next_step = std::min(next_step, now + kRoomPause);
   }
   const std::lock_guard guard(mutex_);
   next_step_ = next_step;

@@ -49,10 +49,14 @@ constexpr Flag kClientPortFlags[] = {
      "where HTTP clients are served; --listen-client-urls then serve gRPC alone"},
     {"listen-metrics-urls", "URLS", "", "further URLs, only for /metrics and /health"},
     {"enable-grpc-gateway", "BOOL", "true", "serve the API in JSON, below /v3/"},
-    {"cors", "ORIGINS", "*", "web sites whose pages may use the JSON API; * is all"},
+    {"cors", "ORIGINS", "*", "web sites whose pages may send requests; * is all"},
     {"host-whitelist", "HOSTS", "*",
-     "host names by which requests without TLS may address this server, except gRPC; * is all"},
+     "host names by which requests without TLS may address this server, except gRPC over "
+     "HTTP/2; * is all"},
     {"max-connections", "N", "4294967295", "most connections of clients; further ones are closed"},
+    {"max-client-memory", "BYTES", "402653184",
+     "memory for the requests, responses and watchers of all clients; at least eight times "
+     "--max-request-bytes is used"},
     {"max-header-bytes", "BYTES", "16384", "most bytes in the header fields of a request"},
     {"max-resets-per-second", "N", "1000",
      "how often a client may cancel requests on one connection; ten times as many at once"},

@@ -91,6 +91,9 @@ void read_client_port(FlagReader& values, front::FrontOptions& front) {
   front.access.origins = split_list(values.text("cors"));
   front.access.hosts = split_list(values.text("host-whitelist"));
   front.max_connections = values.number("max-connections", 1, UINT32_MAX);
+  front.max_client_memory_bytes =
+      values.number("max-client-memory", 16 << 20, std::uint64_t{1} << 48);
+  front.max_txn_operations = values.number("max-txn-ops", 1, 1'000'000);
   front.max_header_bytes = values.number("max-header-bytes", 1024, std::uint64_t{1} << 24);
   front.max_resets_per_second =
       static_cast<std::uint32_t>(values.number("max-resets-per-second", 1, UINT32_MAX));

@@ -1,6 +1,7 @@
 // The program `conclaved`: reads the flags, runs one node with its gRPC front and log, and waits
 // for signals.
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -133,6 +134,16 @@ std::string peer_urls_of(const Config& config) {
   return text;
 }
 
+// Any page that is opened in a browser can send requests to the ports that the browser reaches.
+// --host-whitelist does not stop it from using an address as the name.
+bool is_open_to_web_pages(const front::FrontOptions& front) {
+  const auto is_open = [&front](const Url& url) {
+    return !url.is_local() && !(url.is_tls() && front.tls.require_client_certificate);
+  };
+  return front.access.allows_any_origin() && (std::ranges::any_of(front.listen_urls, is_open) ||
+                                              std::ranges::any_of(front.http_urls, is_open));
+}
+
 // Waits for a signal to end, or a failure of the node. Returns the name of the signal, or nothing
 // if the node failed.
 std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMail& failure,
@@ -144,6 +155,11 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
   while (true) {
     if (!ready && node.is_ready()) {
       ready = true;
+      if (!node.needs_credentials() && is_open_to_web_pages(config.front)) {
+        log.warn(
+            "authentication is off, so any web page in a browser that reaches this port can read "
+            "and change the store; enable authentication, or name the allowed pages with --cors");
+      }
       manager.tell("READY=1\nSTATUS=serving clients on " + joined(front.urls()));
       log.info("ready to serve client requests", {{"name", config.node.name},
                                                   {"client_url", joined(front.urls())},
@@ -192,6 +208,11 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
   Result<std::unique_ptr<front::Front>> front = front::Front::listen(front_options, **proxy);
   if (!front) return complain(front.error(), kCannotServe);
   for (const std::string& notice : config.notices) log.warn(notice);
+  if (is_open_to_web_pages(config.front)) {
+    log.warn(
+        "unless the store has authentication on, any web page in a browser that reaches this port "
+        "can read and change it; --cors names the allowed pages");
+  }
   std::string store;
   for (const std::string& endpoint : config.proxy->endpoints) {
     store += (store.empty() ? "" : ",") + endpoint;

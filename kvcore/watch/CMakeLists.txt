@@ -1,1 +1,1 @@
-conclave_room(watch SOURCES progress.cc streams.cc DEPENDS base api mvcc)
+conclave_room(watch SOURCES holdings.cc progress.cc streams.cc DEPENDS base api mvcc)

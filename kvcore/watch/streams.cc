@@ -71,9 +71,7 @@ void Streams::activate(StreamId id, Stream& stream) {
 }
 
 void Streams::open(StreamId stream) {
-  const bool refused = streams_.size() - refused_streams_ >= limits_.streams_max;
-  streams_[stream].refused = refused;
-  if (refused) ++refused_streams_;
+  streams_.try_emplace(stream);
 }
 
 void Streams::close(StreamId stream) {
@@ -82,7 +80,6 @@ void Streams::close(StreamId stream) {
   while (!found->second.watchers.empty()) {
     remove(found->second, found->second.watchers.begin()->first);
   }
-  if (found->second.refused) --refused_streams_;
   streams_.erase(found);
 }
 
@@ -93,7 +90,9 @@ std::string_view Streams::refusal_of(const Stream& stream, std::int64_t watch_id
   if (request.start_revision() < 0) return api::text_of(api::Refusal::compacted).text;
   if (mvcc::empty_range(spec.key, spec.range_end)) return api::kWatchEmptyRange;
   if (watch_id != 0 && stream.watchers.contains(watch_id)) return api::kWatchDuplicateId;
-  if (stream.refused) return api::kWatchTooManyStreams;
+  if (stream.watchers.empty() && watching_streams_ >= limits_.streams_max) {
+    return api::kWatchTooManyStreams;
+  }
   if (stream.watchers.size() >= limits_.watchers_per_stream_max) return api::kWatchTooManyWatchers;
   const std::uint64_t key_bytes = key_bytes_ + spec.key.size() + spec.range_end.size();
   if (key_bytes > limits_.key_bytes_max) return api::kWatchTooLongKeys;
@@ -138,10 +137,13 @@ void Streams::create(StreamId stream_id, WatchCreateRequest request, Reader read
   }
   answer(stream, watch_id, std::move(created));
   const mvcc::WatcherId watcher = next_watcher_++;
+  if (stream.watchers.empty()) ++watching_streams_;
   stream.watchers.emplace(watch_id, watcher);
   Watcher& made = watchers_.emplace(watcher, Watcher{stream_id, watch_id, now_}).first->second;
   made.key_bytes = spec.key.size() + spec.range_end.size();
   key_bytes_ += made.key_bytes;
+  stream.watchers_bytes += api::watcher_bytes(made.key_bytes);
+  limit_pending();
   if (spec.progress_notify) set_progress_due(watcher, made, now_ + progress_interval_);
   if (spec.start_revision > store_.current_revision()) {
     stream.not_begun.emplace(spec.start_revision, watch_id);
@@ -196,8 +198,11 @@ void Streams::remove(Stream& stream, std::int64_t watch_id) {
   const auto watcher = watchers_.find(found->second);
   progress_due_.erase({watcher->second.progress_due, found->second});
   key_bytes_ -= watcher->second.key_bytes;
+  stream.watchers_bytes -= api::watcher_bytes(watcher->second.key_bytes);
   watchers_.erase(watcher);
   stream.watchers.erase(found);
+  if (stream.watchers.empty()) --watching_streams_;
+  limit_pending();
 }
 
 void Streams::acknowledge(StreamId stream_id) {
@@ -288,6 +293,7 @@ void Streams::collect_stream(StreamId id, Stream& stream, std::vector<Delivery>&
     }
   }
   if (round.delivery.batch.messages.empty() && round.delivery.batch.requests_taken == 0) return;
+  round.delivery.batch.held_bytes = held_bytes(stream);
   out.push_back(std::move(round.delivery));
 }
 

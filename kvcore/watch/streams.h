@@ -44,6 +44,7 @@ struct Reader {
 };
 
 struct Limits {
+  // Only streams with a watcher count, so a client without the right to watch takes none.
   std::size_t streams_max = 100'000;
   std::size_t watchers_per_stream_max = 100'000;
   // The limit for the keys and range ends of all watchers of this member together.
@@ -136,7 +137,7 @@ class Streams {
   };
   struct Stream {
     std::unique_ptr<const Reader> reader;  // null: authentication is off
-    bool refused = false;                  // beyond Limits::streams_max
+    std::uint64_t watchers_bytes = 0;
     bool active = false;                   // in active_
     bool held = false;                     // in held_, perhaps also in active_
     bool unacknowledged = false;
@@ -183,6 +184,8 @@ class Streams {
   bool send_progress(mvcc::WatcherId id, const Watcher& watcher);
   void answer_progress_request(Round& round);
   std::uint64_t round_bytes() const;
+  void limit_pending();
+  static std::uint64_t held_bytes(const Stream& stream);
 
   void collect_stream(StreamId id, Stream& stream, std::vector<Delivery>& out);
   bool is_full(const Round& round) const;
@@ -211,7 +214,7 @@ class Streams {
   mvcc::WatchHub hub_;
   mvcc::WatcherId next_watcher_ = 1;
   std::unordered_map<StreamId, Stream> streams_;
-  std::size_t refused_streams_ = 0;
+  std::size_t watching_streams_ = 0;  // that have a watcher
   std::uint64_t key_bytes_ = 0;  // of all watchers
   std::unordered_map<mvcc::WatcherId, Watcher> watchers_;
   // The times at which periodic progress notifications are due.

@@ -84,7 +84,8 @@ class Server final : public front::Session::Host {
     }
     while (true) {
       mailbox_->run_posted();
-      const bool is_busy = node_.take_turn();
+      const bool has_admitted = calls_->admission.begin_turn();
+      const bool is_busy = node_.take_turn() || has_admitted;
       const std::size_t before = answer.size();
       session.write(answer, answer.size() + kWriteBytes);
       if (session.is_over()) return answer;

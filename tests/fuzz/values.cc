@@ -7,6 +7,7 @@
 #include "conclave/front/head_rules.h"
 #include "conclave/front/inflate.h"
 #include "conclave/front/json_message.h"
+#include "conclave/front/json_request.h"
 #include "conclave/front/json_values.h"
 
 #include "tests/fuzz/parsers.h"
@@ -58,7 +59,10 @@ void try_json(std::string_view text) {
     const auto json = front::json_of_message(*message, type);
     if (!json) continue;  // nested too deeply
     const auto again = front::message_of_json(*json, type);
-    CONCLAVE_CHECK(again && *again == *message, "a message that changes on its way");
+    CONCLAVE_CHECK(again, "a text that is written but not understood");
+    // The encoding has the fields in the order of the text, so the texts are compared.
+    const auto json_again = front::json_of_message(*again, type);
+    CONCLAVE_CHECK(json_again && *json_again == *json, "a message that changes on its way");
   }
 }
 

@@ -95,7 +95,6 @@ void SimNode::carry_out(replica::Output output) {
   for (const replica::Answer& answer : output.answers) {
     const auto ticket = tickets_.extract(answer.id);
     CONCLAVE_CHECK(!ticket.empty(), "an answer to a request that does not wait");
-    if (answer.held != nullptr) replica_->response_sent(answer.held_bytes);
     if (drain_ && answer.refusal && !surely_not_done(*answer.refusal)) ++drain_->unknown;
     ticket.mapped()->finish(answer.refusal);
   }

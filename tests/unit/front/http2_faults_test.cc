@@ -279,17 +279,27 @@ TEST_F(Http2FaultsTest, AFloodOfPingsWithoutReadingIsNotTaken) {
   EXPECT_LT(sent, 10'000);
 }
 
-TEST_F(Http2FaultsTest, WhileMuchIsUnsentNewRequestsAreRefused) {
-  begin({.unsent_bytes_max = 100'000});
+TEST_F(Http2FaultsTest, WhatIsHeldForARequestIsCountedUntilItEnds) {
+  begin();
   ASSERT_TRUE(receive({{headers, end_headers | end_stream, 1, call_head()}}));
   requests_[0]->respond({{":status", "200"}});
   requests_[0]->send(std::string(200'000, 'x'));
-  ASSERT_TRUE(receive({{headers, end_headers | end_stream, 3, call_head()}}));
-  EXPECT_EQ(requests_.size(), 1U);
-  EXPECT_EQ(reset(), std::optional<std::uint32_t>(refused_stream)) << "it may be sent again";
-  ASSERT_TRUE(receive(
-      {{rst_stream, none, 1, big_endian(8)}, {headers, end_headers | end_stream, 5, call_head()}}));
-  EXPECT_EQ(requests_.size(), 2U);
+  EXPECT_GT(session_->holdings().kept_bytes, 0U);
+  EXPECT_GE(session_->holdings().unsent_bytes, 200'000U);
+  ASSERT_TRUE(receive({{rst_stream, none, 1, big_endian(8)}}));
+  EXPECT_EQ(session_->holdings().kept_bytes, 0U);
+  EXPECT_EQ(session_->holdings().unsent_bytes, 0U);
+}
+
+TEST_F(Http2FaultsTest, RequestsThatEndUnconsumedDoNotUseUpTheWindow) {
+  begin({.connection_window_bytes = 100'000});
+  for (std::uint32_t stream = 1; stream < 40; stream += 2) {
+    ASSERT_TRUE(receive({{headers, end_headers, stream, call_head()},
+                         {data, none, stream, std::string(16'000, 'x')},
+                         {rst_stream, none, stream, big_endian(8)}}));
+    ASSERT_EQ(farewell(), std::nullopt);
+    EXPECT_EQ(requests_.back()->body.size(), 16'000U);
+  }
 }
 
 TEST_F(Http2FaultsTest, WhoIsRefusedReadsWhy) {

@@ -3,7 +3,10 @@
 #include <gtest/gtest.h>
 
 #include "conclave/api/rpc.pb.h"
+#include "conclave/front/grpc_frame.h"
 #include "conclave/front/json_message.h"
+#include "conclave/front/json_request.h"
+#include "conclave/front/json_responses.h"
 #include "conclave/front/json_values.h"
 
 namespace conclave::front {
@@ -59,6 +62,102 @@ TEST(JsonMessageTest, AnErrorIsOneLine) {
     ASSERT_FALSE(bytes) << text;
     EXPECT_EQ(bytes.error().code, Errc::invalid_argument);
     EXPECT_EQ(bytes.error().message.find('\n'), std::string::npos);
+  }
+}
+
+// The request as text, or the error.
+template <class Request>
+std::string understood(const std::string& json) {
+  const auto bytes = message_of_json(json, *Request::descriptor());
+  if (!bytes) return "error: " + bytes.error().message;
+  Request request;
+  return request.ParseFromString(*bytes) ? request.ShortDebugString() : "not encoded well";
+}
+
+TEST(JsonMessageTest, Base64HasSeveralForms) {
+  for (const char* text :
+       {"+/8=", "+/8", "-_8=", "-_8", R"(+/\n8=\r\n)", R"(+\/8\u003d)", "+/9="}) {
+    EXPECT_EQ(understood<pb::PutRequest>(R"({"key":")" + std::string(text) + "\"}"),
+              R"(key: "\373\377")")
+        << text;
+  }
+  for (const char* text : {"+_8=", "+/8==", " /8=", "Y", "YQ=", "YQ==YQ==", "====", "YQ.."}) {
+    EXPECT_EQ(understood<pb::PutRequest>(R"({"key":")" + std::string(text) + "\"}"),
+              R"(error: invalid value for the field "key": expected base64)")
+        << text;
+  }
+}
+
+TEST(JsonMessageTest, NumbersAreWholeAndExact) {
+  const auto lease = [](const std::string& text) {
+    return understood<pb::PutRequest>(R"({"lease":)" + text + "}");
+  };
+  for (const char* text : {"1500", "\"1500\"", "1500.0", "1.5e3", "\"15E+2\"", "150000e-2"}) {
+    EXPECT_EQ(lease(text), "lease: 1500") << text;
+  }
+  EXPECT_EQ(lease("9007199254740993.0"), "lease: 9007199254740993");
+  EXPECT_EQ(lease("-9223372036854775808"), "lease: -9223372036854775808");
+  for (const char* text : {"9223372036854775808", "1.5", "1e30", "\"\"", "\" 1\"", "\"0x1\"",
+                           "true", "[1]", "{}", "\"1e99999\"", "\"--1\"", "1e-1"}) {
+    EXPECT_TRUE(lease(text).starts_with("error: ")) << text;
+  }
+}
+
+// Each of these would run the transaction under another condition than its client means.
+TEST(JsonMessageTest, ACompareIsNeverDroppedOrChanged) {
+  for (const char* compare :
+       {"[null]", R"([{"key":"YQ=="},null])", "[[]]", R"([[{"key":"YQ=="}]])", R"({"key":"YQ=="})",
+        "\"\"", "0", "false", R"([{"key":"YQ=="}],"compare":[])", R"([{"result":"greater"}])",
+        R"([{"target":"MODIFIED"}])", R"([{"version":1,"value":"YQ=="}])",
+        R"([{"mod_revision":1,"modRevision":2}])"}) {
+    const std::string read =
+        understood<pb::TxnRequest>(R"({"compare":)" + std::string(compare) + "}");
+    EXPECT_TRUE(read.starts_with("error: ")) << compare << " gives " << read;
+  }
+  EXPECT_EQ(understood<pb::TxnRequest>(
+                R"({"compare":[{"result":"equal","target":1,"createRevision":0,"value":null}],)"
+                R"("x":{"compare":[null,{}]},"failure":null})"),
+            "compare { target: CREATE create_revision: 0 }");
+}
+
+TEST(JsonMessageTest, NestingAndFieldsHaveLimitsThatAreNamed) {
+  const std::string too_deep = "error: the request is nested more than 152 levels deep";
+  EXPECT_EQ(understood<pb::TxnRequest>(R"({"unknown":)" + std::string(100'000, '[')), too_deep);
+  std::string nested;
+  std::string many = R"({"compare":[{})";
+  for (int i = 0; i < 90'000; ++i) {
+    nested += R"({"success":[{"request_txn":)";
+    many += ",{}";
+  }
+  EXPECT_EQ(understood<pb::TxnRequest>(nested), too_deep);
+  EXPECT_EQ(understood<pb::TxnRequest>(many + "]}"),
+            "error: the request has more than 81920 fields (--max-txn-ops)");
+}
+
+TEST(JsonResponsesTest, TheTextIsTheSameHoweverItIsCut) {
+  pb::TxnResponse response;
+  response.mutable_header()->set_revision(7);
+  response.set_succeeded(true);
+  response.add_responses()->mutable_response_put();
+  auto* range =
+      response.add_responses()->mutable_response_txn()->add_responses()->mutable_response_range();
+  for (const std::size_t size : {0, 1, 2, 100, 101, 102, 3, 4}) {
+    range->add_kvs()->set_value(std::string(size, '\xfe'));
+  }
+  range->set_count(8);
+  const std::string json =
+      *json_of_message(response.SerializeAsString(), *response.GetDescriptor());
+  const std::string line = R"({"result":)" + json + "}\n";
+  const std::string frames = framed(response) + framed(pb::TxnResponse()) + framed(response);
+  for (const std::size_t part_bytes : {0, 1, 10, 50, 200, 1000}) {
+    for (const std::size_t piece : {1, 2, 7, 64, 5000}) {
+      JsonResponses responses(*response.GetDescriptor(), true, part_bytes);
+      std::string text;
+      for (std::size_t at = 0; at < frames.size(); at += piece) {
+        text += *responses.add(std::string_view(frames).substr(at, piece));
+      }
+      EXPECT_EQ(text, line + "{\"result\":{}}\n" + line) << part_bytes << " " << piece;
+    }
   }
 }
 

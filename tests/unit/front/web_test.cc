@@ -61,6 +61,37 @@ TEST_F(WebTest, OnlyNamedOriginsMayRead) {
   EXPECT_EQ(ask("GET /livez").find(allowed), std::string::npos);
 }
 
+// A form, or a fetch that does not want the answer, is sent without asking the server first.
+TEST_F(WebTest, OtherOriginsCannotWriteEither) {
+  listen({.access = {.origins = {"http://Good:80/", "https://safe:8443"}}});
+  const std::string grpc = "Content-Type: application/grpc\r\n" + post(std::string(5, '\0'));
+  for (const char* origin : {"http://evil", "null", "https://good", "http://good:81",
+                             "https://safe", "http://good.evil", "http://here:1"}) {
+    const std::string from = "Origin: " + std::string(origin) + "\r\n";
+    EXPECT_EQ(status(ask("POST /v3/kv/put", from + post("{}"))), "403") << origin;
+    EXPECT_EQ(status(ask("POST /etcdserverpb.KV/Put", from + grpc)), "403") << origin;
+    EXPECT_EQ(status(ask("OPTIONS /v3/kv/put", from)), "403") << origin;
+  }
+  EXPECT_EQ(handler_.last_caller(), "") << "no call has reached the node";
+  for (const char* from : {"", "Origin: http://good\r\n", "Origin: https://safe:8443\r\n"}) {
+    EXPECT_EQ(status(ask("POST /v3/kv/put", from + post("{}"))), "200") << from;
+  }
+}
+
+TEST_F(WebTest, OnlyClientsOfGrpcMayUseAnyHost) {
+  listen({.access = {.hosts = {"store"}}});
+  const std::string grpc = "Content-Type: application/grpc\r\n" + post(std::string(5, '\0'));
+  EXPECT_EQ(status(ask("POST /etcdserverpb.KV/Put", grpc, "evil")), "421");
+  EXPECT_EQ(handler_.last_caller(), "");
+  EXPECT_EQ(status(ask("POST /etcdserverpb.KV/Put", grpc, "Store:1")), "200");
+  etcdserverpb::RangeResponse response;
+  const auto kv = etcdserverpb::KV::NewStub(channel_);
+  EXPECT_TRUE(kv->Range(context().get(), {}, &response).ok());
+  const auto relayed = context();  // as a page's request would come through a proxy
+  relayed->AddMetadata("origin", "http://evil");
+  EXPECT_FALSE(kv->Range(relayed.get(), {}, &response).ok());
+}
+
 // Else a page could turn its own name on this server, and use it through its reader's browser.
 TEST_F(WebTest, OnlyNamedHostsAreServed) {
   listen({.access = {.hosts = {"store", "[::1]"}}});

@@ -1,6 +1,8 @@
 // Reads that take several steps: they run beside writes, within bounds, until they are abandoned.
 #include "conclave/replica/read_walks.h"
 
+#include <array>
+
 #include <gtest/gtest.h>
 
 #include "conclave/mvcc/store.h"
@@ -34,6 +36,25 @@ class ReadWalksTest : public testing::Test {
  protected:
   static constexpr int kKeys = 4000;
 
+  struct Room final : api::ResponseRoom {
+    std::uint64_t client() const override { return number; }
+    Verdict ask() const override { return verdict; }
+    void grew(std::uint64_t now, bool) override { bytes = now; }
+    void start_over() override { ++starts_over; }
+    bool is_long() const override { return false; }
+
+    std::uint64_t number = 0;
+    Verdict verdict = Verdict::go;
+    std::uint64_t bytes = 0;
+    int starts_over = 0;
+  };
+  // The calls below 1000 are those of one client, the others those of a second one.
+  void give_rooms(ReadWalks& walks) {
+    rooms_[0].number = 1;
+    rooms_[1].number = 2;
+    walks.set_rooms([this](RequestId id) { return &rooms_[id / 1000]; });
+  }
+
   void SetUp() override {
     for (int i = 0; i < kKeys; ++i) {
       PutRequest request;
@@ -50,8 +71,8 @@ class ReadWalksTest : public testing::Test {
     ASSERT_FALSE(*walk.step(budget));
     walks.add(id, &response, std::move(walk), now);
   }
-  static std::vector<ReadWalks::Done> run(ReadWalks& walks, Instant now = {}) {
-    std::vector<ReadWalks::Done> all;
+  static std::vector<Answer> run(ReadWalks& walks, Instant now = {}) {
+    std::vector<Answer> all;
     while (walks.has_more()) {
       if (auto done = walks.step(now)) all.push_back(*done);
     }
@@ -60,6 +81,7 @@ class ReadWalksTest : public testing::Test {
 
   test::MemoryStorage storage_;
   mvcc::Store store_{storage_};
+  std::array<Room, 2> rooms_;
   const RangeRequest request_ = everything();
   std::map<RequestId, RangeResponse> responses_;
 };
@@ -77,38 +99,56 @@ TEST_F(ReadWalksTest, TakeTurns) {
   EXPECT_EQ(responses_[2].kvs_size(), kKeys);
 }
 
-TEST_F(ReadWalksTest, WaitForTheResponsesThatAreNotSentYet) {
+TEST_F(ReadWalksTest, WithoutRoomsOnlyTheOldestGoesOnBeyondTheBound) {
   ReadWalks walks({.count = 10, .bytes = 100'000});
   for (RequestId id = 1; id <= 3; ++id) add(walks, id);
-  auto done = run(walks);
-  ASSERT_EQ(done.size(), 1U) << "one response is above the bound already";
-  EXPECT_EQ(done[0].id, 1U);
+  while (!walks.step({})) {
+  }
+  EXPECT_EQ(responses_[1].kvs_size(), kKeys);
   EXPECT_LT(responses_[2].kvs_size(), kKeys / 2);
   EXPECT_LT(responses_[3].kvs_size(), kKeys / 2);
-  walks.sent(done[0].held_bytes);
-  done = run(walks);
-  ASSERT_EQ(done.size(), 1U);
-  EXPECT_EQ(done[0].id, 2U);
-  walks.sent(done[0].held_bytes);
-  EXPECT_EQ(run(walks).size(), 1U);
-  EXPECT_TRUE(walks.empty());
+  EXPECT_EQ(run(walks).size(), 2U);
 }
 
-TEST_F(ReadWalksTest, AreRefusedWhenTheyWaitTooLong) {
+TEST_F(ReadWalksTest, AClientWithoutRoomHoldsUpNoOther) {
+  ReadWalks walks({.patience = std::chrono::seconds(60)});
+  give_rooms(walks);
   const Instant begin{};
-  ReadWalks walks({.count = 10, .bytes = 100'000, .patience = std::chrono::seconds(60)});
-  add(walks, 1, begin);
-  add(walks, 2, begin);
-  ASSERT_EQ(run(walks, begin).size(), 1U);
+  for (RequestId id = 1; id <= 3; ++id) add(walks, id, begin);
+  add(walks, 1000, begin);
+  rooms_[0].verdict = Room::Verdict::wait;
+  const auto done = run(walks, begin);
+  ASSERT_EQ(done.size(), 1U);
+  EXPECT_EQ(done[0].id, 1000U);
+  EXPECT_EQ(rooms_[1].bytes, done[0].bytes);
+  EXPECT_LT(responses_[1].kvs_size(), kKeys / 2);
   EXPECT_TRUE(walks.take_overdue(begin + std::chrono::seconds(59)).empty());
-  EXPECT_EQ(walks.take_overdue(begin + std::chrono::seconds(60)), std::vector<RequestId>{2});
+  EXPECT_EQ(walks.take_overdue(begin + std::chrono::seconds(60)).size(), 3U);
   EXPECT_TRUE(walks.empty());
 }
 
-TEST_F(ReadWalksTest, CountingNeedsNoRoom) {
-  ReadWalks walks({.count = 10, .bytes = 100'000});
-  add(walks, 1);
-  ASSERT_EQ(run(walks).size(), 1U);
+TEST_F(ReadWalksTest, ClientsTakeTurnsHoweverManyReadsEachHas) {
+  ReadWalks walks({});
+  give_rooms(walks);
+  for (RequestId id = 1; id <= 30; ++id) add(walks, id);
+  add(walks, 1000);
+  std::optional<Answer> first;
+  while (!first) first = walks.step({});
+  EXPECT_EQ(first->id, 1000U);
+  rooms_[0].verdict = Room::Verdict::refuse;
+  const auto refused = run(walks);
+  ASSERT_EQ(refused.size(), 30U);
+  EXPECT_EQ(refused[0].refusal, Refusal::response_too_large);
+}
+
+TEST_F(ReadWalksTest, ShortReadsNeedNoRoom) {
+  ReadWalks walks({});
+  give_rooms(walks);
+  rooms_[0].verdict = Room::Verdict::wait;
+  const auto first = walks.plan_first_step(1, ReadWalks::budget_of_first_step());
+  EXPECT_TRUE(walks.end_first_step(first, first.budget, 1000, true));
+  EXPECT_FALSE(walks.end_first_step(first, {}, 1 << 20, true));
+  EXPECT_EQ(rooms_[0].starts_over, 1);
   RangeRequest counting = everything();
   counting.set_count_only(true);
   mvcc::ReadWalk walk(store_, counting, responses_[2]);
@@ -119,11 +159,26 @@ TEST_F(ReadWalksTest, CountingNeedsNoRoom) {
   EXPECT_EQ(responses_[2].count(), kKeys);
 }
 
+TEST_F(ReadWalksTest, AFloodOfReadsFillsOnlyItsOwnPartOfATurn) {
+  ReadWalks walks({});
+  give_rooms(walks);
+  const auto plan = [&](RequestId id) {
+    return walks.plan_first_step(id, ReadWalks::budget_of_first_step());
+  };
+  int steps = 0;
+  for (; steps < 1000 && !plan(1).budget.spent(); ++steps)
+    walks.end_first_step(plan(1), {}, 0, true);
+  EXPECT_LT(steps, 20);
+  EXPECT_FALSE(plan(1000).budget.spent());
+  walks.end_turn();
+  EXPECT_EQ(plan(1).budget.work, ReadWalks::budget_of_first_step().work);
+}
+
 TEST_F(ReadWalksTest, BeginWhenTheirTurnComes) {
   ReadWalks walks({.count = 2});
   add(walks, 1);
   add(walks, 2);
-  ASSERT_TRUE(walks.full());
+  ASSERT_FALSE(walks.end_first_step({}, {}, 0, false)) << "a third one has to wait";
   for (const RequestId id : {3, 4}) {
     walks.add_later(
         id, &responses_[id],
@@ -134,19 +189,6 @@ TEST_F(ReadWalksTest, BeginWhenTheirTurnComes) {
   EXPECT_EQ(walks.take(&responses_[4]), std::optional<RequestId>(4));
   EXPECT_EQ(run(walks).size(), 3U);
   EXPECT_EQ(responses_[3].kvs_size(), kKeys);
-}
-
-TEST_F(ReadWalksTest, CountLongResponsesOfOneStep) {
-  ReadWalks walks({.count = 10, .bytes = 100'000, .bytes_of_short = 200'000});
-  EXPECT_TRUE(walks.count_short(150'000));
-  EXPECT_TRUE(walks.count_short(150'000));
-  EXPECT_FALSE(walks.count_short(1)) << "nobody reads what is answered";
-  add(walks, 1);
-  EXPECT_FALSE(walks.has_more()) << "nor does it go on";
-  walks.sent(150'000);
-  EXPECT_TRUE(walks.count_short(0));
-  walks.sent(150'000);
-  EXPECT_EQ(run(walks).size(), 1U);
 }
 
 TEST_F(ReadWalksTest, EndWhenTheyAreAbandoned) {

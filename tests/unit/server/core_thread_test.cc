@@ -142,6 +142,27 @@ TEST_F(CoreThreadTest, AFailedMemberUsesNoProcessorTime) {
   EXPECT_EQ(failures_, 1);
 }
 
+// As when a client sends a request and its cancellation in one packet.
+TEST_F(CoreThreadTest, ACallThatIsAbandonedInTheStepOfItsSubmissionEnds) {
+  start();
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(1);
+  grant.set_ttl(600);
+  etcdserverpb::LeaseGrantResponse granted;
+  v3lockpb::LockRequest lock;
+  lock.set_name("l");
+  lock.set_lease(1);
+  v3lockpb::LockResponse locked;
+  std::promise<std::optional<Refusal>> answer;
+  core_->submit(api::LeaseGrantCall{{&grant, &granted}}, [&](auto) {
+    core_->submit(api::LockCall{{&lock, &locked}},
+                  [&](auto refusal) { answer.set_value(refusal); });
+    core_->abandon(&locked, [] {});
+  });
+  EXPECT_NE(answer.get_future().get(), std::nullopt);
+  core_->stop();
+}
+
 // Whether the call was made before the failure or after it.
 TEST_F(CoreThreadTest, ASnapshotCallIsAnsweredThoughTheMemberFails) {
   start();

@@ -183,17 +183,19 @@ TEST(Flags, OfTheClientPort) {
   const Config plain = config({});
   EXPECT_TRUE(plain.front.http_urls.empty());
   EXPECT_EQ(plain.front.access.origins, std::vector<std::string>{"*"});
-  const Config set =
-      config({"--listen-client-http-urls=http://127.0.0.1:1", "--cors=http://a, http://b",
-              "--listen-metrics-urls=http://127.0.0.1:2,http://127.0.0.1:3",
-              "--host-whitelist=store", "--enable-grpc-gateway=false", "--max-connections=5",
-              "--max-resets-per-second=7", "--tls-handshake-timeout=3s"});
+  const Config set = config(
+      {"--listen-client-http-urls=http://127.0.0.1:1", "--cors=http://a, http://b",
+       "--listen-metrics-urls=http://127.0.0.1:2,http://127.0.0.1:3", "--host-whitelist=store",
+       "--enable-grpc-gateway=false", "--max-connections=5", "--max-resets-per-second=7",
+       "--max-client-memory=33554432", "--tls-handshake-timeout=3s"});
   EXPECT_EQ(set.front.http_urls.size(), 1U);
   EXPECT_EQ(set.front.metrics_urls.size(), 2U);
   EXPECT_EQ(set.front.access.origins, (std::vector<std::string>{"http://a", "http://b"}));
   EXPECT_EQ(set.front.access.hosts, std::vector<std::string>{"store"});
   EXPECT_FALSE(set.front.access.has_api);
   EXPECT_EQ(set.front.max_connections, 5U);
+  EXPECT_EQ(plain.front.max_client_memory_bytes, front::kDefaultClientMemoryBytes);
+  EXPECT_EQ(set.front.max_client_memory_bytes, 32U << 20);
   EXPECT_EQ(set.front.max_resets_per_second, 7U);
   EXPECT_EQ(set.front.tls_handshake_timeout, std::chrono::seconds(3));
 }

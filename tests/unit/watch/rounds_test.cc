@@ -49,27 +49,35 @@ TEST_F(WatchRoundsTest, WatchersBeyondTheLimitAreRefusedWithTheReason) {
   EXPECT_FALSE(responses[1]->canceled());
 }
 
-TEST_F(WatchRoundsTest, StreamsBeyondTheLimitAreRefusedWithTheReason) {
-  for (StreamId id = 2; id <= 52; ++id) streams_.open(id);
+TEST_F(WatchRoundsTest, StreamsWithWatchersBeyondTheLimitAreRefusedWithTheReason) {
   WatchCreateRequest request;
   request.set_key("a");
-  for (const StreamId id : {50, 51}) streams_.create(id, request);
-  std::vector<Delivery> out;
-  streams_.collect({11, 7, 3}, later(), out);
-  ASSERT_EQ(out.size(), 2U);
-  EXPECT_FALSE(out[0].batch.messages.at(0).decode().canceled());
-  const WatchResponse refused = out[1].batch.messages.at(0).decode();
-  EXPECT_TRUE(refused.canceled());
-  EXPECT_NE(refused.cancel_reason().find("--max-watch-streams"), std::string::npos);
-  streams_.close(51);
-  streams_.close(52);
-  streams_.close(50);
-  streams_.open(53);
-  streams_.create(53, request);
-  out.clear();
-  streams_.collect({11, 7, 3}, later(), out);
-  ASSERT_EQ(out.size(), 1U);
-  EXPECT_FALSE(out[0].batch.messages.at(0).decode().canceled());
+  const auto create_on = [&](StreamId id) {
+    streams_.create(id, request);
+    std::vector<Delivery> out;
+    streams_.collect({11, 7, 3}, later(), out);
+    streams_.acknowledge(id);
+    return out.at(0).batch.messages.at(0).decode().cancel_reason();
+  };
+  for (StreamId id = 2; id <= 200; ++id) streams_.open(id);
+  for (StreamId id = 151; id <= 200; ++id) EXPECT_EQ(create_on(id), "") << "empty ones take none";
+  EXPECT_NE(create_on(2).find("--max-watch-streams"), std::string::npos);
+  EXPECT_EQ(create_on(200), "");
+  streams_.close(200);
+  EXPECT_EQ(create_on(2), "");
+}
+
+TEST_F(WatchRoundsTest, ADeliveryTellsTheMemoryOfItsStream) {
+  const auto held_bytes = [this] {
+    std::vector<Delivery> out;
+    streams_.collect({11, 7, 3}, later(), out);
+    streams_.acknowledge(kStream);
+    return out.at(0).batch.held_bytes;
+  };
+  watch(std::string(5000, 'k'));
+  EXPECT_EQ(held_bytes(), api::watcher_bytes(5000));
+  streams_.cancel(kStream, 0);
+  EXPECT_EQ(held_bytes(), 0U);
 }
 
 // A watcher that begins at 4 may have been told progress 3 by a member that is further ahead.

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <cstdint>
+
+namespace conclave::api {
+
+// The memory in which the response of one call may grow. Whoever carries the call to the node
+// implements it (front/response_space.h), and the node asks it while it makes a long response.
+//
+// Threads: the one that drives the node. Lifetime: until the call is answered.
+class ResponseRoom {
+ public:
+  enum class Verdict {
+    go,
+    wait,    // ask again in a few milliseconds
+    refuse,  // the response is too large, or nobody waits for it
+  };
+
+  // A response below this size needs no room, so that short reads never wait for memory.
+  static constexpr std::uint64_t kShortBytes = 16 << 10;
+
+  // Equal for all calls of one connection, and never 0.
+  virtual std::uint64_t client() const = 0;
+
+  // Whether the response may grow by another step.
+  virtual Verdict ask() const = 0;
+  // The response now has about `bytes` in all. While it is not complete, the room may take the
+  // records out of its ranges, and keep them in a smaller form.
+  virtual void grew(std::uint64_t bytes, bool is_complete) = 0;
+  // Frees the response, which the node will make again later.
+  virtual void start_over() = 0;
+  // Whether encoding and freeing the response would delay other calls.
+  virtual bool is_long() const = 0;
+
+ protected:
+  ~ResponseRoom() = default;
+};
+
+}  // namespace conclave::api

@@ -1,0 +1,239 @@
+// The rules by which clients share memory and time, without a socket.
+
+#include "conclave/front/memory_account.h"
+
+#include <deque>
+#include <functional>
+
+#include <gtest/gtest.h>
+
+#include "conclave/api/rpc.pb.h"
+#include "conclave/front/admission.h"
+#include "conclave/front/evictions.h"
+#include "conclave/front/grpc_frame.h"
+#include "conclave/front/outgoing_body.h"
+#include "conclave/front/packed_ranges.h"
+#include "conclave/front/request_cost.h"
+#include "conclave/front/response_space.h"
+
+namespace conclave::front {
+namespace {
+
+constexpr std::uint64_t kMiB = 1 << 20;
+using Positions = std::vector<std::size_t>;
+
+class MemoryAccountTest : public testing::Test {
+ protected:
+  // A connection with one response, which grows as far as it may, up to `bytes_max`.
+  struct Lister {
+    explicit Lister(std::shared_ptr<MemoryAccount> account) : share(std::move(account)) {}
+    std::uint64_t grow(std::uint64_t bytes_max) {
+      while (bytes < bytes_max && space.ask() == ResponseSpace::Verdict::go) {
+        space.grew(bytes += kMiB / 16, false);
+      }
+      return bytes;
+    }
+    void leave_unread() {
+      space.release();
+      unsent.set(bytes);
+    }
+
+    Share share;
+    etcdserverpb::RangeResponse response;
+    ResponseSpace space{share, response};
+    Charge unsent{share, Use::unsent};
+    std::uint64_t bytes = 0;
+  };
+
+  const std::shared_ptr<MemoryAccount> account_ = std::make_shared<MemoryAccount>(384 * kMiB);
+};
+
+TEST_F(MemoryAccountTest, OneResponseAtATimeMayBeLargerThanTheAccount) {
+  Lister first(account_);
+  Lister second(account_);
+  EXPECT_EQ(first.grow(1000 * kMiB), 1000 * kMiB);
+  EXPECT_FALSE(account_->is_exceeded());
+  EXPECT_FALSE(account_->take_demand());
+  EXPECT_LT(second.grow(1000 * kMiB), 50 * kMiB);
+  EXPECT_TRUE(account_->take_demand());
+  first.leave_unread();
+  EXPECT_LT(second.grow(1000 * kMiB), 50 * kMiB);
+  first.unsent.set(0);
+  first.space.drained();
+  EXPECT_EQ(second.grow(1000 * kMiB), 1000 * kMiB);
+}
+
+TEST_F(MemoryAccountTest, GreedyConnectionsLeaveRoomForAnother) {
+  std::deque<Lister> greedy;
+  for (int i = 0; i < 50; ++i) greedy.emplace_back(account_);
+  for (std::uint64_t bytes = 0; bytes < 10 * kMiB; bytes += kMiB / 16) {
+    for (Lister& each : greedy) each.grow(bytes);
+  }
+  EXPECT_LE(account_->held().output(), 128 * kMiB);
+  EXPECT_EQ(Lister(account_).grow(kMiB), kMiB);
+}
+
+TEST_F(MemoryAccountTest, AClientThatDoesNotReadWaitsAlone) {
+  Lister paused(account_);
+  paused.grow(60 * kMiB);
+  paused.leave_unread();
+  etcdserverpb::RangeResponse next;
+  EXPECT_EQ(ResponseSpace(paused.share, next).ask(), ResponseSpace::Verdict::wait);
+  EXPECT_FALSE(account_->take_demand());
+  EXPECT_EQ(Lister(account_).grow(500 * kMiB), 500 * kMiB);
+}
+
+TEST_F(MemoryAccountTest, ResponsesWithSeveralRangesOrWithoutAClientAreRefused) {
+  Lister repeating(account_);
+  repeating.space.limit_size();
+  EXPECT_LT(repeating.grow(1000 * kMiB), 193 * kMiB);
+  EXPECT_EQ(repeating.space.ask(), ResponseSpace::Verdict::refuse);
+  Lister gone(account_);
+  gone.space.close();
+  EXPECT_EQ(gone.space.ask(), ResponseSpace::Verdict::refuse);
+}
+
+TEST_F(MemoryAccountTest, WhoHoldsMostAndReadsLeastIsEnded) {
+  std::deque<Share> shares;
+  std::deque<Charge> charges;
+  std::vector<Holder> holders;
+  for (const auto& [bytes, is_slow] : {std::pair(150 * kMiB, false), std::pair(kMiB, true),
+                                       std::pair(100 * kMiB, true), std::pair(100 * kMiB, false)}) {
+    charges.emplace_back(shares.emplace_back(account_), Use::unsent).set(bytes);
+    holders.push_back({&shares.back().held(), is_slow});
+  }
+  EXPECT_EQ(beyond_the_account(holders, 384 * kMiB), Positions{});
+  EXPECT_EQ(beyond_the_account(holders, 300 * kMiB), Positions{2});
+  EXPECT_EQ(in_the_way(holders, 384 * kMiB), Positions{2});
+  holders[2].is_slow = false;
+  EXPECT_EQ(in_the_way(holders, 384 * kMiB), Positions{}) << "the small one would not help";
+  EXPECT_EQ(beyond_the_account(holders, 300 * kMiB), Positions{0});
+  charges.clear();
+  EXPECT_EQ(account_->held().counted(), 0U);
+}
+
+TEST_F(MemoryAccountTest, AClientIsSlowIfItWouldNeedOverTenSeconds) {
+  Share share(account_);
+  Charge unsent(share, Use::unsent);
+  unsent.set(100 * kMiB);
+  Pace pace;
+  pace.look(share.held(), 0);
+  EXPECT_FALSE(pace.is_slow()) << "it has had no time yet";
+  pace.look(share.held(), 6 * kMiB);
+  EXPECT_FALSE(pace.is_slow());
+  pace.look(share.held(), 10 * kMiB);
+  EXPECT_TRUE(pace.is_slow());
+}
+
+TEST_F(MemoryAccountTest, ConnectionsTakeTurnsAtCostlyRequests) {
+  struct Costly final : Waiter {
+    Costly(Admission& admission, std::string& order, char name)
+        : admission(admission), order(order), name(name) {}
+    void on_admitted(Need) override {
+      order += name;
+      admission.spend(10 * kMiB);
+    }
+    Admission& admission;
+    std::string& order;
+    char name;
+  };
+  Admission admission;
+  admission.spend(10 * kMiB);
+  const auto busy = std::make_shared<Client>(account_);
+  const auto other = std::make_shared<Client>(account_);
+  std::string order;
+  std::deque<Costly> calls;
+  for (const char name : std::string("aaab")) {
+    Costly& call = calls.emplace_back(admission, order, name);
+    EXPECT_FALSE(admission.admit(name == 'a' ? busy : other, call, Need::time));
+  }
+  while (admission.begin_turn()) order += '|';
+  EXPECT_EQ(order, "a|b|a|a|");
+  EXPECT_FALSE(admission.has_waiters());
+}
+
+TEST(HeldBytesTest, SharedBytesCountOnceAndMoreWhenTheOthersHaveSentThem) {
+  auto shared = std::make_shared<const std::string>(kMiB, 'x');
+  std::vector<OutgoingBody> bodies(8);
+  for (OutgoingBody& body : bodies) body.add("id", shared);
+  shared.reset();
+  bodies[0].recount();
+  EXPECT_NEAR(static_cast<double>(bodies[0].held_bytes()), kMiB / 8.0, 100);
+  bodies.resize(1);
+  bodies[0].recount();
+  EXPECT_GT(bodies[0].held_bytes(), kMiB);
+  std::string out;
+  bodies[0].take(bodies[0].size(), out);
+  EXPECT_EQ(bodies[0].held_bytes(), 0U);
+}
+
+TEST(RequestCostTest, FieldsAreCountedWhateverTheirKind) {
+  const auto fault = [](const std::string& bytes, const auto* type) {
+    return cost_of(bytes, *type, 1000).fault;
+  };
+  const auto times = [](const std::string& part, int count) {
+    std::string all;
+    for (int i = 0; i < count; ++i) all += part;
+    return all;
+  };
+  using Fault = RequestCost::Fault;
+  const auto* txn = etcdserverpb::TxnRequest::descriptor();
+  const std::string empty_compare("\x0a\x00", 2);
+  EXPECT_GT(cost_of(times(empty_compare, 1000), *txn, 1000).bytes, 100'000U);
+  EXPECT_EQ(fault(times(empty_compare, 1000), txn), Fault::none);
+  EXPECT_EQ(fault(times(empty_compare, 1001), txn), Fault::too_many_fields);
+  EXPECT_EQ(fault(times("\x78\x01", 1001), txn), Fault::too_many_fields) << "unknown fields";
+  EXPECT_EQ(fault(times("\x7b\x7c", 501), txn), Fault::too_many_fields) << "groups";
+  EXPECT_EQ(fault("\x0a\x05\x08", txn), Fault::malformed);
+  etcdserverpb::WatchRequest watch;
+  watch.mutable_create_request()->mutable_filters()->Resize(1000, 0);
+  EXPECT_EQ(fault(watch.SerializeAsString(), watch.GetDescriptor()), Fault::too_many_fields);
+  etcdserverpb::TxnRequest deep;
+  etcdserverpb::TxnRequest* inner = &deep;
+  for (int i = 0; i < 151; ++i) inner = inner->add_success()->mutable_request_txn();
+  EXPECT_EQ(fault(deep.SerializeAsString(), txn), Fault::too_deep);
+}
+
+// Adds the same records to each range of the response, and calls `between` after every hundred.
+void fill_in_steps(etcdserverpb::TxnResponse& txn, const std::function<void()>& between) {
+  txn.mutable_header()->set_revision(7);
+  txn.set_succeeded(true);
+  auto& range = *txn.add_responses()->mutable_response_range();
+  txn.add_responses()->mutable_response_put()->mutable_header()->set_revision(7);
+  auto& nested = *txn.add_responses()->mutable_response_txn();
+  auto& erased = *nested.add_responses()->mutable_response_delete_range();
+  for (auto* list : {range.mutable_kvs(), erased.mutable_prev_kvs()}) {
+    for (std::size_t i = 0; i < 2050; ++i) {
+      mvccpb::KeyValue& record = *list->Add();
+      record.set_key("key" + std::to_string(i));
+      if (i % 3 > 0) record.set_value(std::string(i, 'v'));
+      if (i % 100 == 99) between();
+    }
+  }
+  range.set_count(2050);
+  erased.set_deleted(2050);
+}
+
+TEST(PackedRangesTest, PackedResponsesReadTheSame) {
+  etcdserverpb::TxnResponse plain;
+  fill_in_steps(plain, [] {});
+  const std::string expected = plain.SerializeAsString();
+  google::protobuf::Arena arena;
+  auto& made = *google::protobuf::Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
+  fill_in_steps(made, [&] { pack_ranges(made); });
+  auto& relayed = *google::protobuf::Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
+  ASSERT_TRUE(decode_response(expected, relayed));
+  EXPECT_LT(arena.SpaceAllocated(), 100'000U) << "the records are no objects";
+  EXPECT_EQ(header_in(expected).revision(), 7);
+  for (etcdserverpb::TxnResponse* response : {&made, &relayed}) {
+    std::string frame;
+    for (const std::string& piece : framed_pieces(*response)) frame += piece;
+    ASSERT_EQ(message_bytes(frame), frame.size() - kFrameHeadBytes);
+    etcdserverpb::TxnResponse read;
+    ASSERT_TRUE(read.ParseFromString(frame.substr(kFrameHeadBytes)));
+    EXPECT_TRUE(read.SerializeAsString() == expected);
+  }
+}
+
+}  // namespace
+}  // namespace conclave::front
