@@ -269,7 +269,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     const FieldDescriptor& field = *levels_.back().field;
     std::string wanted = field.type_name();
     if (field.type() == FieldDescriptor::TYPE_BYTES) wanted = "base64";
-    if (field.type() == FieldDescriptor::TYPE_MESSAGE) wanted = "object";
+    if (field.type() == FieldDescriptor::TYPE_MESSAGE) wanted = "{...}";
     if (field.type() == FieldDescriptor::TYPE_ENUM) wanted = field.enum_type()->name();
     return fail("invalid value for the field \"" + field.name() + "\": expected " +
                 (field.is_repeated() ? "a list of " : "") + wanted);

@@ -1,5 +1,6 @@
 #include "conclave/front/snapshot_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/api/version.h"
@@ -10,9 +11,9 @@ void SnapshotCall::on_message(std::string_view message) {
   if (is_asked_) return;
   if (const auto refusal = read_request(message, request_)) return end(*refusal);
   // For the piece that is being read, and the copy of the leases and members.
-  constexpr std::uint64_t kBytesOfSnapshot = 16 << 20;
+  const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().account->bytes_max() / 16);
   if (client().share.keeps_too_much()) return end(too_much_kept());
-  hold(kBytesOfSnapshot + decoded_bytes(), Use::kept);
+  hold(bytes + decoded_bytes(), Use::kept);
   is_asked_ = true;
   if (!calls().handler.needs_credentials()) return open();
   calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},
