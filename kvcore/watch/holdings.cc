@@ -1,4 +1,4 @@
-// The memory that watch streams hold beyond their rounds.
+// The memory that watch streams hold beyond their rounds, and how it is freed.
 #include <algorithm>
 
 #include "conclave/watch/streams.h"
@@ -22,6 +22,34 @@ void Streams::limit_pending() {
   constexpr std::size_t kPendingMin = 4;
   hub_.set_max_pending_revisions(std::clamp(kPendingOfAll / (watchers_.size() + 1), kPendingMin,
                                             mvcc::WatchHubOptions().max_pending_revisions));
+}
+
+void Streams::close(StreamId stream) {
+  if (remove_watchers(stream)) return;
+  Stream& closed = streams_.at(stream);
+  closed.unacknowledged = true;  // so that it gets no round
+  closed.requests_taken = 0;
+  closed.answers.clear();
+  closing_.push_back(stream);
+}
+
+// Returns whether the stream is gone.
+bool Streams::remove_watchers(StreamId id) {
+  constexpr std::size_t kRemovedPerCollect = 4000;  // a few milliseconds
+  const auto found = streams_.find(id);
+  if (found == streams_.end()) return true;
+  Stream& stream = found->second;
+  for (; !stream.watchers.empty(); ++removed_) {
+    if (removed_ >= kRemovedPerCollect) return false;
+    remove(stream, stream.watchers.begin()->first);
+  }
+  streams_.erase(found);
+  return true;
+}
+
+void Streams::go_on_closing() {
+  while (!closing_.empty() && remove_watchers(closing_.front())) closing_.pop_front();
+  removed_ = 0;
 }
 
 }  // namespace conclave::watch

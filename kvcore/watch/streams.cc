@@ -74,15 +74,6 @@ void Streams::open(StreamId stream) {
   streams_.try_emplace(stream);
 }
 
-void Streams::close(StreamId stream) {
-  const auto found = streams_.find(stream);
-  if (found == streams_.end()) return;
-  while (!found->second.watchers.empty()) {
-    remove(found->second, found->second.watchers.begin()->first);
-  }
-  streams_.erase(found);
-}
-
 // The order of the checks is etcd's.
 std::string_view Streams::refusal_of(const Stream& stream, std::int64_t watch_id,
                                      const WatchCreateRequest& request,
@@ -233,6 +224,7 @@ std::uint64_t Streams::round_bytes() const {
 void Streams::collect(const HeaderBase& header, Instant now, std::vector<Delivery>& out) {
   header_ = header;
   collecting_at_ = now;
+  go_on_closing();
   if (reading_free_at_ <= now) let_held_go_on();
   for (const mvcc::WatcherId id : hub_.take_ready()) {
     const auto watcher = watchers_.find(id);

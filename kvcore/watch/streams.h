@@ -88,6 +88,7 @@ class Streams {
   void set_progress_interval(Duration interval) { progress_interval_ = interval; }
 
   void open(StreamId stream);
+  // Many watchers are removed in steps, by the next calls of collect().
   void close(StreamId stream);
   // WatchBatch::requests_taken counts each create() or refuse(), cancel() and request_progress().
   void create(StreamId stream, etcdserverpb::WatchCreateRequest request, Reader reader = {});
@@ -113,7 +114,7 @@ class Streams {
   void collect(const HeaderBase& header, Instant now, std::vector<Delivery>& out);
 
   // Some streams had no turn: call collect() again soon.
-  bool has_more() const { return !active_.empty(); }
+  bool has_more() const { return !active_.empty() || !closing_.empty(); }
   // The time at which history may be read again, if a stream waits for that.
   std::optional<Instant> next_deadline() const {
     return held_.empty() ? std::nullopt : std::optional(reading_free_at_);
@@ -185,6 +186,8 @@ class Streams {
   void answer_progress_request(Round& round);
   std::uint64_t round_bytes() const;
   void limit_pending();
+  bool remove_watchers(StreamId id);
+  void go_on_closing();
   static std::uint64_t held_bytes(const Stream& stream);
 
   void collect_stream(StreamId id, Stream& stream, std::vector<Delivery>& out);
@@ -221,6 +224,8 @@ class Streams {
   std::set<std::pair<Instant, mvcc::WatcherId>> progress_due_;
   Instant now_{};                  // of the last tick
   std::deque<StreamId> active_;    // may have something to send
+  std::deque<StreamId> closing_;   // closed, but some of their watchers are left
+  std::size_t removed_ = 0;        // watchers of closed streams, since the last collect()
   std::deque<StreamId> held_;      // wait until history may be read
   Instant collecting_at_{};        // of this collect()
   Instant reading_free_at_{};      // history may be read again from this time on

@@ -67,6 +67,20 @@ TEST_F(WatchRoundsTest, StreamsWithWatchersBeyondTheLimitAreRefusedWithTheReason
   EXPECT_EQ(create_on(2), "");
 }
 
+TEST_F(WatchRoundsTest, ManyWatchersOfAClosedStreamGoInSteps) {
+  Streams streams(store_, {});
+  streams.open(kStream);
+  WatchCreateRequest request;
+  request.set_key("a");
+  for (int i = 0; i < 10'000; ++i) streams.create(kStream, request);
+  streams.close(kStream);
+  EXPECT_GT(streams.watcher_count(), 0U);
+  std::vector<Delivery> out;
+  while (streams.has_more()) streams.collect({11, 7, 3}, later(), out);
+  EXPECT_EQ(streams.watcher_count(), 0U);
+  EXPECT_TRUE(out.empty());
+}
+
 TEST_F(WatchRoundsTest, ADeliveryTellsTheMemoryOfItsStream) {
   const auto held_bytes = [this] {
     std::vector<Delivery> out;
