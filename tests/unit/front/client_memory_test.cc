@@ -89,20 +89,28 @@ TEST_F(ClientMemoryTest, WritesWaitWhileTheirResponsesAreNotRead) {
   txn.add_success()->mutable_request_put()->set_key("k");
   txn.add_success()->mutable_request_range()->set_key("big");
   std::string bytes = deaf_hello();
-  for (std::uint32_t stream = 1; stream < 200; stream += 2) {
+  for (std::uint32_t stream = 1; stream < 40; stream += 2) {
     bytes += concatenated(
         {head_of(stream, api::TxnCall::kPath), {data, end_stream, stream, framed(txn)}});
   }
+  lavish_.hold();
   const RawClient deaf = client();
   send_and_ping(deaf, bytes);
+  const int first = lavish_.transactions;
+  EXPECT_LT(first, 10);
+  while (lavish_.held() > 0) lavish_.answer(0);
+  lavish_.answer_at_once();
   EXPECT_TRUE(put().ok());
-  EXPECT_LT(lavish_.transactions, 10);
-  // Now it reads, and gets them all.
-  const std::string windows =
-      concatenated({{settings, none, 0, big_endian(4, 2) + big_endian(2 << 20)},
-                    {window_update, none, 0, big_endian(1 << 30)}});
-  deaf.send(windows);
-  while (lavish_.transactions < 100) ASSERT_FALSE(deaf.read_until("vvvv").empty());
+  EXPECT_EQ(lavish_.transactions, first);
+  // Now it reads, and all are carried out.
+  lavish_.hold();
+  deaf.send(concatenated({{settings, none, 0, big_endian(4, 2) + big_endian(2 << 20)},
+                          {window_update, none, 0, big_endian(1 << 30)}}));
+  auto read = std::async(std::launch::async, [&deaf] { return deaf.read_to_the_end().size(); });
+  for (int i = first; i < 20 && lavish_.wait_for_held(1); ++i) lavish_.answer(0);
+  EXPECT_EQ(lavish_.transactions, 20);
+  front_.reset();
+  EXPECT_GT(read.get(), 1U << 20);
 }
 
 TEST_F(ClientMemoryTest, MoreLongRequestsThanFitAreAllServed) {
