@@ -45,6 +45,7 @@ struct Reader {
 };
 
 struct Limits {
+  // Only streams with a watcher count, so a client without the right to watch takes none.
   std::size_t streams_max = 100'000;
   std::size_t watchers_per_stream_max = 100'000;
   // The limit for the keys and range ends of all watchers of this member together.
@@ -90,6 +91,7 @@ class Streams {
   void set_progress_interval(Duration interval) { progress_interval_ = interval; }
 
   void open(StreamId stream);
+  // Many watchers are removed in steps, by the next calls of collect().
   void close(StreamId stream);
   // WatchBatch::requests_taken counts each create() or refuse(), cancel() and request_progress().
   void create(StreamId stream, etcdserverpb::WatchCreateRequest request, Reader reader = {});
@@ -115,7 +117,7 @@ class Streams {
   void collect(const HeaderBase& header, Instant now, std::vector<Delivery>& out);
 
   // Some streams had no turn: call collect() again soon.
-  bool has_more() const { return !active_.empty(); }
+  bool has_more() const { return !active_.empty() || !closing_.empty(); }
   // The time at which history may be read again, if a stream waits for that.
   std::optional<Instant> next_deadline() const {
     return held_.empty() ? std::nullopt : std::optional(reading_free_at_);
@@ -139,7 +141,7 @@ class Streams {
   };
   struct Stream {
     std::unique_ptr<const Reader> reader;  // null: authentication is off
-    bool refused = false;                  // beyond Limits::streams_max
+    std::uint64_t watchers_bytes = 0;
     bool active = false;                   // in active_
     bool held = false;                     // in held_, perhaps also in active_
     bool unacknowledged = false;
@@ -186,6 +188,10 @@ class Streams {
   bool send_progress(mvcc::WatcherId id, const Watcher& watcher);
   void answer_progress_request(Round& round);
   std::uint64_t round_bytes() const;
+  void limit_pending();
+  bool remove_watchers(StreamId id);
+  void go_on_closing();
+  static std::uint64_t held_bytes(const Stream& stream);
 
   void collect_stream(StreamId id, Stream& stream, std::vector<Delivery>& out);
   bool is_full(const Round& round) const;
@@ -216,13 +222,15 @@ class Streams {
   LongRevisions long_revisions_{store_, limits_.fragment_bytes};
   mvcc::WatcherId next_watcher_ = 1;
   std::unordered_map<StreamId, Stream> streams_;
-  std::size_t refused_streams_ = 0;
+  std::size_t watching_streams_ = 0;  // that have a watcher
   std::uint64_t key_bytes_ = 0;  // of all watchers
   std::unordered_map<mvcc::WatcherId, Watcher> watchers_;
   // The times at which periodic progress notifications are due.
   std::set<std::pair<Instant, mvcc::WatcherId>> progress_due_;
   Instant now_{};                  // of the last tick
   std::deque<StreamId> active_;    // may have something to send
+  std::deque<StreamId> closing_;   // closed, but some of their watchers are left
+  std::size_t removed_ = 0;        // watchers of closed streams, since the last collect()
   std::deque<StreamId> held_;      // wait until history may be read
   Instant collecting_at_{};        // of this collect()
   Instant reading_free_at_{};      // history may be read again from this time on
