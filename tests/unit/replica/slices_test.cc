@@ -81,7 +81,6 @@ class SlicesTest : public testing::Test {
     }
     for (const Answer& answer : output.answers) {
       waiting_.extract(answer.id).mapped()(answer.refusal);
-      if (answer.held != nullptr) replica_->response_sent(answer.held_bytes);
     }
     return !output.empty() || replica_->has_more();
   }
