@@ -49,6 +49,7 @@ if(CONCLAVE_SERVER)
     kvcore/transport
     kvcore/server
     embedded
+    runner
     cli
   )
 endif()

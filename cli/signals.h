@@ -6,7 +6,7 @@
 #include <stop_token>
 #include <thread>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 

@@ -9,8 +9,8 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/cli/guardian/unique_fd.h"
 #include "conclave/registry/instance.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 

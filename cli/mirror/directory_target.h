@@ -8,8 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/cli/guardian/unique_fd.h"
 #include "conclave/cli/mirror/target.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 

@@ -8,10 +8,10 @@
 #include <thread>
 
 #include "conclave/base/result.h"
-#include "conclave/cli/guardian/guarded_command.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/probe.h"
 #include "conclave/registry/health_count.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 

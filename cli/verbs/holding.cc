@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "conclave/cli/exit_status.h"
-#include "conclave/cli/guardian/deadline.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/runner/guardian/deadline.h"
 
 namespace conclave::cli {
 namespace {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/cli/guardian/guarded_command.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
+#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/session/session.h"
 
 namespace conclave::cli {

@@ -10,7 +10,6 @@
 
 #include <unistd.h>
 
-#include "conclave/cli/guardian/guarded_command.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/holding.h"
 #include "conclave/cli/verbs/once_text.h"
@@ -18,6 +17,7 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/turn_wait.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 namespace {

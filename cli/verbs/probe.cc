@@ -9,8 +9,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "conclave/cli/guardian/unique_fd.h"
 #include "conclave/registry/instance.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 namespace {

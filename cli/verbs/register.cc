@@ -8,13 +8,13 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "conclave/cli/guardian/guarded_command.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/health_check.h"
 #include "conclave/cli/verbs/holding.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/registry/registry.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 namespace {

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "conclave/base/file.h"
-#include "conclave/cli/guardian/unique_fd.h"
 #include "conclave/cli/verbs/repeated_command.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/cli/guardian/guarded_command.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 

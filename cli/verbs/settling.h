@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "conclave/base/result.h"
-#include "conclave/cli/guardian/guarded_command.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/holding.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 

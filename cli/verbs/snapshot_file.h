@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "conclave/base/result.h"
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/unique_fd.h"
 #include "conclave/server/sha256.h"
 
 namespace conclave::cli {

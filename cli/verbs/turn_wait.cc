@@ -5,8 +5,8 @@
 #include <memory>
 #include <thread>
 
-#include "conclave/cli/guardian/deadline.h"
 #include "conclave/cli/verbs/queue_text.h"
+#include "conclave/runner/guardian/deadline.h"
 
 namespace conclave::cli {
 namespace {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "conclave/api/kv.pb.h"
-#include "conclave/cli/guardian/guarded_command.h"
 #include "conclave/cli/verbs/context.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 namespace {

@@ -14,12 +14,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/cli/guardian/guarded_command.h"
-#include "conclave/cli/guardian/process_tree.h"
+#include "conclave/runner/guardian/guarded_command.h"
+#include "conclave/runner/guardian/process_tree.h"
 
 #include "tests/support/fresh_directory.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 using namespace std::chrono_literals;
@@ -367,4 +367,4 @@ TEST_F(KeeperTest, AStoppedKeeperDoesNotHoldUpTheDeadline) {
 }
 
 }  // namespace
-}  // namespace conclave::cli
+}  // namespace conclave

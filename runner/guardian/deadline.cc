@@ -1,9 +1,9 @@
-#include "conclave/cli/guardian/deadline.h"
+#include "conclave/runner/guardian/deadline.h"
 
 #include <algorithm>
 #include <chrono>
 
-namespace conclave::cli {
+namespace conclave {
 
 KillMargins margins_for(Duration ttl) {
   const Duration kill =
@@ -51,4 +51,4 @@ KillSchedule::Decision KillSchedule::decide(Instant now) {
   return {Action::wait, terminate_at_};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

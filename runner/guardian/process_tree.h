@@ -6,7 +6,7 @@
 
 #include <sys/types.h>
 
-namespace conclave::cli {
+namespace conclave {
 
 // Makes every orphan among this process's descendants its child, so that none escapes by forking
 // twice and starting a session of its own. Works on Linux only. False: the kernel refuses.
@@ -34,4 +34,4 @@ Signalled signal_descendants(int signal);
 // until then. Only for a process that adopts orphans and may lose all its children.
 void kill_all_descendants();
 
-}  // namespace conclave::cli
+}  // namespace conclave

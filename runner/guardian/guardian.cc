@@ -1,4 +1,4 @@
-#include "conclave/cli/guardian/guardian.h"
+#include "conclave/runner/guardian/guardian.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -19,13 +19,13 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/clock.h"
-#include "conclave/cli/guardian/command_start.h"
-#include "conclave/cli/guardian/deadline.h"
-#include "conclave/cli/guardian/message.h"
-#include "conclave/cli/guardian/process_tree.h"
-#include "conclave/cli/guardian/terminal.h"
+#include "conclave/runner/guardian/command_start.h"
+#include "conclave/runner/guardian/deadline.h"
+#include "conclave/runner/guardian/message.h"
+#include "conclave/runner/guardian/process_tree.h"
+#include "conclave/runner/guardian/terminal.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 class Guardian {
@@ -302,4 +302,4 @@ void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> co
   Guardian(std::move(connection), job, std::move(command), options).run();
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

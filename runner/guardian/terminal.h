@@ -2,7 +2,7 @@
 
 #include <sys/types.h>
 
-namespace conclave::cli {
+namespace conclave {
 
 // Lends the terminal on standard input, if there is one and this job has it, to the command's
 // process group, so that the command can read from it and gets ^C and ^Z itself. Gives it back
@@ -21,4 +21,4 @@ class TerminalLoan {
   pid_t job_;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave

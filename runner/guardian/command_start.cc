@@ -1,4 +1,4 @@
-#include "conclave/cli/guardian/command_start.h"
+#include "conclave/runner/guardian/command_start.h"
 
 #include <cerrno>
 #include <cstdlib>
@@ -8,9 +8,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 [[noreturn]] void become(const std::vector<std::string>& command, const CommandSetting& setting,
@@ -62,4 +62,4 @@ CommandStart start_command(const std::vector<std::string>& command, const Comman
   return {.error_number = error_number};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

@@ -5,7 +5,7 @@
 
 #include "conclave/base/clock.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 // How a command ends when the store goes away. Times are parts of the TTL, counted from when the
 // last acknowledged renewal was sent:
@@ -72,4 +72,4 @@ class KillSchedule {
   bool terminated_ = false;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave

@@ -1,4 +1,4 @@
-#include "conclave/cli/guardian/guarded_command.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 #include <cerrno>
 #include <cstring>
@@ -9,10 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/cli/guardian/guardian.h"
-#include "conclave/cli/guardian/process_tree.h"
+#include "conclave/runner/guardian/guardian.h"
+#include "conclave/runner/guardian/process_tree.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 // Room for the longest name and the longest key that a process can be given in its environment.
@@ -131,4 +131,4 @@ std::optional<CommandEnd> GuardedCommand::poll_end() {
   return end_;
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

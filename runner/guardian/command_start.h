@@ -7,9 +7,9 @@
 
 #include <sys/types.h>
 
-#include "conclave/cli/guardian/terminal.h"
+#include "conclave/runner/guardian/terminal.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 struct CommandStart {
   pid_t pid = -1;
@@ -29,4 +29,4 @@ struct CommandSetting {
 CommandStart start_command(const std::vector<std::string>& command, const CommandSetting& setting,
                            TerminalLoan& terminal);
 
-}  // namespace conclave::cli
+}  // namespace conclave

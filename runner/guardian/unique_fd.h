@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-namespace conclave::cli {
+namespace conclave {
 
 // Owns a file descriptor.
 class UniqueFd {
@@ -32,4 +32,4 @@ class UniqueFd {
   int fd_ = -1;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave

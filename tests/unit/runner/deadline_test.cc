@@ -1,10 +1,10 @@
-#include "conclave/cli/guardian/deadline.h"
+#include "conclave/runner/guardian/deadline.h"
 
 #include <gtest/gtest.h>
 
 #include "conclave/session/session_machine.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 using namespace std::chrono_literals;
@@ -103,4 +103,4 @@ TEST(KillSchedule, LossHurriesAnEndingThatWasGentle) {
 }
 
 }  // namespace
-}  // namespace conclave::cli
+}  // namespace conclave

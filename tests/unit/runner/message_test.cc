@@ -1,8 +1,8 @@
-#include "conclave/cli/guardian/message.h"
+#include "conclave/runner/guardian/message.h"
 
 #include <gtest/gtest.h>
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 TEST(GuardianMessage, StartSurvivesTheWay) {
@@ -48,4 +48,4 @@ TEST(GuardianMessage, CutMessagesAreRefused) {
 }
 
 }  // namespace
-}  // namespace conclave::cli
+}  // namespace conclave

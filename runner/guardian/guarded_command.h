@@ -10,11 +10,11 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/cli/guardian/guardian.h"
-#include "conclave/cli/guardian/message.h"
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/guardian.h"
+#include "conclave/runner/guardian/message.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 // A command that never outlives a deadline: it runs under a guardian, a small process of its own
 // that ends it with all its descendants when the deadline passes without an extension, or when this
@@ -83,4 +83,4 @@ class GuardedCommand {
   std::optional<CommandEnd> end_;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave

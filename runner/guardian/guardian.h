@@ -6,9 +6,9 @@
 
 #include <sys/types.h>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 struct GuardOptions {
   // Processes that the command leaves behind run on; otherwise the guardian names and ends them.
@@ -30,4 +30,4 @@ struct GuardOptions {
 [[noreturn]] void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> command,
                                const GuardOptions& options, std::span<char> command_line);
 
-}  // namespace conclave::cli
+}  // namespace conclave

@@ -1,8 +1,8 @@
-#include "conclave/cli/guardian/message.h"
+#include "conclave/runner/guardian/message.h"
 
 #include "conclave/base/bytes.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 void append_text(std::string& out, std::string_view text) {
@@ -85,4 +85,4 @@ std::optional<CommandEnd> decode_command_end(std::string_view bytes) {
                     .out_of_reach = *out_of_reach != 0};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

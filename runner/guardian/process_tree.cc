@@ -1,5 +1,6 @@
-#include "conclave/cli/guardian/process_tree.h"
+#include "conclave/runner/guardian/process_tree.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -18,9 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/cli/format/text.h"
-
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 struct ProcessLine {
@@ -85,7 +84,9 @@ std::string names_of(const std::vector<pid_t>& processes) {
     std::string name;
     if (!std::getline(file, name)) continue;
     if (++named > kMost) return names + ", …";
-    names += (named == 1 ? "" : ", ") + std::to_string(pid) + " (" + printable(name) + ")";
+    std::ranges::replace_if(
+        name, [](unsigned char letter) { return letter < 0x20 || letter == 0x7f; }, '?');
+    names += (named == 1 ? "" : ", ") + std::to_string(pid) + " (" + name + ")";
   }
   return names;
 }
@@ -116,4 +117,4 @@ void kill_all_descendants() {
   }
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

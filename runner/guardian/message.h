@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/cli/guardian/deadline.h"
+#include "conclave/runner/guardian/deadline.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 // A message from the keeper of the lock to its guardian: one packet of a SOCK_SEQPACKET pair.
 struct ToGuardian {
@@ -46,4 +46,4 @@ std::string encode(const CommandEnd& end);
 std::optional<ToGuardian> decode_to_guardian(std::string_view bytes);
 std::optional<CommandEnd> decode_command_end(std::string_view bytes);
 
-}  // namespace conclave::cli
+}  // namespace conclave

@@ -1,0 +1,2 @@
+# The guardian's tests fork, so no test of this program may leave a thread behind.
+conclave_test(runner_test SOURCES deadline_test.cc guardian_test.cc message_test.cc LINKS conclave_runner)
