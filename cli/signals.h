@@ -6,6 +6,7 @@
 #include <stop_token>
 #include <thread>
 
+#include "conclave/runner/guardian/message.h"
 #include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
@@ -71,8 +72,6 @@ class StopEvent {
   std::stop_callback<Raise> callback_;
 };
 
-// SIGINT, SIGTERM, SIGHUP and SIGQUIT.
-bool asks_for_end(int signal);
 // Ends this process by that signal, so that its parent sees the same wait status as the command's.
 [[noreturn]] void die_by(int signal);
 

@@ -42,6 +42,8 @@ void occupy_standard_descriptors() {
 }
 
 void serve_as_first_process() {
+  // While SIGCHLD is ignored, which is inherited, the kernel discards the children's exit statuses.
+  ::signal(SIGCHLD, SIG_DFL);
   if (::getpid() != 1) return;
   sigset_t all;
   sigset_t before;

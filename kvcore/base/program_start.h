@@ -15,7 +15,7 @@ void occupy_standard_descriptors();
 // orphans, and does not deliver signals to it for which it has no handler. So pid 1 forks, and this
 // function returns in the child, which does the program's work. Pid 1 itself passes signals on to
 // the child, reaps orphans, and ends with the child's exit status, or with 128 + the number of the
-// signal that ended it. In any other process this function does nothing.
+// signal that ended it. In any other process this function only stops ignoring SIGCHLD.
 //
 // Call it first in main(), before the process has other threads, open files or signal handlers.
 void serve_as_first_process();

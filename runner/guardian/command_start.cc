@@ -1,6 +1,7 @@
 #include "conclave/runner/guardian/command_start.h"
 
 #include <cerrno>
+#include <csignal>
 #include <cstdlib>
 
 #include <fcntl.h>
@@ -26,7 +27,10 @@ namespace {
     arguments.push_back(const_cast<char*>(argument.c_str()));
   }
   arguments.push_back(nullptr);
-  ::pthread_sigmask(SIG_SETMASK, &setting.signals, nullptr);
+  // Few programs unblock what they inherit, and would never hear that they are to end.
+  sigset_t none;
+  sigemptyset(&none);
+  ::pthread_sigmask(SIG_SETMASK, &none, nullptr);
   ::execvp(arguments[0], arguments.data());
   const int error_number = errno;
   [[maybe_unused]] const ssize_t told = ::write(failure_fd, &error_number, sizeof(error_number));

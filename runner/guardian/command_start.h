@@ -1,6 +1,5 @@
 #pragma once
 
-#include <csignal>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,13 +18,13 @@ struct CommandStart {
 // How a command is run.
 struct CommandSetting {
   std::vector<std::pair<std::string, std::string>> environment;  // beside this process's own
-  sigset_t signals{};                                            // its mask
   // 0: a new group, which gets the terminal.
   pid_t process_group = 0;
 };
 
-// Forks and runs `command` (looked up in PATH). If this process is killed, the kernel kills the
-// command. Blocks until exec has succeeded or failed. Only for a process with one thread.
+// Forks and runs `command` (looked up in PATH), with no signal blocked. If this process is killed,
+// the kernel kills the command. Blocks until exec has succeeded or failed. Only for a process with
+// one thread.
 CommandStart start_command(const std::vector<std::string>& command, const CommandSetting& setting,
                            TerminalLoan& terminal);
 

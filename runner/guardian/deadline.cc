@@ -15,7 +15,8 @@ std::chrono::milliseconds renew_interval_for(Duration ttl) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(ttl / 10);
 }
 
-KillSchedule::KillSchedule(Duration ttl, Instant valid_until) : margins_(margins_for(ttl)) {
+KillSchedule::KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at)
+    : margins_(margins_for(ttl)), overtime_at_(overtime_at) {
   extend(valid_until);
 }
 
@@ -35,6 +36,9 @@ void KillSchedule::end(EndCause cause, Instant now) {
 }
 
 KillSchedule::Decision KillSchedule::decide(Instant now) {
+  if (cause_ == EndCause::none && now >= overtime_at_ && overtime_at_ < terminate_at_) {
+    end(EndCause::overtime, now);
+  }
   if (now >= kill_at_) {
     if (cause_ == EndCause::none) cause_ = EndCause::deadline;
     // Killed processes vanish within milliseconds, but a child born meanwhile must be found too.
@@ -48,7 +52,8 @@ KillSchedule::Decision KillSchedule::decide(Instant now) {
     }
     return {Action::wait, kill_at_};
   }
-  return {Action::wait, terminate_at_};
+  if (cause_ != EndCause::none) return {Action::wait, terminate_at_};
+  return {Action::wait, std::min(terminate_at_, overtime_at_)};
 }
 
 }  // namespace conclave

@@ -34,6 +34,7 @@ enum class EndCause : std::uint8_t {
   deadline = 2,   // the validity of the lock ran out
   lost = 3,       // the lock is known to be lost
   abandoned = 4,  // the process that asked for it is gone, or has asked for its end
+  overtime = 5,   // it has run for as long as it may
 };
 
 // Decides when the command is to be told to end and when it is killed. Pure: time is an argument.
@@ -52,7 +53,8 @@ class KillSchedule {
   // Time that processes left behind get to end by themselves, such as the tail of a pipeline.
   static constexpr Duration kLinger = std::chrono::milliseconds(300);
 
-  KillSchedule(Duration ttl, Instant valid_until);
+  // `overtime_at`: when the command is ended although the lock is still valid.
+  KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at = Instant::max());
 
   // The lock is now valid until `valid_until`. Ignored once the command is being ended.
   void extend(Instant valid_until);
@@ -66,6 +68,7 @@ class KillSchedule {
 
  private:
   KillMargins margins_;
+  Instant overtime_at_;
   Instant terminate_at_;
   Instant kill_at_;
   EndCause cause_ = EndCause::none;

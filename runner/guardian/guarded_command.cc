@@ -1,6 +1,7 @@
 #include "conclave/runner/guardian/guarded_command.h"
 
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 #include <system_error>
 
@@ -31,6 +32,12 @@ Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
   ::setsockopt(ours.get(), SOL_SOCKET, SO_SNDBUF, &kLongestMessage, sizeof(kLongestMessage));
   // If the guardian is killed, its descendants become children of this process instead of init's.
   if (!options.repeated) adopt_orphans();
+  // While SIGCHLD is ignored, the kernel discards exit statuses.
+  ::signal(SIGCHLD, SIG_DFL);
+  // Children are inherited over exec, such as the `tee` of a script's log.
+  siginfo_t any{};
+  const bool has_children = ::waitid(P_ALL, 0, &any, WEXITED | WNOHANG | WNOWAIT) == 0;
+  std::vector<pid_t> strangers = has_children ? descendants() : std::vector<pid_t>();
   const pid_t keeper = ::getpid();
   const pid_t guardian = ::fork();
   if (guardian < 0) {
@@ -40,7 +47,7 @@ Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
     ours.reset();
     run_guardian(std::move(theirs), keeper, std::move(command), options, command_line);
   }
-  return GuardedCommand(std::move(ours), guardian, options.repeated);
+  return GuardedCommand(std::move(ours), guardian, options.repeated, std::move(strangers));
 }
 
 int GuardedCommand::send(const ToGuardian& message) {
@@ -123,7 +130,7 @@ std::optional<CommandEnd> GuardedCommand::poll_end() {
   if (size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return std::nullopt;
   if (size > 0) end_ = decode_command_end({bytes, static_cast<std::size_t>(size)});
   if (!end_) {
-    kill_all_descendants();
+    kill_all_descendants(strangers_);
     end_ = CommandEnd{.started = true, .cause = EndCause::abandoned};
   } else if (!repeated_) {
     ::waitpid(guardian_, nullptr, 0);

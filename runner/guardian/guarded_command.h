@@ -70,8 +70,11 @@ class GuardedCommand {
   std::optional<CommandEnd> poll_end();
 
  private:
-  GuardedCommand(UniqueFd connection, pid_t guardian, bool repeated)
-      : connection_(std::move(connection)), guardian_(guardian), repeated_(repeated) {}
+  GuardedCommand(UniqueFd connection, pid_t guardian, bool repeated, std::vector<pid_t> strangers)
+      : connection_(std::move(connection)),
+        guardian_(guardian),
+        repeated_(repeated),
+        strangers_(std::move(strangers)) {}
   // Returns 0, or the errno with which the message could not be sent.
   int send(const ToGuardian& message);
   void wake_guardian() const;
@@ -79,6 +82,7 @@ class GuardedCommand {
   UniqueFd connection_;
   pid_t guardian_ = -1;
   bool repeated_ = false;
+  std::vector<pid_t> strangers_;  // descendants of this process that are older than the guardian
   Instant told_until_{};
   std::optional<CommandEnd> end_;
 };

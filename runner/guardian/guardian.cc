@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
-#include <cstdio>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -22,6 +21,7 @@
 #include "conclave/runner/guardian/command_start.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/message.h"
+#include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/process_tree.h"
 #include "conclave/runner/guardian/terminal.h"
 
@@ -55,7 +55,7 @@ class Guardian {
   void take_signals() {
     sigset_t all;
     sigfillset(&all);
-    ::pthread_sigmask(SIG_SETMASK, &all, &command_mask_);
+    ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
     sigset_t heard;
     sigemptyset(&heard);
     for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}) {
@@ -68,13 +68,13 @@ class Guardian {
     const KillSchedule::Decision decision = schedule_->decide(BootClock::now());
     if (decision.action == KillSchedule::Action::terminate) {
       if (schedule_->cause() == EndCause::leftovers) name_leftovers();
-      signal_descendants(SIGTERM);
+      signal_family(SIGTERM);
     }
     if (decision.action == KillSchedule::Action::kill) {
-      const Signalled killed = signal_descendants(SIGKILL);
+      const Signalled killed = signal_family(SIGKILL);
       if (killed.out_of_reach && !end_.out_of_reach) {
-        std::fprintf(stderr, "conclave: process %d runs as another user and cannot be ended\n",
-                     static_cast<int>(*killed.out_of_reach));
+        tell_in_passing("conclave: process " + std::to_string(*killed.out_of_reach) +
+                        " runs as another user and cannot be ended");
       }
       end_.out_of_reach = killed.out_of_reach.has_value();
       in_vain_ = killed.is_in_vain();
@@ -82,6 +82,18 @@ class Guardian {
     // Each attempt scans all of /proc, so the guardian retries only every 500 ms while it may not
     // signal any of the remaining processes.
     arm(in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at);
+  }
+
+  // Where /proc is missing, or hides processes, the command's process group is all that is known.
+  Signalled signal_family(int signal) const {
+    Signalled signalled = signal_descendants(signal);
+    if (signalled.reached || signalled.out_of_reach) return signalled;
+    if (options_.repeated && command_ended_) return signalled;
+    const pid_t addressee = options_.repeated ? pid_ : -pid_;
+    signalled.reached = ::kill(addressee, signal) == 0;
+    if (!signalled.reached && errno == EPERM) signalled.out_of_reach = pid_;
+    if (signal == SIGTERM) ::kill(addressee, SIGCONT);
+    return signalled;
   }
 
   // The guardian waits for processes that it cannot end only while the lock is held and no signal
@@ -93,8 +105,8 @@ class Guardian {
   void name_leftovers() const {
     const std::string names = names_of(descendants());
     if (names.empty()) return;
-    std::fprintf(stderr, "conclave: %s left processes behind, which are ended with it: %s\n",
-                 command_.front().c_str(), names.c_str());
+    tell_in_passing("conclave: " + command_.front() +
+                    " left processes behind, which are ended with it: " + names);
   }
 
   void arm(Instant when) {
@@ -124,10 +136,8 @@ class Guardian {
     if (gives_up()) return true;
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
-    if (!descendants().empty()) {
-      schedule_->end(EndCause::leftovers, BootClock::now());
-      act();
-    }
+    schedule_->end(EndCause::leftovers, BootClock::now());
+    act();
     return false;
   }
 
@@ -135,7 +145,7 @@ class Guardian {
   // lock. The shell cannot continue it, because the shell's job is the keeper.
   void stopped(int signal) {
     if (signal != SIGTSTP || options_.repeated) return;
-    std::fputs("conclave: the command cannot be suspended while it holds the lock\n", stderr);
+    tell_in_passing("conclave: the command cannot be suspended while it holds the lock");
     ::kill(-pid_, SIGCONT);
   }
 
@@ -178,10 +188,11 @@ class Guardian {
       told_to_end_ = true;
       return;
     }
+    if (asks_for_end(signal)) end_.signal = signal;
     const pid_t addressee = options_.repeated ? pid_ : -pid_;
     if (::kill(addressee, signal) != 0 && errno == EPERM) {
-      std::fprintf(stderr, "conclave: %s runs as another user and does not get signal %d\n",
-                   command_.front().c_str(), signal);
+      tell_in_passing("conclave: " + command_.front() +
+                      " runs as another user and does not get signal " + std::to_string(signal));
     }
     // A stopped process handles the signal only after it has been continued.
     if (signal == SIGTERM || signal == SIGHUP) ::kill(addressee, SIGCONT);
@@ -235,16 +246,18 @@ class Guardian {
   }
 
   void start(const ToGuardian& message) {
-    KillSchedule schedule(message.ttl, message.valid_until);
-    if (schedule.decide(BootClock::now()).action != KillSchedule::Action::wait) {
+    const Instant now = BootClock::now();
+    const Duration most = options_.max_runtime;
+    const bool limited = most > Duration(0) && most < Instant::max() - now;
+    KillSchedule schedule(message.ttl, message.valid_until, limited ? now + most : Instant::max());
+    if (schedule.decide(now).action != KillSchedule::Action::wait) {
       end_.cause = EndCause::deadline;
       report();
     }
-    const CommandStart started = start_command(command_,
-                                               {.environment = message.environment,
-                                                .signals = command_mask_,
-                                                .process_group = options_.repeated ? job_ : 0},
-                                               terminal_);
+    const CommandStart started = start_command(
+        command_,
+        {.environment = message.environment, .process_group = options_.repeated ? job_ : 0},
+        terminal_);
     if (started.pid < 0) {
       end_.error_number = started.error_number;
       report();
@@ -260,7 +273,6 @@ class Guardian {
   std::vector<std::string> command_;
   GuardOptions options_;
   TerminalLoan terminal_;
-  sigset_t command_mask_{};
   std::optional<KillSchedule> schedule_;  // null until the command starts
   pid_t pid_ = -1;
   bool command_ended_ = false;

@@ -6,6 +6,7 @@
 
 #include <sys/types.h>
 
+#include "conclave/base/clock.h"
 #include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave {
@@ -16,6 +17,8 @@ struct GuardOptions {
   // The command runs many times, one after another, as a part of the keeper's own job: it stays in
   // that process group, reads from its terminal and is suspended with it.
   bool repeated = false;
+  // The command is ended this long after its start: SIGTERM and, 2 s later, SIGKILL. 0: never.
+  Duration max_runtime{};
 };
 
 // Runs the guardian, in a process of its own with one thread: waits for a `start` on the

@@ -1,5 +1,7 @@
 #include "conclave/runner/guardian/message.h"
 
+#include <csignal>
+
 #include "conclave/base/bytes.h"
 
 namespace conclave {
@@ -19,6 +21,10 @@ std::optional<std::string> take_text(ByteReader& reader) {
 }
 
 }  // namespace
+
+bool asks_for_end(int signal) {
+  return signal == SIGINT || signal == SIGTERM || signal == SIGHUP || signal == SIGQUIT;
+}
 
 std::string encode(const ToGuardian& message) {
   std::string out;
@@ -41,6 +47,7 @@ std::string encode(const CommandEnd& end) {
   append_le(out, static_cast<std::int32_t>(end.wait_status));
   append_le(out, static_cast<std::uint8_t>(end.cause));
   append_le(out, static_cast<std::uint8_t>(end.out_of_reach ? 1 : 0));
+  append_le(out, static_cast<std::int32_t>(end.signal));
   return out;
 }
 
@@ -76,13 +83,17 @@ std::optional<CommandEnd> decode_command_end(std::string_view bytes) {
   const auto wait_status = reader.le<std::int32_t>();
   const auto cause = reader.le<std::uint8_t>();
   const auto out_of_reach = reader.le<std::uint8_t>();
-  if (!started || !error_number || !wait_status || !cause || !out_of_reach) return std::nullopt;
-  if (*cause > static_cast<std::uint8_t>(EndCause::abandoned)) return std::nullopt;
+  const auto signal = reader.le<std::int32_t>();
+  if (!started || !error_number || !wait_status || !cause || !out_of_reach || !signal) {
+    return std::nullopt;
+  }
+  if (*cause > static_cast<std::uint8_t>(EndCause::overtime)) return std::nullopt;
   return CommandEnd{.started = *started != 0,
                     .error_number = *error_number,
                     .wait_status = *wait_status,
                     .cause = static_cast<EndCause>(*cause),
-                    .out_of_reach = *out_of_reach != 0};
+                    .out_of_reach = *out_of_reach != 0,
+                    .signal = *signal};
 }
 
 }  // namespace conclave

@@ -38,7 +38,11 @@ struct CommandEnd {
   EndCause cause = EndCause::none;
   // Some of its processes run on as another user, and may not be signalled.
   bool out_of_reach = false;
+  int signal = 0;  // the last one that asked for an end, and was passed on to it; 0: none
 };
+
+// SIGINT, SIGTERM, SIGHUP and SIGQUIT.
+bool asks_for_end(int signal);
 
 std::string encode(const ToGuardian& message);
 std::string encode(const CommandEnd& end);

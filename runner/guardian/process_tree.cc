@@ -41,9 +41,22 @@ std::optional<ProcessLine> read_process(const char* pid_text) {
   const char* after_name = std::strrchr(text, ')');
   if (after_name == nullptr || after_name[1] != ' ' || after_name[2] == '\0') return std::nullopt;
   const char state = after_name[2];
-  const auto parent = static_cast<pid_t>(std::strtol(after_name + 3, nullptr, 10));
+  char* field = nullptr;
+  const auto parent = static_cast<pid_t>(std::strtol(after_name + 3, &field, 10));
+  // The state is that of the main thread, which may have ended before the others. Their number is
+  // the 16th field after the parent.
+  long long threads = 0;
+  for (int i = 0; i < 16; ++i) threads = std::strtoll(field, &field, 10);
   return ProcessLine{static_cast<pid_t>(std::strtol(pid_text, nullptr, 10)), parent,
-                     state == 'Z' || state == 'X'};
+                     (state == 'Z' || state == 'X') && threads <= 1};
+}
+
+// The numbers in the /proc of another namespace would name other processes here.
+bool has_own_proc() {
+  char self[16];
+  const ssize_t size = ::readlink("/proc/self", self, sizeof(self));
+  return size > 0 &&
+         std::string(self, static_cast<std::size_t>(size)) == std::to_string(::getpid());
 }
 
 }  // namespace
@@ -52,14 +65,16 @@ bool adopt_orphans() {
   return ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
 }
 
-std::vector<pid_t> descendants() {
+std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
+  if (!has_own_proc()) return {};
   std::vector<ProcessLine> processes;
   const std::unique_ptr<DIR, int (*)(DIR*)> folder(::opendir("/proc"), ::closedir);
   if (!folder) return {};
   // NOLINTNEXTLINE(concurrency-mt-unsafe): each DIR is used by one thread
   while (const dirent* entry = ::readdir(folder.get())) {
     if (entry->d_name[0] < '1' || entry->d_name[0] > '9') continue;
-    if (const auto line = read_process(entry->d_name)) processes.push_back(*line);
+    const auto line = read_process(entry->d_name);
+    if (line && std::ranges::find(spared, line->pid) == spared.end()) processes.push_back(*line);
   }
   // Parents may come after their children in the list: sweep until nothing is added.
   std::unordered_set<pid_t> family{::getpid()};
@@ -91,9 +106,9 @@ std::string names_of(const std::vector<pid_t>& processes) {
   return names;
 }
 
-Signalled signal_descendants(int signal) {
+Signalled signal_descendants(int signal, const std::vector<pid_t>& spared) {
   Signalled signalled;
-  for (const pid_t pid : descendants()) {
+  for (const pid_t pid : descendants(spared)) {
     if (::kill(pid, signal) == 0) {
       signalled.reached = true;
     } else if (errno == EPERM) {
@@ -104,9 +119,12 @@ Signalled signal_descendants(int signal) {
   return signalled;
 }
 
-void kill_all_descendants() {
-  for (;;) {
-    if (signal_descendants(SIGKILL).is_in_vain()) return;
+void kill_all_descendants(const std::vector<pid_t>& spared) {
+  // One pass may miss a process whose parent ends during it.
+  for (int empty_passes = 0; empty_passes < 3;) {
+    const Signalled killed = signal_descendants(SIGKILL, spared);
+    if (killed.is_in_vain()) return;
+    empty_passes = killed.reached ? 0 : empty_passes + 1;
     pid_t reaped = 0;
     do {
       reaped = ::waitpid(-1, nullptr, WNOHANG);

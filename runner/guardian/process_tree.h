@@ -12,10 +12,11 @@ namespace conclave {
 // twice and starting a session of its own. Works on Linux only. False: the kernel refuses.
 bool adopt_orphans();
 
-// All descendants of this process that are not zombies, according to one pass over /proc. The pass
-// may miss a process that is forked meanwhile, so repeat it until none is left if all must be
-// found.
-std::vector<pid_t> descendants();
+// All descendants of this process in which a thread still runs, according to one pass over /proc,
+// but for those in `spared` and their descendants. The pass may miss a process that is forked
+// meanwhile, so repeat it until none is left if all must be found. Finds none if /proc is missing,
+// or is that of another namespace of process ids.
+std::vector<pid_t> descendants(const std::vector<pid_t>& spared = {});
 
 // "4711 (sleep), 4712 (nginx)", without those that have ended. A long list is cut.
 std::string names_of(const std::vector<pid_t>& processes);
@@ -28,10 +29,10 @@ struct Signalled {
 };
 // Sends a signal to all descendants; after SIGTERM also SIGCONT, because a stopped process handles
 // it only once continued.
-Signalled signal_descendants(int signal);
+Signalled signal_descendants(int signal, const std::vector<pid_t>& spared = {});
 
-// Sends SIGKILL again and again until this process has no child left that it may signal, and blocks
-// until then. Only for a process that adopts orphans and may lose all its children.
-void kill_all_descendants();
+// Sends SIGKILL again and again until this process has no descendant left that it may signal, and
+// blocks until then. Only for a process that adopts orphans.
+void kill_all_descendants(const std::vector<pid_t>& spared);
 
 }  // namespace conclave

@@ -10,7 +10,9 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <poll.h>
+#include <pthread.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -114,6 +116,67 @@ TEST_F(GuardianTest, ExitStatusPassesThrough) {
   EXPECT_EQ(end.cause, EndCause::none);
   ASSERT_TRUE(WIFEXITED(end.wait_status));
   EXPECT_EQ(WEXITSTATUS(end.wait_status), 7);
+}
+
+TEST_F(GuardianTest, ExitStatusPassesThroughAlthoughSigchldWasIgnored) {
+  ::signal(SIGCHLD, SIG_IGN);
+  EXPECT_EQ(run({"sh", "-c", "exit 7"}).wait_status, W_EXITCODE(7, 0));
+}
+
+TEST_F(GuardianTest, TheCommandInheritsNoBlockedSignal) {
+  sigset_t blocked;
+  sigemptyset(&blocked);
+  sigaddset(&blocked, SIGTERM);
+  ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
+  EXPECT_EQ(run({"grep", "-q", "^SigBlk:.0*$", "/proc/self/status"}).wait_status, 0);
+  ::pthread_sigmask(SIG_UNBLOCK, &blocked, nullptr);
+}
+
+TEST_F(GuardianTest, AProcessWhoseMainThreadHasEndedIsEndedToo) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    std::thread([] { std::this_thread::sleep_for(60s); }).detach();
+    ::syscall(SYS_exit, 0);
+  }
+  while (state_of(child) != 'Z') std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(signal_descendants(SIGKILL).reached);
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
+}
+
+TEST_F(GuardianTest, AFullPipeOnStderrDoesNotHoldItUp) {
+  int ends[2];
+  ASSERT_EQ(::pipe2(ends, O_CLOEXEC | O_NONBLOCK), 0);
+  const UniqueFd unread(ends[0]);
+  const UniqueFd full(ends[1]);
+  while (::write(full.get(), "x", 1) == 1) {
+  }
+  ::fcntl(full.get(), F_SETFL, 0);
+  const UniqueFd usual(::dup(STDERR_FILENO));
+  ::dup2(full.get(), STDERR_FILENO);
+  const CommandEnd end = run({"sh", "-c", "sleep 1000 &"});
+  ::dup2(usual.get(), STDERR_FILENO);
+  EXPECT_EQ(end.cause, EndCause::leftovers);
+}
+
+TEST_F(GuardianTest, ACommandThatRunsForTooLongIsEnded) {
+  const CommandEnd end = run({"sh", "-c", "kill -STOP $$"}, {.max_runtime = 100ms});
+  EXPECT_EQ(end.cause, EndCause::overtime);
+  EXPECT_EQ(end.wait_status, W_EXITCODE(0, SIGTERM));
+  EXPECT_EQ(run({"true"}, {.max_runtime = Duration::max()}).cause, EndCause::none);
+}
+
+TEST_F(GuardianTest, AKilledGuardianSparesChildrenThatWereThereBefore) {
+  const pid_t stranger = ::fork();
+  if (stranger == 0) ::_exit(::pause());
+  auto command = GuardedCommand::prepare({"sleep", "1000"}, {}, {});
+  ASSERT_TRUE(command);
+  command->start(60s, BootClock::now() + 60s, {});
+  ::kill(guardian_pid(), SIGKILL);
+  EXPECT_EQ(wait_for_end(*command).cause, EndCause::abandoned);
+  EXPECT_TRUE(runs(stranger));
+  ::kill(stranger, SIGKILL);
+  ::waitpid(stranger, nullptr, 0);
 }
 
 TEST_F(GuardianTest, SignalPassesThrough) {
