@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <string>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/error.h"
@@ -57,6 +58,13 @@ constexpr Duration kRequestTimeout = std::chrono::seconds(3);
 inline bool is_transient(Errc code) {
   return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::timed_out ||
          code == Errc::cancelled;
+}
+
+// Whether the store takes no puts and grants no leases until it has room again (NOSPACE). etcd also
+// gives this answer to the request that has filled it, which it has carried out.
+inline bool is_store_full(const Error& error) {
+  return error.code == Errc::resource_exhausted &&
+         error.message.find("database space exceeded") != std::string::npos;
 }
 
 // Exponential backoff between attempts: 100 ms, doubled up to 1.6 s.

@@ -68,4 +68,9 @@ LeaseId Holding::lease() const {
   return claim_->session().lease();
 }
 
+Store& Holding::store() const {
+  CONCLAVE_CHECK(claim_, "store() of a handle that was moved from");
+  return claim_->store();
+}
+
 }  // namespace conclave

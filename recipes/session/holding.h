@@ -61,6 +61,7 @@ class Holding {
   // Drops the claim without releasing it, and leaves this handle in the moved-from state.
   void let_go() { claim_.reset(); }
   LeaseId lease() const;
+  Store& store() const;
 
  private:
   std::shared_ptr<session::Claim> claim_;

@@ -77,8 +77,9 @@ struct AcquireOptions {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
   // acquire() calls this on the waiting thread when it finds another contender ahead, whenever our
-  // predecessor changes, and every `status_interval`. Each call costs one read of the queue. The
-  // callback may be slow, but acquire() waits for it to return. It must not throw.
+  // predecessor changes, and every `status_interval`. In a queue of more than 64 the status may be
+  // old, by a tenth of a second for each contender. The callback may be slow, but acquire() waits
+  // for it to return. It must not throw.
   std::function<void(const WaitStatus&)> on_wait{};
   std::chrono::milliseconds status_interval{5000};
 };

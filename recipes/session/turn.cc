@@ -1,10 +1,10 @@
 #include "conclave/session/turn.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "conclave/session/await.h"
 #include "conclave/session/claim_wait.h"
+#include "conclave/session/queue_place.h"
 #include "conclave/session/turn_key.h"
 
 namespace conclave::session {
@@ -12,16 +12,6 @@ namespace {
 
 // How long a try waits for the store's answer.
 constexpr Duration kTryTimeout = std::chrono::seconds(5);
-
-WaitStatus status_of(const QueueState& state, const std::string& key, Duration waited) {
-  WaitStatus status;
-  status.waited = std::chrono::duration_cast<std::chrono::milliseconds>(waited);
-  status.strays = state.strays;
-  if (!state.contenders.empty()) status.holder = state.contenders.front();
-  const auto own = std::ranges::find(state.contenders, key, &Contender::key);
-  if (own != state.contenders.end()) status.position = own->position;
-  return status;
-}
 
 }  // namespace
 
@@ -44,14 +34,27 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
   const std::string name = config.name;
   const std::shared_ptr<Claim> turn = make_turn(session, std::move(config));
   ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
+  QueuePlace place;
+  Duration read_after{};
   if (options.on_wait) {
-    wait.on_status = [&](Duration waited) {
-      const Result<QueueState> state = read_queue_state(turn->store(), name);
-      if (!state) return;
-      const WaitStatus status = status_of(*state, turn->key(), waited);
+    wait.on_status = [&](Duration waited, bool stale) -> std::int64_t {
+      using std::chrono::duration_cast;
+      if (stale) {
+        Result<QueuePlace> read =
+            read_place(turn->store(), name, turn->key(), place.status.position);
+        if (!read) return 0;
+        place = *std::move(read);
+        read_after = waited;
+      }
+      WaitStatus status = place.status;
+      status.waited = duration_cast<std::chrono::milliseconds>(waited);
+      if (status.holder && status.holder->age) {
+        *status.holder->age += duration_cast<std::chrono::milliseconds>(waited - read_after);
+      }
       // The read may show this contender as the holder before its machine knows. Call on_wait only
       // if the contender is still behind another.
       if (status.position > 1) options.on_wait(status);
+      return place.keys;
     };
   }
   const Result<void> result = wait_for(turn, wait);

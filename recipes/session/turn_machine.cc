@@ -151,7 +151,9 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
 
 void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   if (!answer) {
-    if (is_transient(answer.error().code) || phase_ == Phase::holding) {
+    // etcd 3.4 refuses all transactions while it is full, also those that only read.
+    if (is_transient(answer.error().code) || machine::is_store_full(answer.error()) ||
+        phase_ == Phase::holding) {
       return retry(moment.now, answer.error());
     }
     remove_own_key();

@@ -28,6 +28,13 @@ class LocalStore final : public Store {
   // While the store is away, requests get no answer until their deadline, and are not carried out.
   void set_away(bool away) { away_ = away; }
 
+  // From the next request on.
+  void set_full(bool full) {
+    loop_.post([this, full] { model_.set_full(full); });
+  }
+  // How many keys the answers to get() have had.
+  std::size_t keys_read() const { return keys_read_; }
+
   // Changes the cluster id, as if another cluster with the same data had taken the store's place.
   void set_cluster_id(std::uint64_t id) { cluster_id_ = id; }
 
@@ -35,7 +42,12 @@ class LocalStore final : public Store {
   std::uint64_t cluster_id() const override { return cluster_id_; }
 
   void get(Get get, Instant deadline, Done<GetResult> done) override {
-    answer<GetResult>(deadline, std::move(done), [this, get] { return model_.get(get); });
+    answer<GetResult>(deadline, std::move(done), [this, get] {
+      Result<GetResult> read = model_.get(get);
+      if (read && get.count_only) read->kvs.clear();
+      if (read) keys_read_ += read->kvs.size();
+      return read;
+    });
   }
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
     answer<TxnResult>(deadline, std::move(done), [this, txn] { return model_.txn(txn); });
@@ -136,6 +148,7 @@ class LocalStore final : public Store {
   }
 
   std::atomic<bool> away_ = false;
+  std::atomic<std::size_t> keys_read_ = 0;
   std::atomic<std::uint64_t> cluster_id_ = 0xa;
   sim::ModelStore model_;
   std::vector<std::weak_ptr<State>> watches_;

@@ -29,6 +29,8 @@ class ModelStore {
   Result<GetResult> get(const Get& get) const;
   Result<TxnResult> txn(const Txn& txn);
   void compact(std::int64_t revision);
+  // A full store (NOSPACE) refuses leases, and transactions with a put in any branch.
+  void set_full(bool full) { full_ = full; }
 
   Result<Grant> grant(Duration ttl, LeaseId id, Instant now);
   Result<Duration> renew(LeaseId id, Instant now);
@@ -52,6 +54,7 @@ class ModelStore {
   std::int64_t erase(const std::string& key, const std::string& range_end);
   void commit();
 
+  bool full_ = false;
   std::int64_t revision_ = 1;
   std::int64_t compact_revision_ = 0;
   std::map<std::string, KeyValue> keys_;
