@@ -12,8 +12,8 @@ namespace {
 // etcd allows 128 operations per transaction. We need two per failed run, plus a few.
 static_assert(kMostFailures * 2 + 16 <= 128);
 
-bool is_overdue(const Holder& holder, std::int64_t wall_clock_ms) {
-  return holder.deadline_ms != 0 && holder.deadline_ms <= wall_clock_ms;
+bool is_spent(const StoredLimit& limit) {
+  return limit.limit.failure_budget > 0 && limit.failures >= limit.limit.failure_budget;
 }
 
 const Holder* holder_of_run(const std::vector<Holder>& holders, const std::string& run) {
@@ -83,6 +83,12 @@ const Holder* holder_of_id(const std::vector<Holder>& holders, const std::string
   return id.empty() ? nullptr : holder_of_run(holders, id);
 }
 
+Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderInfo& who) {
+  if (pin.machine.empty() || pin.machine == demand.pin.machine || demand.take_over) return {};
+  return Error{Errc::refused,
+               demand.id + " holds a permit of " + demand.name + " that is pinned to " + who.host};
+}
+
 std::int64_t free_slot(const std::vector<Holder>& holders) {
   std::set<std::int64_t> taken;
   for (const Holder& holder : holders) taken.insert(holder.slot);
@@ -96,7 +102,7 @@ std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_cl
   for (Run run : picture.runs) {
     if (run.counted || CONCLAVE_PLANTED(forget_the_dead)) continue;
     const Holder* holder = holder_of_run(picture.holders, run.id);
-    const bool overdue = holder != nullptr && is_overdue(*holder, wall_clock_ms);
+    const bool overdue = holder != nullptr && holder->is_overdue(wall_clock_ms);
     if (run.state == Run::State::running && holder != nullptr && !overdue) continue;
     if (run.state == Run::State::running) {
       run.reason = overdue ? "past its deadline" : "its holder died";
@@ -111,16 +117,17 @@ std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_cl
 std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_t wall_clock_ms) {
   std::optional<std::int64_t> next;
   for (const Holder& holder : picture.holders) {
-    if (holder.deadline_ms == 0 || is_overdue(holder, wall_clock_ms)) continue;
+    if (holder.deadline_ms == 0 || holder.is_overdue(wall_clock_ms)) continue;
     next = std::min(next.value_or(holder.deadline_ms), holder.deadline_ms);
   }
   return next;
 }
 
 StoredLimit with_failures(StoredLimit limit, const std::vector<Run>& failures) {
+  const bool told = limit.frozen && is_spent(limit);
   limit.failures += static_cast<std::int64_t>(failures.size());
-  const std::int64_t budget = limit.limit.failure_budget;
-  if (limit.frozen || budget == 0 || limit.failures < budget) return limit;
+  if (told || !is_spent(limit)) return limit;
+  const std::string of_operator = limit.frozen ? "; " + limit.reason : "";
   limit.frozen = true;
   std::string last;
   if (!failures.empty()) {
@@ -133,7 +140,27 @@ StoredLimit with_failures(StoredLimit limit, const std::vector<Run>& failures) {
     limit.reason = std::to_string(limit.failures) + " have failed";
     if (!last.empty()) limit.reason += ", the last one " + last;
   }
+  limit.reason += of_operator;
   return limit;
+}
+
+StoredLimit frozen_by_operator(StoredLimit limit, const std::string& reason) {
+  if (!limit.frozen || !is_spent(limit)) {
+    limit.reason = reason;
+  } else if (!limit.reason.ends_with("; " + reason)) {
+    limit.reason += "; " + reason;
+  }
+  limit.frozen = true;
+  return limit;
+}
+
+Txn counting(const Keys& keys, const StoredLimit& limit, const std::vector<Run>& failures) {
+  Txn txn;
+  txn.compares.push_back(modified_at(keys.limit, limit.mod_revision));
+  txn.success.emplace_back(
+      Put{.key = keys.limit, .value = with_failures(limit, failures).encode()});
+  store_counted(txn, keys, failures);
+  return txn;
 }
 
 void store_counted(Txn& txn, const Keys& keys, const std::vector<Run>& failures) {

@@ -21,6 +21,8 @@ struct Demand {
   HolderInfo info{};
   // The limit that the contender expects; nullopt: use the stored limit.
   std::optional<SemaphoreLimit> limit{};
+  PermitPin pin{};
+  bool take_over = false;  // also a permit that is pinned to another machine
 };
 
 // The semaphore at one revision, as the contender who is first at the gate sees it.
@@ -44,6 +46,9 @@ bool zone_has_room(const StoredLimit& limit, const std::vector<Holder>& holders,
 // The holder that has the demand's id; nullptr: none.
 const Holder* holder_of_id(const std::vector<Holder>& holders, const std::string& id);
 
+// Errc::refused: the demand may not take over the durable permit that `who` holds with this pin.
+Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderInfo& who);
+
 // The lowest number that no holder has.
 std::int64_t free_slot(const std::vector<Holder>& holders);
 
@@ -57,6 +62,10 @@ std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_
 
 // Adds `failures` (may be empty) to the count, and freezes the semaphore if its budget is spent.
 StoredLimit with_failures(StoredLimit limit, const std::vector<Run>& failures);
+// Freezes it for an operator's `reason`. If failures have frozen it, their reason stays, too.
+StoredLimit frozen_by_operator(StoredLimit limit, const std::string& reason);
+// The transaction that counts `failures`, unless they or the limit have changed since the read.
+Txn counting(const Keys& keys, const StoredLimit& limit, const std::vector<Run>& failures);
 // Lets the transaction store these runs as counted, unless they have changed since they were read.
 void store_counted(Txn& txn, const Keys& keys, const std::vector<Run>& failures);
 

@@ -18,5 +18,7 @@ Result<void> write_checkpoint(GuardedTxn txn, const std::string& key, std::strin
                               Duration timeout = std::chrono::seconds(5));
 
 inline constexpr std::size_t kLargestCheckpoint = 1 << 20;
+// Errc::invalid_argument: it is too large.
+Result<void> check_checkpoint(const std::string& bytes);
 
 }  // namespace conclave::semaphore

@@ -44,6 +44,10 @@ std::string Keys::run(std::string_view id) const {
   return runs + (id.starts_with('+') ? std::string(id) : encode_part(id));
 }
 
+std::string Keys::receipt(std::string_view id, const PermitPin& pin) const {
+  return root + "e/" + encode_part(id) + "+" + encode_part(pin.token);
+}
+
 std::string Keys::user_lock(std::string_view id) const {
   return root + "a/" + encode_part(id);
 }
@@ -96,6 +100,11 @@ std::string Holder::encode() const {
   fields.set("weight", weight);
   fields.set("slot", slot);
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
+  if (!pin.machine.empty()) {
+    fields.set("pin_machine", pin.machine);
+    fields.set("pin_token", pin.token);
+    fields.set("pinned_ms", pinned_ms);
+  }
   return fields.encode();
 }
 
@@ -117,6 +126,8 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.slot = fields.number("slot").value_or(0);
   holder.deadline_ms = fields.number("deadline_ms").value_or(0);
   holder.info = HolderInfo::decode(kv.value).value_or(HolderInfo());
+  holder.pin = {.machine = fields.text("pin_machine"), .token = fields.text("pin_token")};
+  holder.pinned_ms = fields.number("pinned_ms").value_or(0);
   return holder;
 }
 

@@ -7,6 +7,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/semaphore/limit.h"
+#include "conclave/semaphore/semaphore_state.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/queue.h"
 #include "conclave/store/types.h"
@@ -23,6 +24,7 @@ namespace conclave::semaphore {
 //   r/<id>                      a run: holders with an id have one, and all if failures are counted
 //   c/<id>                      the checkpoint of a run
 //   a/<id>/…                    a lock for those who use the same durable permit, one at a time
+//   e/<id>+<token>              the receipt for a pinned permit, which only its holder deletes
 //
 // Without a zone, the holder's <zone> is empty. Without an id, a run's <id> is "+<nonce>". Nothing
 // lies below "<name>/", since a lock of that name would wait for it.
@@ -41,6 +43,7 @@ struct Keys {
   std::string zone_holders(std::string_view zone) const;
   std::string checkpoint(std::string_view id) const;
   std::string run(std::string_view id) const;
+  std::string receipt(std::string_view id, const PermitPin& pin) const;
   std::string user_lock(std::string_view id) const;  // the lock's name
 };
 
@@ -75,7 +78,12 @@ struct Holder {
   std::int64_t slot = 0;
   std::int64_t deadline_ms = 0;  // by the wall clock; 0: none
   HolderInfo info{};
+  PermitPin pin{};
+  std::int64_t pinned_ms = 0;  // when it got this pin, by the wall clock
 
+  bool is_overdue(std::int64_t wall_clock_ms) const {
+    return deadline_ms != 0 && deadline_ms <= wall_clock_ms;
+  }
   std::string encode() const;  // the value
   // nullopt: not a holder's key. A key with an unreadable value counts as a holder of weight 1.
   static std::optional<Holder> decode(const Keys& keys, const KeyValue& kv);

@@ -6,6 +6,7 @@
 #include "conclave/semaphore/checkpoint.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_terms.h"
+#include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/claim.h"
 
 namespace conclave {
@@ -35,6 +36,19 @@ void Permit::leave_unfinished() {
   if (valid() && terms_->durable) let_go();
 }
 
+Result<void> Permit::release(std::chrono::milliseconds timeout) {
+  if (!valid() || terms_->run_end != RunEnd::finished) return give_back(timeout);
+  const Executor& executor = store().executor();
+  const bool overdue = terms_->deadline_ms != 0 && terms_->deadline_ms <= executor.wall_clock_ms();
+  if (!overdue && !terms_->uncounted) return give_back(timeout);
+  const Instant began = executor.now();
+  // If it cannot be counted now, the run stays, and counts as that of a holder that has died.
+  if (!semaphore::count_failures(store(), terms_->name, timeout / 2)) {
+    terms_->run_end = RunEnd::unfinished;
+  }
+  return give_back(timeout - std::chrono::floor<std::chrono::milliseconds>(executor.now() - began));
+}
+
 Result<void> Permit::release_unused(std::chrono::milliseconds timeout) {
   if (valid() && terms_->taken_over) {
     let_go();
@@ -52,6 +66,10 @@ std::int64_t Permit::slot() const {
 }
 bool Permit::taken_up() const {
   return terms_->taken_up;
+}
+
+std::optional<HolderInfo> Permit::taken_over_from() const {
+  return terms_->taken_over ? std::optional(terms_->earlier_holder) : std::nullopt;
 }
 
 Result<std::optional<std::string>> Permit::checkpoint() const {

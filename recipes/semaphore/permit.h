@@ -9,6 +9,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/session/holding.h"
+#include "conclave/session/queue.h"
 
 namespace conclave {
 
@@ -47,6 +48,8 @@ class [[nodiscard]] Permit : private Holding {
   // True if an earlier holder of this id left its run unfinished; checkpoint() returns its
   // progress. For a durable permit that holder may be this program before a reboot.
   bool taken_up() const;
+  // The process that held this durable permit before; nullopt: the permit is new.
+  std::optional<HolderInfo> taken_over_from() const;
 
   // Read and save the run's progress, in a format of your choice. The store keeps the checkpoint
   // when the holder dies or fails, for the next holder of the same id. Both calls wait up to 5 s.
@@ -61,10 +64,9 @@ class [[nodiscard]] Permit : private Holding {
 
   // Lets the next one in, and ends the run: its checkpoint is removed, unless fail() was called.
   // Waits until the store has acknowledged, `timeout` at most. A second call does nothing and
-  // succeeds. Errors: as of Lock::release().
-  Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
-    return give_back(timeout);
-  }
+  // succeeds. A run that is overdue counts as a failure all the same. Errors: as of
+  // Lock::release().
+  Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5));
   // Call this instead of release() if the work has not begun. It leaves an earlier holder's run,
   // checkpoint and durable permit in place.
   Result<void> release_unused(std::chrono::milliseconds timeout = std::chrono::seconds(5));

@@ -37,6 +37,7 @@ void PermitMachine::sleep(Instant now, const Reading& seen, const Obstacle& obst
   if (config_.only_if_free) {
     return leave({Errc::would_block, config_.demand.name + " " + obstacle.why});
   }
+  config_.terms->store_full = false;
   if (woken_revision_ > seen.revision) return look(now);
   if (obstacle.first.empty()) {
     stop_watch(kAhead);
@@ -208,6 +209,9 @@ RemoveKey PermitMachine::removal_of_holder(RunEnd run_end) const {
                     .uncertain = late && !durable,
                     .outlives_session = durable,
                     .prerequisite = late && durable ? requests_.gate_key() : ""};
+  if (!requests_.receipt_key().empty()) {
+    removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
+  }
   if (!has_run_ || run_end == RunEnd::unfinished) return removal;
   const PermitTerms& terms = *config_.terms;
   if (run_end == RunEnd::unused && earlier_run_) {
@@ -231,6 +235,7 @@ void PermitMachine::end(Error error) {
 void PermitMachine::on_timer(Moment moment) {
   if (underway() && moment.now >= config_.deadline) {
     const std::string& name = config_.demand.name;
+    if (config_.terms->store_full && machine::is_store_full(last_error_)) return leave(last_error_);
     return leave(answered_ ? Error{Errc::timed_out, "the wait for " + name + " timed out"}
                            : Error{Errc::unavailable, last_error_.message});
   }

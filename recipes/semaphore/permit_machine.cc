@@ -24,6 +24,8 @@ using session::WatchId;
 
 namespace {
 
+constexpr Duration kRetryWhileFull = std::chrono::seconds(1);
+
 const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
 
 std::int64_t to_ms(Duration duration) {
@@ -53,6 +55,7 @@ PermitMachine::PermitMachine(PermitConfig config)
   PermitTerms& terms = *config_.terms;
   const std::string& id = config_.demand.id;
   terms.info = config_.demand.info;
+  terms.name = config_.demand.name;
   terms.durable = config_.demand.durable;
   terms.ticket_end = "-" + hex(config_.nonce);
   terms.run_key = requests_.keys().run(requests_.run_id());
@@ -85,9 +88,21 @@ void PermitMachine::look_later(Instant now, const Error& error) {
   retry_at_ = now + backoff_.next();
 }
 
-HoldTimes PermitMachine::hold_times(std::int64_t since_ms) const {
+void PermitMachine::wait_for_room(Instant now, const Error& error) {
+  if (!queued_ || config_.only_if_free) return leave(error);
+  look_later(now, error);
+  // The read before each attempt succeeds, so the backoff would stay at its shortest.
+  retry_at_ = std::max(retry_at_, now + kRetryWhileFull);
+  if (config_.terms->store_full.exchange(true)) return;
+  obstacle_.clear();
+  actions_.emplace_back(Waiting{});
+}
+
+HoldTimes PermitMachine::hold_times(std::int64_t since_ms, std::int64_t now_ms) const {
   const bool ends = config_.hold_for != Duration::zero();
-  return {.since_ms = since_ms, .deadline_ms = ends ? since_ms + to_ms(config_.hold_for) : 0};
+  return {.since_ms = since_ms,
+          .deadline_ms = ends ? since_ms + to_ms(config_.hold_for) : 0,
+          .pinned_ms = now_ms};
 }
 
 // An operator may change the limit while we wait. So once the user's limit has matched the stored
@@ -127,6 +142,10 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
       note_unanswered(error);
       return look_later(moment.now, error);
     }
+    if (machine::is_store_full(error)) {
+      note_unanswered(error);
+      return wait_for_room(moment.now, error);
+    }
     // In these transactions not_found can only mean that the lease is gone.
     const bool lease_gone = error.code == Errc::not_found;
     return leave(lease_gone ? Error{Errc::session_lost, error.message} : error);
@@ -149,6 +168,7 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   // One of our admission requests, not necessarily the latest, succeeded but its response was lost.
   if (seen.own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
     config_.terms->slot = seen.own_holder->slot;
+    config_.terms->deadline_ms = seen.own_holder->deadline_ms;
     return grant(moment, seen.own_holder->create_revision, seen.revision);
   }
   if (level_ == Level::outside) return decide_outside(moment, seen);
@@ -181,6 +201,7 @@ void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
                  {.why = "lets " + demand.id + " in already", .first = other->key});
   }
   requests_.draw_ticket(seen.revision);
+  config_.terms->ticket_revision = seen.revision;
   const Picture picture{seen.limit, seen.holders, seen.runs};
   const bool to_count =
       limit->limit.failure_budget > 0 && !uncounted_failures(picture, moment.wall_clock_ms).empty();
@@ -199,8 +220,35 @@ void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
   send(moment.now, Asked::entry, requests_.enter());
 }
 
+bool PermitMachine::count_failures(Moment moment, const Reading& seen, const StoredLimit& limit,
+                                   const Picture& picture) {
+  overdue_at_ = Instant::max();
+  if (limit.limit.failure_budget == 0) return false;
+  const std::int64_t now_ms = moment.wall_clock_ms;
+  const std::vector<Run> failures = uncounted_failures(picture, now_ms);
+  if (!failures.empty()) {
+    send(moment.now, Asked::place, requests_.count(level_, seen, limit, failures));
+    return true;
+  }
+  if (const auto next = next_deadline_ms(picture, now_ms)) {
+    overdue_at_ = moment.now + std::chrono::milliseconds(*next - now_ms);
+  }
+  return false;
+}
+
 void PermitMachine::decide_in_zone(Moment moment, const Reading& seen, const StoredLimit& limit) {
   if (!zone_has_room(limit, seen.holders, config_.demand)) {
+    // Nobody may stand at the gate to count a holder of this zone before it finishes.
+    const auto overdue = [&](const Holder& each) { return each.is_overdue(moment.wall_clock_ms); };
+    if (limit.limit.failure_budget > 0 && !requests_.reads_runs_in_zone() &&
+        std::ranges::any_of(seen.holders, overdue)) {
+      requests_.read_runs_in_zone();
+      return look(moment.now);
+    }
+    Picture zone{limit, seen.holders, seen.runs};
+    std::erase_if(zone.runs,
+                  [&](const Run& run) { return holder_of_id(seen.holders, run.id) == nullptr; });
+    if (count_failures(moment, seen, limit, zone)) return;
     const std::string holders = requests_.keys().zone_holders(config_.demand.zone);
     return sleep(moment.now, seen,
                  {.why = "is full in zone " + config_.demand.zone,
@@ -218,18 +266,7 @@ void PermitMachine::decide_at_gate(Moment moment, const Reading& seen, const Sto
     return leave({Errc::would_block, demand.id + " has got a permit of " + demand.name +
                                          " for another process meanwhile"});
   }
-  overdue_at_ = Instant::max();
-  if (limit.limit.failure_budget > 0) {
-    const Picture picture{limit, seen.holders, seen.runs};
-    const std::int64_t now_ms = moment.wall_clock_ms;
-    const std::vector<Run> failures = uncounted_failures(picture, now_ms);
-    if (!failures.empty()) {
-      return send(moment.now, Asked::place, requests_.count(seen, limit, failures));
-    }
-    if (const auto next = next_deadline_ms(picture, now_ms)) {
-      overdue_at_ = moment.now + std::chrono::milliseconds(*next - now_ms);
-    }
-  }
+  if (count_failures(moment, seen, limit, {limit, seen.holders, seen.runs})) return;
   if (limit.frozen) {
     return sleep(moment.now, seen, {.why = "is frozen", .first = {}, .limit = true});
   }
@@ -254,7 +291,8 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   config_.terms->weight = config_.demand.weight;
   config_.terms->taken_up = earlier_run_.has_value();
   config_.terms->taken_over = false;  // that permit is gone
-  const HoldTimes times = hold_times(moment.wall_clock_ms);
+  const HoldTimes times = hold_times(moment.wall_clock_ms, moment.wall_clock_ms);
+  config_.terms->deadline_ms = times.deadline_ms;
   if (level_ == Level::outside) {
     return send(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, times));
   }
@@ -270,6 +308,9 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
     return refuse("id " + demand.id + " holds a durable permit of " + demand.name,
                   "ask for a durable one to take it up");
   }
+  if (const Result<void> ours = check_pin(demand, earlier.pin, earlier.info); !ours) {
+    return leave(ours.error());
+  }
   if (earlier.zone != demand.zone) {
     const auto zone_text = [](const std::string& zone) { return zone.empty() ? "none" : zone; };
     return refuse("zone of " + demand.id + " is " + zone_text(demand.zone) +
@@ -283,8 +324,20 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   config_.terms->taken_up = true;
   config_.terms->taken_over = true;
   // The deadline counts from the first holder's start, so that repeated reboots cannot extend it.
-  const HoldTimes times = hold_times(earlier.info.since_ms);
-  send(moment.now, Asked::takeover, requests_.take_over(seen, earlier, times));
+  HoldTimes times = hold_times(earlier.info.since_ms, moment.wall_clock_ms);
+  const auto stored = std::ranges::find(seen.runs, demand.id, &Run::id);
+  Run run = stored == seen.runs.end() ? Run{} : *stored;
+  const bool counts = seen.limit && seen.limit->limit.failure_budget > 0;
+  config_.terms->uncounted = counts && !run.counted && run.state == Run::State::failed;
+  if (earlier.is_overdue(moment.wall_clock_ms)) {
+    // A later deadline must not undo a failure that status() has shown.
+    if (counts && !run.counted) times.deadline_ms = earlier.deadline_ms;
+  } else if (run.counted) {
+    run = Run{.mod_revision = run.mod_revision};  // a new attempt, which may fail anew
+  }
+  config_.terms->earlier_holder = earlier.info;
+  config_.terms->deadline_ms = times.deadline_ms;
+  send(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), times));
 }
 
 void PermitMachine::own_keys_gone(Moment moment) {

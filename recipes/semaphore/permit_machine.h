@@ -48,7 +48,8 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 //   most, however long the queue is. An event never decides: it makes the contender look again.
 // - If an answer does not come, the contender reads the state, to see whether it has been admitted.
 // - The first at the gate counts the runs that have failed, and freezes the semaphore when its
-//   budget is spent.
+//   budget is spent. The first of a zone counts the zone's holders that are overdue.
+// - While the store is full, a contender that stands in a queue stays there and tries again.
 class PermitMachine final : public session::ClaimMachine {
  public:
   // The watches, in order: the predecessor's key (the holders' keys if we are first), our own key,
@@ -93,7 +94,12 @@ class PermitMachine final : public session::ClaimMachine {
   void look(Instant now);
   void look_later(Instant now, const Error& error);
   void note_unanswered(const Error& error);
-  HoldTimes hold_times(std::int64_t since_ms) const;
+  void wait_for_room(Instant now, const Error& error);
+  HoldTimes hold_times(std::int64_t since_ms, std::int64_t now_ms) const;
+  // Counts the failures in `picture` or, if there are none, sets the timer to the next deadline and
+  // returns false.
+  bool count_failures(session::Moment moment, const Reading& seen, const StoredLimit& limit,
+                      const Picture& picture);
   Result<StoredLimit> limit_in_force(const Reading& seen);
 
   void on_reading(session::Moment moment, const Reading& seen);

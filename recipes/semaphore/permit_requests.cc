@@ -72,6 +72,7 @@ PermitRequests::PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce
   const std::string own = "+" + hex(nonce);
   run_id_ = demand_.id.empty() ? own : demand_.id;
   holder_key_ = keys_.zone_holders(demand_.zone) + encode_part(demand_.id) + own;
+  if (!demand_.pin.machine.empty()) receipt_key_ = keys_.receipt(demand_.id, demand_.pin);
 }
 
 void PermitRequests::draw_ticket(std::int64_t revision) {
@@ -109,7 +110,7 @@ Txn PermitRequests::look(Level level) const {
   txn.compares.push_back(no_key_in(older.key, older.range_end));
   txn.failure.emplace_back(std::move(older));
   txn.success.emplace_back(read_prefix(at_gate ? keys_.holders : keys_.zone_holders(demand_.zone)));
-  if (at_gate) txn.success.emplace_back(read_prefix(keys_.runs));
+  if (at_gate || runs_in_zone_) txn.success.emplace_back(read_prefix(keys_.runs));
   return txn;
 }
 
@@ -180,6 +181,8 @@ std::string PermitRequests::description(std::int64_t weight, std::int64_t slot,
   holder.deadline_ms = times.deadline_ms;
   holder.info = demand_.info;
   holder.info.since_ms = times.since_ms;
+  holder.pin = demand_.pin;
+  holder.pinned_ms = times.pinned_ms;
   return holder.encode();
 }
 
@@ -189,6 +192,7 @@ std::vector<Op> PermitRequests::admission(const Reading& seen, const StoredLimit
   writes.emplace_back(Put{.key = holder_key_,
                           .value = description(demand_.weight, free_slot(seen.holders), times),
                           .lease = demand_.durable ? 0 : lease_});
+  if (!receipt_key_.empty()) writes.emplace_back(Put{.key = receipt_key_});
   if (!seen.limit) writes.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
   if (!demand_.id.empty() || limit.limit.failure_budget > 0) {
     Run run;
@@ -253,30 +257,28 @@ Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
   return or_look(Level::gate, std::move(compares), std::move(writes));
 }
 
-Txn PermitRequests::take_over(const Reading& seen, const Holder& earlier,
-                              const HoldTimes& times) const {
-  const auto stored = std::ranges::find(seen.runs, run_id_, &Run::id);
-  Run run = stored == seen.runs.end() ? Run{} : *stored;
+Txn PermitRequests::take_over(const Holder& earlier, Run run, const HoldTimes& times) const {
   run.info = demand_.info;
   // Rewrite the run because its deadline may have moved. A contender that is about to count it as
   // overdue then fails its compare.
-  return or_look(
-      Level::outside, {created_at(earlier.key, earlier.create_revision)},
-      {erase(earlier.key),
-       Put{.key = holder_key_, .value = description(earlier.weight, earlier.slot, times)},
-       Put{.key = keys_.run(run_id_), .value = run.encode()}});
+  std::vector<Op> writes{
+      erase(earlier.key),
+      Put{.key = holder_key_, .value = description(earlier.weight, earlier.slot, times)},
+      Put{.key = keys_.run(run_id_), .value = run.encode()}};
+  if (!receipt_key_.empty()) writes.emplace_back(Put{.key = receipt_key_});
+  return or_look(Level::outside,
+                 {created_at(earlier.key, earlier.create_revision),
+                  modified_at(keys_.run(run_id_), run.mod_revision)},
+                 std::move(writes));
 }
 
-Txn PermitRequests::count(const Reading& seen, const StoredLimit& limit,
+Txn PermitRequests::count(Level level, const Reading& seen, const StoredLimit& limit,
                           const std::vector<Run>& failures) const {
-  Txn txn;
-  txn.compares = {created_at(gate_key_, seen.own_gate),
-                  modified_at(keys_.limit, limit.mod_revision)};
-  txn.success.emplace_back(
-      Put{.key = keys_.limit, .value = with_failures(limit, failures).encode()});
-  store_counted(txn, keys_, failures);
-  txn.success.emplace_back(look(Level::gate));
-  return or_look(Level::gate, std::move(txn.compares), std::move(txn.success));
+  Txn txn = counting(keys_, limit, failures);
+  txn.compares.push_back(level == Level::gate ? created_at(gate_key_, seen.own_gate)
+                                              : created_at(zone_key_, seen.own_zone));
+  txn.success.emplace_back(look(level));
+  return or_look(level, std::move(txn.compares), std::move(txn.success));
 }
 
 Txn PermitRequests::look_at_holder() const {

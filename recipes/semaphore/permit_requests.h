@@ -40,6 +40,7 @@ struct Reading {
 struct HoldTimes {
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
+  std::int64_t pinned_ms = 0;
 };
 
 // The transactions of one contender. If the conditions of a transaction do not hold, it reads the
@@ -55,6 +56,10 @@ class PermitRequests {
   // Names the contender's keys. `revision`: that of the first reading.
   void draw_ticket(std::int64_t revision);
 
+  // From now on the first of a zone reads the runs, too.
+  void read_runs_in_zone() { runs_in_zone_ = true; }
+  bool reads_runs_in_zone() const { return runs_in_zone_; }
+
   Txn look(Level level) const;
   // Admits a contender that has no key yet, because nobody waits.
   Txn admit_at_once(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
@@ -64,9 +69,10 @@ class PermitRequests {
   Txn admit(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
   // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
   // guarded by the old key then have no effect.
-  Txn take_over(const Reading& seen, const Holder& earlier, const HoldTimes& times) const;
+  Txn take_over(const Holder& earlier, Run run, const HoldTimes& times) const;
   // Stores the failures as counted.
-  Txn count(const Reading& seen, const StoredLimit& limit, const std::vector<Run>& failures) const;
+  Txn count(Level level, const Reading& seen, const StoredLimit& limit,
+            const std::vector<Run>& failures) const;
   Txn look_at_holder() const;
 
   // Parses the response to look(level). Pass the store's `revision`, since nested responses carry
@@ -78,6 +84,7 @@ class PermitRequests {
   const std::string& zone_key() const { return zone_key_; }  // empty without a zone
   const std::string& gate_key() const { return gate_key_; }
   const std::string& run_id() const { return run_id_; }
+  const std::string& receipt_key() const { return receipt_key_; }  // empty without a pin
   const Keys& keys() const { return keys_; }
 
  private:
@@ -96,6 +103,8 @@ class PermitRequests {
   std::string holder_key_{};
   std::string zone_key_{};
   std::string gate_key_{};
+  std::string receipt_key_{};
+  bool runs_in_zone_ = false;
 };
 
 }  // namespace conclave::semaphore

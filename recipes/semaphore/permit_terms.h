@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "conclave/session/queue.h"
@@ -16,7 +17,7 @@ enum class RunEnd : std::uint8_t {
 };
 
 // The data that a PermitMachine shares with the handle that users have. The machine writes all but
-// the last field before it reports a wait or the grant; the handle writes that one before the
+// the atomic fields before it reports a wait or the grant; the handle writes `run_end` before the
 // release.
 struct PermitTerms {
   std::int64_t slot = 0;
@@ -24,10 +25,16 @@ struct PermitTerms {
   bool durable = false;
   bool taken_up = false;    // an earlier holder has left a run of this id
   bool taken_over = false;  // … and its durable permit
+  bool uncounted = false;   // … and a failure of that run, which nobody has counted
   HolderInfo info{};
-  std::string ticket_end;  // the suffix of the contender's queue keys
+  HolderInfo earlier_holder{};   // if taken over
+  std::int64_t deadline_ms = 0;  // by the wall clock; 0: none
+  std::string name;              // of the semaphore
+  std::string ticket_end;        // the suffix of the contender's queue keys
   std::string run_key;
-  std::string checkpoint_key;  // empty: the permit has no id
+  std::string checkpoint_key;                     // empty: the permit has no id
+  std::atomic<std::int64_t> ticket_revision = 0;  // see ticket(); 0: none is drawn yet
+  std::atomic<bool> store_full = false;           // the wait goes on only because of that
   std::atomic<RunEnd> run_end = RunEnd::finished;
 };
 

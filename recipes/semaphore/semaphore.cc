@@ -1,12 +1,16 @@
 #include "conclave/semaphore/semaphore.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "conclave/base/bytes.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_machine.h"
+#include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/claim.h"
 #include "conclave/session/claim_wait.h"
+#include "conclave/session/store_calls.h"
 
 namespace conclave {
 namespace {
@@ -35,6 +39,10 @@ Result<void> check(const std::string& name, const SemaphoreOptions& semaphore,
     if (Result<void> good = semaphore::check_id(options.id); !good) return good;
   }
   if (options.durable && options.id.empty()) return wrong("id must be given to a durable permit");
+  if (!options.pin.machine.empty()) {
+    if (!options.durable) return wrong("pin is for durable permits only");
+    if (Result<void> good = check_part("pin's token", options.pin.token); !good) return good;
+  }
   if (options.hold_for.count() < 0) return wrong("deadline must not be in the past");
   if (options.hold_for.count() > 0 && !options.durable) {
     return wrong("deadline is for durable permits only");
@@ -51,7 +59,9 @@ PermitConfig config_of(const std::string& name, const SemaphoreOptions& semaphor
                    .id = options.id,
                    .durable = options.durable,
                    .info = HolderInfo::of_this_process(semaphore.label),
-                   .limit = semaphore.limit};
+                   .limit = semaphore.limit,
+                   .pin = options.pin,
+                   .take_over = options.take_over};
   config.hold_for = options.hold_for;
   return config;
 }
@@ -60,6 +70,50 @@ int position_of(const SemaphoreState& state, const std::string& ticket_end) {
   const auto own = std::ranges::find_if(
       state.queue, [&](const PermitWaiter& waiter) { return waiter.key.ends_with(ticket_end); });
   return own == state.queue.end() ? 0 : own->position;
+}
+
+// What a waiter has read, and how many keys the store has walked for it.
+struct Place {
+  PermitWait wait{};
+  std::int64_t keys = 0;
+};
+
+Result<std::int64_t> count_keys(Store& store, const std::string& from, const std::string& prefix) {
+  const Result<GetResult> counted =
+      session::read(store, {.key = from, .range_end = prefix_end(prefix), .count_only = true});
+  if (!counted) return counted.error();
+  return counted->count;
+}
+
+Result<Place> read_place(Store& store, const semaphore::PermitTerms& terms,
+                         const PermitOptions& options) {
+  constexpr std::int64_t kLongQueue = 64;
+  const semaphore::Keys keys(terms.name);
+  std::int64_t waiting = 0;
+  for (const std::string& queues : {keys.gate, keys.root + "z/"}) {
+    if (options.lists_long_queue) break;
+    const Result<std::int64_t> count = count_keys(store, queues, queues);
+    if (!count) return count.error();
+    waiting += *count;
+  }
+  const bool whole = waiting <= kLongQueue;
+  Result<SemaphoreState> state = whole ? Semaphore::status(store, terms.name)
+                                       : semaphore::status_without_queue(store, terms.name);
+  if (!state) return state.error();
+  Place place{.wait = {.position = position_of(*state, terms.ticket_end), .state = {}}};
+  place.keys = (whole ? std::ssize(state->queue) : waiting) + std::ssize(state->holders);
+  place.wait.state = *std::move(state);
+  const std::int64_t revision = terms.ticket_revision;
+  if (whole || revision == 0) return place;
+  // Older tickets sort later, but only within one queue.
+  place.wait.within_zone = !options.zone.empty();
+  const std::string queue = options.zone.empty() ? keys.gate : keys.queue(options.zone);
+  const std::string ticket = semaphore::ticket(revision, 0);
+  const Result<std::int64_t> with_older =
+      count_keys(store, queue + ticket.substr(0, ticket.find('-')) + terms.ticket_end, queue);
+  if (!with_older) return with_older.error();
+  place.wait.position = static_cast<int>(*with_older);
+  return place;
 }
 
 }  // namespace
@@ -91,14 +145,25 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_fre
   const std::shared_ptr<semaphore::PermitTerms> terms = config.terms;
   const std::shared_ptr<session::Claim> claim = semaphore::make_permit(session_, std::move(config));
   session::ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
+  Place place;
+  Duration told_after{};
   if (options.on_wait) {
-    wait.on_status = [&](Duration waited) {
-      Result<SemaphoreState> state = status(claim->store(), name_);
-      if (!state) return;
-      const int position = position_of(*state, terms->ticket_end);
-      options.on_wait({.position = position,
-                       .waited = std::chrono::duration_cast<std::chrono::milliseconds>(waited),
-                       .state = *std::move(state)});
+    wait.on_status = [&](Duration waited, bool stale) -> std::int64_t {
+      using std::chrono::milliseconds;
+      const auto since = std::chrono::floor<milliseconds>(waited - told_after);
+      told_after = waited;
+      if (stale) {
+        Result<Place> read = read_place(claim->store(), *terms, options);
+        if (!read) return 0;
+        place = *std::move(read);
+      } else {
+        for (PermitHolder& holder : place.wait.state.holders) holder.age += since;
+        for (PermitWaiter& waiter : place.wait.state.queue) waiter.age += since;
+      }
+      place.wait.waited = std::chrono::floor<milliseconds>(waited);
+      place.wait.store_full = terms->store_full;
+      options.on_wait(place.wait);
+      return place.keys;
     };
   }
   const Result<void> granted = session::wait_for(claim, wait);

@@ -31,6 +31,8 @@ struct PermitWait {
   int position = 0;  // 1: the oldest waiter; 0: not in the queue any more
   std::chrono::milliseconds waited{};
   SemaphoreState state;
+  bool within_zone = false;  // `position` counts only the waiters of the contender's zone
+  bool store_full = false;   // it is this contender's turn, but the store takes no puts
 };
 
 // A request for a permit, and how to wait for it.
@@ -51,10 +53,18 @@ struct PermitOptions {
   std::stop_token stop{};
   std::optional<Instant> deadline{};  // of the wait
   // Called on the waiting thread, as soon as the permit has to be waited for, whenever what it
-  // waits for changes, and every `status_interval`. Each call costs one read of the semaphore.
-  // acquire() returns only after it. It must not throw.
+  // waits for changes, and every `status_interval`. If the semaphore has more than 64 keys, the
+  // state may be old, by a tenth of a second for each. acquire() returns only after the call. It
+  // must not throw.
   std::function<void(const PermitWait&)> on_wait{};
   std::chrono::milliseconds status_interval{5000};
+  // False: on_wait gets no `state.queue` if more than 64 wait, which spares the read of it.
+  bool lists_long_queue = true;
+
+  // For a durable permit: only a contender with the same `pin.machine` takes it over, or one that
+  // sets `take_over`. Others are refused.
+  PermitPin pin{};
+  bool take_over = false;
 };
 
 // Admits a limited number of holders at once, across all machines. Within each zone it admits
@@ -89,7 +99,8 @@ class Semaphore {
   // Blocks until there is room. Errors, after each of which nothing is held: those of
   // Mutex::acquire(), and invalid_argument: a name, zone or id that is empty or has control
   // characters, a weight above the limit (also one that was lowered meanwhile), another limit than
-  // the stored one; not_found: nobody has set a limit yet.
+  // the stored one; not_found: nobody has set a limit yet; refused: the id's permit is pinned to
+  // another machine. A contender that stands in the queue waits for a store that is full.
   Result<Permit> acquire(const PermitOptions& options = {});
   // The same, but would_block at once if there is no room, or others wait.
   Result<Permit> try_acquire(PermitOptions options = {});
@@ -103,11 +114,13 @@ class Semaphore {
   static Result<SemaphoreState> status(Store& store, const std::string& name);
   // Makes the semaphore if there is none. Holders keep their permits.
   static Result<void> set_limit(Store& store, const std::string& name, const SemaphoreLimit& limit);
-  // Lets nobody in until unfreeze(), which also clears the failures counted so far.
+  // Lets nobody in until unfreeze(), which also clears the failures counted so far. If failures
+  // have frozen the semaphore already, `reason` is added to theirs.
   static Result<void> freeze(Store& store, const std::string& name, const std::string& reason);
   static Result<void> unfreeze(Store& store, const std::string& name);
   // Takes the permit from the holder with that id (PermitHolder::id). The holder learns of it by
-  // lost(), perhaps late. A run that it has stays unfinished.
+  // lost(), perhaps late. A run that it has stays unfinished; while the store is full, it also
+  // counts as failed.
   static Result<void> release_holder(Store& store, const std::string& name, const std::string& id);
   // Removes an unfinished run and its checkpoint.
   static Result<void> forget(Store& store, const std::string& name, const std::string& id);

@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/actions.h"
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore.h"
+#include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/wall_clock.h"
 
@@ -40,8 +42,13 @@ struct Change {
   };
 };
 
+std::vector<Run> failures_to_count(const Picture& picture) {
+  if (!picture.limit || picture.limit->limit.failure_budget == 0) return {};
+  return semaphore::uncounted_failures(picture, session::wall_clock_ms());
+}
+
 // Adds the change to the transaction. Returns false if the transaction has no room for all of it,
-// because many failed runs have to be marked as counted.
+// because failed runs have to be counted first.
 bool add_change(Txn& txn, const Keys& keys, const Change& change, const Picture& picture) {
   StoredLimit limit = picture.limit.value_or(StoredLimit());
   txn.compares.push_back(modified_at(keys.limit, limit.mod_revision));
@@ -50,6 +57,9 @@ bool add_change(Txn& txn, const Keys& keys, const Change& change, const Picture&
         semaphore::uncounted_failures(picture, session::wall_clock_ms());
     semaphore::store_counted(txn, keys, failures);
     if (failures.size() == semaphore::kMostFailures) return false;
+  } else if (const std::vector<Run> failures = failures_to_count(picture); !failures.empty()) {
+    txn = semaphore::counting(keys, limit, failures);
+    return false;
   }
   change.apply(limit);
   txn.success.emplace_back(Put{.key = keys.limit, .value = limit.encode()});
@@ -87,6 +97,27 @@ Result<void> change_limit(Store& store, const std::string& name, const Change& c
 
 }  // namespace
 
+Result<void> semaphore::count_failures(Store& store, const std::string& name, Duration timeout) {
+  const Keys keys(name);
+  const Instant deadline = store.executor().now() + timeout;
+  const auto left = [&] { return deadline - store.executor().now(); };
+  for (int refused = 0; refused < kAttempts;) {
+    const Result<GetResult> stored =
+        read(store, {.key = keys.holders, .range_end = prefix_end(keys.runs)}, left());
+    if (!stored) return stored.error();
+    const Result<Picture> picture = picture_of(keys, stored->kvs);
+    // A limit that cannot be read has no budget.
+    if (!picture || !picture->limit) return {};
+    const std::vector<Run> failures = failures_to_count(*picture);
+    if (failures.empty()) return {};
+    const Result<TxnResult> answer =
+        commit(store, counting(keys, *picture->limit, failures), left());
+    if (!answer) return answer.error();
+    if (!answer->succeeded) ++refused;
+  }
+  return busy(name);
+}
+
 Result<void> Semaphore::set_limit(Store& store, const std::string& name,
                                   const SemaphoreLimit& limit) {
   if (Result<void> good = limit.check(); !good) return good;
@@ -107,8 +138,7 @@ Result<void> Semaphore::set_limit(Store& store, const std::string& name,
 
 Result<void> Semaphore::freeze(Store& store, const std::string& name, const std::string& reason) {
   return change_limit(store, name, {.apply = [&](StoredLimit& stored) {
-                        stored.frozen = true;
-                        stored.reason = reason;
+                        stored = semaphore::frozen_by_operator(stored, reason);
                       }});
 }
 
@@ -128,6 +158,8 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
                                        const std::string& id) {
   if (Result<void> good = semaphore::check_part("name", name); !good) return good;
   const Keys keys(name);
+  const Result<void> counted = semaphore::count_failures(store, name);
+  if (!counted && !machine::is_store_full(counted.error())) return counted;
   const Result<GetResult> holders =
       read(store, {.key = keys.holders, .range_end = prefix_end(keys.holders)});
   if (!holders) return holders.error();
@@ -148,8 +180,11 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
     } else {
       if_there.success.emplace_back(Put{.key = keys.run(id), .value = run.encode()});
     }
-    txn.success.emplace_back(std::move(if_there));
-    const Result<TxnResult> answer = commit(store, std::move(txn));
+    Txn with_run = txn;
+    if (counted) with_run.success.emplace_back(std::move(if_there));
+    Result<TxnResult> answer = commit(store, std::move(with_run));
+    // A full store still deletes. The run is then left as that of a holder that has died.
+    if (!answer && machine::is_store_full(answer.error())) answer = commit(store, std::move(txn));
     if (!answer) return answer.error();
     if (answer->succeeded) return {};
     break;
@@ -160,6 +195,7 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
 Result<void> Semaphore::forget(Store& store, const std::string& name, const std::string& id) {
   if (Result<void> good = semaphore::check_part("name", name); !good) return good;
   const Keys keys(name);
+  if (Result<void> counted = semaphore::count_failures(store, name); !counted) return counted;
   const Result<GetResult> stored =
       read(store, {.key = keys.holders, .range_end = prefix_end(keys.runs)});
   if (!stored) return stored.error();

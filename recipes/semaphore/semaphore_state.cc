@@ -10,6 +10,7 @@
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore.h"
+#include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/wall_clock.h"
 
@@ -34,8 +35,9 @@ void add_holder(SemaphoreState& state, Holder holder, std::int64_t now_ms) {
                      .slot = holder.slot,
                      .durable = holder.durable,
                      .deadline_ms = holder.deadline_ms,
-                     .overdue = holder.deadline_ms != 0 && holder.deadline_ms <= now_ms,
-                     .info = std::move(holder.info)};
+                     .overdue = holder.is_overdue(now_ms),
+                     .info = std::move(holder.info),
+                     .pin = std::move(holder.pin)};
   shown.age = age_of(shown.info, now_ms);
   state.holders.push_back(std::move(shown));
 }
@@ -67,36 +69,13 @@ StoredLimit after_next_count(const Picture& picture, std::int64_t now_ms) {
   return failures.empty() ? *picture.limit : semaphore::with_failures(*picture.limit, failures);
 }
 
-}  // namespace
-
-std::int64_t SemaphoreState::used() const {
-  std::int64_t sum = 0;
-  for (const PermitHolder& holder : holders) sum += holder.weight;
-  return sum;
-}
-
-Result<std::vector<std::string>> Semaphore::names(Store& store) {
-  const std::string all(semaphore::kAllSemaphores);
-  std::vector<std::string> names;
-  for (std::string next = all;;) {
-    // Read only one key per semaphore, since each may have many keys with large values.
-    const Result<GetResult> read = session::read(
-        store, {.key = next, .range_end = prefix_end(all), .limit = 1, .keys_only = true});
-    if (!read) return read.error();
-    if (read->kvs.empty()) return names;
-    const std::string& key = read->kvs.front().key;
-    const std::size_t slash = key.find('/', all.size());
-    names.push_back(semaphore::decode_part(key.substr(all.size(), slash - all.size())));
-    next = prefix_end(key.substr(0, slash) + "/");
-  }
-}
-
-Result<SemaphoreState> Semaphore::status(Store& store, const std::string& name) {
+Result<SemaphoreState> read_state(Store& store, const std::string& name, bool with_queue) {
   if (Result<void> good = semaphore::check_part("name", name); !good) return good.error();
   const Keys keys(name);
   // Skip the checkpoints, which may be large. Their keys sort before the gate's.
   const Result<GetResult> read =
-      session::read(store, {.key = keys.gate, .range_end = prefix_end(keys.root)});
+      session::read(store, {.key = with_queue ? keys.gate : keys.holders,
+                            .range_end = prefix_end(with_queue ? keys.root : keys.runs)});
   if (!read) return read.error();
   Result<Picture> picture = semaphore::picture_of(keys, read->kvs);
   if (!picture) return picture.error();
@@ -129,6 +108,38 @@ Result<SemaphoreState> Semaphore::status(Store& store, const std::string& name) 
     state.queue.push_back(std::move(waiter));
   }
   return state;
+}
+
+}  // namespace
+
+std::int64_t SemaphoreState::used() const {
+  std::int64_t sum = 0;
+  for (const PermitHolder& holder : holders) sum += holder.weight;
+  return sum;
+}
+
+Result<std::vector<std::string>> Semaphore::names(Store& store) {
+  const std::string all(semaphore::kAllSemaphores);
+  std::vector<std::string> names;
+  for (std::string next = all;;) {
+    // Read only one key per semaphore, since each may have many keys with large values.
+    const Result<GetResult> read = session::read(
+        store, {.key = next, .range_end = prefix_end(all), .limit = 1, .keys_only = true});
+    if (!read) return read.error();
+    if (read->kvs.empty()) return names;
+    const std::string& key = read->kvs.front().key;
+    const std::size_t slash = key.find('/', all.size());
+    names.push_back(semaphore::decode_part(key.substr(all.size(), slash - all.size())));
+    next = prefix_end(key.substr(0, slash) + "/");
+  }
+}
+
+Result<SemaphoreState> Semaphore::status(Store& store, const std::string& name) {
+  return read_state(store, name, /*with_queue=*/true);
+}
+
+Result<SemaphoreState> semaphore::status_without_queue(Store& store, const std::string& name) {
+  return read_state(store, name, /*with_queue=*/false);
 }
 
 }  // namespace conclave

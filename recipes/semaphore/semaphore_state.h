@@ -11,6 +11,12 @@
 
 namespace conclave {
 
+// Ties a durable permit to one machine.
+struct PermitPin {
+  std::string machine{};  // the same for all permits of the machine; empty: not pinned
+  std::string token{};    // never the same for two permits
+};
+
 // A holder of a permit, as others see it.
 struct PermitHolder {
   // Names it for an operator: the id that it was given, or else a "+" and a number.
@@ -24,6 +30,7 @@ struct PermitHolder {
   HolderInfo info{};             // since_ms: when it got the permit
   // Our wall clock minus info.since_ms.
   std::chrono::milliseconds age{};
+  PermitPin pin{};
 };
 
 struct PermitWaiter {
