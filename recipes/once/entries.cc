@@ -36,6 +36,30 @@ std::string Keys::run(std::int64_t number) const {
   return runs + session::hex16(static_cast<std::uint64_t>(number));
 }
 
+std::string Keys::asks(std::int64_t number) const {
+  return root + "asks/" + session::hex16(static_cast<std::uint64_t>(number));
+}
+
+std::string encode(const LaterAsks& later) {
+  Fields fields;
+  fields.set("last_ms", later.last_ms);
+  fields.set("left_out", later.left_out);
+  fields.set("tick_ms", later.tick_ms);
+  fields.set("regular_ms", later.regular_ms);
+  return fields.encode();
+}
+
+LaterAsks decode_asks(std::string_view value) {
+  const Fields fields = Fields::decode(value).value_or(Fields());
+  const auto number = [&fields](std::string_view name) {
+    return std::max<std::int64_t>(0, fields.number(name).value_or(0));
+  };
+  return {.last_ms = number("last_ms"),
+          .left_out = number("left_out"),
+          .tick_ms = number("tick_ms"),
+          .regular_ms = number("regular_ms")};
+}
+
 std::string encode(const JobRun& run) {
   Fields fields = Fields::decode(run.info.encode()).value_or(Fields());
   fields.set("tick_ms", run.tick_ms);
@@ -107,6 +131,13 @@ JobList job_list(const GetResult& read, std::int64_t now_ms) {
     }
     const std::string_view rest = std::string_view(kv.key).substr(kAllJobs.size());
     std::string name = session::decode_part(rest.substr(0, rest.find('/')));
+    const std::string asks = Keys(name).asks(run->number);
+    const auto later = std::ranges::lower_bound(read.kvs, asks, {}, &KeyValue::key);
+    if (later != read.kvs.end() && later->key == asks) {
+      const LaterAsks asked = decode_asks(later->value);
+      run->left_out = asked.left_out;
+      run->left_out_ms = asked.tick_ms;
+    }
     // All runs of a job follow each other, by number.
     if (list.jobs.empty() || list.jobs.back().name != name) {
       list.jobs.push_back({.name = std::move(name)});

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "conclave/once/job.h"
+#include "conclave/once/tick.h"
 #include "conclave/store/types.h"
 
 namespace conclave::once {
@@ -14,6 +15,7 @@ namespace conclave::once {
 //
 //   lock/<…>       the queue of the Mutex under which it runs (leases)
 //   run/<number>   a run, of which the newest 20 are kept (no lease)
+//   asks/<number>  who asked after that run had begun, and what was left out (no lease)
 //
 // Nothing lies below "<name>/", so a lock of that name has nothing to do with it.
 inline constexpr std::string_view kAllJobs = "+once/";
@@ -27,6 +29,7 @@ struct Keys {
   std::string runs{};  // "…/run/"
 
   std::string run(std::int64_t number) const;
+  std::string asks(std::int64_t number) const;
 };
 
 std::string encode(const JobRun& run);
@@ -34,10 +37,16 @@ std::string encode(const JobRun& run);
 // decodes as `running`; check its lock to learn whether it has died.
 std::optional<JobRun> decode(const KeyValue& kv);
 
+std::string encode(const LaterAsks& later);
+// What cannot be read counts as 0.
+LaterAsks decode_asks(std::string_view value);
+
 // The newest run of a job, if it has had one, with its key.
 struct Newest {
   std::optional<JobRun> run{};
   KeyValue stored{};
+  LaterAsks later{};
+  std::int64_t later_revision = 0;  // of their key; 0: there is none
 };
 
 // Builds a JobList from all keys of one or more jobs, and skips runs with malformed values.

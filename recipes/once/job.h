@@ -28,6 +28,9 @@ struct JobRun {
   std::chrono::milliseconds duration{};  // while running: our wall clock minus its start time
   HolderInfo info{};                     // who runs it; since_ms: when it began
   Guard lock{};                          // guards the lock that the run holds
+  // The later ticks at which machines asked while this run lasted, and the time of the last one.
+  std::int64_t left_out = 0;
+  std::int64_t left_out_ms = 0;
 };
 
 // The state of a tick for a machine that asks whether to run the job.

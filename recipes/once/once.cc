@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/actions.h"
 #include "conclave/once/entries.h"
 #include "conclave/once/tick.h"
 #include "conclave/session/key_part.h"
@@ -21,7 +22,8 @@ using once::Newest;
 // The pause before the next attempt while the store is away, or while the holder of the lock has
 // not recorded the beginning of its run yet.
 constexpr auto kPause = std::chrono::milliseconds(50);
-// The timeout of one attempt to record how a run has ended.
+constexpr auto kPauseWhileFull = std::chrono::milliseconds(500);
+// The timeout of one attempt to record how a run has ended, or that a machine has asked.
 constexpr Duration kFinishTry = std::chrono::seconds(2);
 
 bool is_away(Errc code) {
@@ -34,11 +36,15 @@ bool is_worth_retrying(Errc code) {
          code == Errc::mismatch;
 }
 
-once::Ask ask_of(const OnceOptions& options) {
+once::Ask ask_of(const OnceOptions& options, const Newest& newest) {
   const auto at = options.asked_at.time_since_epoch();
-  return {.at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at).count(),
-          .every_ms = options.every.count(),
-          .attempts = options.attempts};
+  once::Ask ask{.at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at).count(),
+                .every_ms = options.every.count(),
+                .attempts = options.attempts};
+  if (newest.run) {
+    ask.last_asked_ms = once::last_asked_ms(*newest.run, newest.later, ask.at_ms, ask.every_ms);
+  }
+  return ask;
 }
 
 Result<Newest> read_newest(Store& store, const Keys& keys) {
@@ -51,7 +57,34 @@ Result<Newest> read_newest(Store& store, const Keys& keys) {
   KeyValue& stored = read->kvs.front();
   std::optional<JobRun> run = once::decode(stored);
   if (!run) return Error{Errc::refused, "cannot read the run in " + stored.key + ": delete it"};
-  return Newest{.run = std::move(run), .stored = std::move(stored)};
+  const Result<GetResult> asks = session::read(store, {.key = keys.asks(run->number)});
+  if (!asks) return asks.error();
+  Newest newest{.run = std::move(run), .stored = std::move(stored)};
+  if (!asks->kvs.empty()) {
+    newest.later = once::decode_asks(asks->kvs.front().value);
+    newest.later_revision = asks->kvs.front().mod_revision;
+  }
+  return newest;
+}
+
+// The answer to a machine that begins no run. Records that it has asked, if the store takes that:
+// the answer holds either way.
+TickAnswer not_here(Store& store, const Keys& keys, Newest newest, const once::Ask& ask,
+                    TickState state) {
+  TickAnswer answer{.state = state, .newest = std::move(newest.run)};
+  if (!answer.newest) return answer;
+  const once::LaterAsks later = once::with_ask(newest.later, *answer.newest, ask, state);
+  answer.newest->left_out = later.left_out;
+  answer.newest->left_out_ms = later.tick_ms;
+  if (later == newest.later) return answer;
+  const std::string key = keys.asks(answer.newest->number);
+  Txn txn;
+  txn.compares.push_back(modified_at(key, newest.later_revision));
+  txn.success.emplace_back(Put{.key = key, .value = once::encode(later)});
+  const Result<TxnResult> written = session::commit(store, std::move(txn), kFinishTry);
+  answer.first_to_notice =
+      later.left_out > newest.later.left_out && (!written || written->succeeded);
+  return answer;
 }
 
 // Finds out whether a run that has not ended still has its lock.
@@ -77,9 +110,11 @@ ActiveRun::ActiveRun(Store& store, Lock lock, JobRun run, KeyValue stored)
 Result<void> ActiveRun::finish(int status, std::chrono::milliseconds timeout) {
   const Executor& executor = store_->executor();
   const Instant deadline = executor.now() + timeout;
+  if (run_.state == JobRun::State::running) {
+    run_.duration = std::chrono::duration_cast<std::chrono::milliseconds>(executor.now() - began_);
+  }
   run_.state = status == 0 ? JobRun::State::succeeded : JobRun::State::failed;
   run_.status = status;
-  run_.duration = std::chrono::duration_cast<std::chrono::milliseconds>(executor.now() - began_);
   // The transaction omits the lock's guard, because the result is valid even if the lock was lost
   // meanwhile. The store may receive the transaction twice.
   Txn txn;
@@ -94,10 +129,12 @@ Result<void> ActiveRun::finish(int status, std::chrono::milliseconds timeout) {
       if (answer->succeeded) return {};
       return Error{Errc::not_found, "somebody has deleted the record of the run, " + stored_.key};
     }
-    if (!is_away(answer.error().code) || executor.now() + kPause >= deadline) {
+    const bool full = machine::is_store_full(answer.error());
+    const auto pause = full ? kPauseWhileFull : kPause;
+    if (!(full || is_away(answer.error().code)) || executor.now() + pause >= deadline) {
       return answer.error();
     }
-    std::this_thread::sleep_for(kPause);
+    std::this_thread::sleep_for(pause);
   }
 }
 
@@ -139,11 +176,12 @@ Result<TickAnswer> Once::ask(const AcquireOptions& wait, bool for_the_last_time)
   if (newest->run) {
     if (Result<void> looked = look_for_death(store, *newest->run); !looked) return looked.error();
   }
-  const TickState state = once::decide(newest->run, ask_of(options_)).state;
+  const once::Ask asked = ask_of(options_, *newest);
+  const TickState state = once::decide(newest->run, asked).state;
   const bool waits = options_.standby && !for_the_last_time;
   const bool runs_elsewhere = state == TickState::under_way || state == TickState::left_out;
   if (state != TickState::due && !(waits && runs_elsewhere)) {
-    return TickAnswer{.state = state, .newest = std::move(newest->run)};
+    return not_here(store, Keys(name_), *std::move(newest), asked, state);
   }
   Result<Lock> lock = waits ? mutex_.acquire(wait) : mutex_.try_acquire();
   if (lock) return begin_under(*std::move(lock), wait.stop);
@@ -155,10 +193,13 @@ Result<TickAnswer> Once::ask(const AcquireOptions& wait, bool for_the_last_time)
 }
 
 Result<TickAnswer> Once::begin_under(Lock lock, const std::stop_token& stop) {
-  for (;;) {
+  for (bool was_full = false;;) {
     Result<Newest> newest = read_newest(session_->store(), Keys(name_));
     Result<TickAnswer> answer =
         newest ? begin_after(*std::move(newest), lock) : Result<TickAnswer>(newest.error());
+    // The record may be the write that has filled the store, and be there all the same.
+    if (!answer && machine::is_store_full(answer.error()) && !std::exchange(was_full, true))
+      continue;
     if (answer || !is_worth_retrying(answer.error().code) || !lock.valid() ||
         stop.stop_requested()) {
       return answer;
@@ -179,9 +220,11 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
     if (last->state == JobRun::State::running) last->state = JobRun::State::died;
     number = last->number + 1;
   }
-  const once::Decision decision = once::decide(newest.run, ask_of(options_));
+  const Keys keys(name_);
+  const once::Ask asked = ask_of(options_, newest);
+  const once::Decision decision = once::decide(newest.run, asked);
   if (decision.state != TickState::due) {
-    return TickAnswer{.state = decision.state, .newest = std::move(newest.run)};
+    return not_here(store, keys, std::move(newest), asked, decision.state);
   }
   JobRun run{.number = number,
              .tick_ms = decision.tick_ms,
@@ -189,14 +232,18 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
              .attempt = decision.attempt,
              .info = HolderInfo::of_this_process(options_.label),
              .lock = lock.guard()};
-  const Keys keys(name_);
   KeyValue stored{.key = keys.run(number), .value = once::encode(run)};
   GuardedTxn txn = lock.txn();
   txn.when(absent(stored.key)).then(Put{.key = stored.key, .value = stored.value});
   // The previous run has lost its lock, but may still record its result concurrently.
   if (newest.run) txn.when(modified_at(newest.stored.key, newest.stored.mod_revision));
+  // Always, since a user may have deleted the runs, whose numbers then begin again.
+  const std::int64_t last_ms = std::max(asked.at_ms, run.attempt > 1 ? newest.later.last_ms : 0);
+  txn.then(Put{.key = keys.asks(number), .value = once::encode(once::LaterAsks{last_ms})});
   if (number > once::kKeptRuns) {
-    txn.then(Delete{.key = keys.run(0), .range_end = keys.run(number - once::kKeptRuns + 1)});
+    const std::int64_t oldest = number - once::kKeptRuns + 1;
+    txn.then(Delete{.key = keys.run(0), .range_end = keys.run(oldest)});
+    txn.then(Delete{.key = keys.asks(0), .range_end = keys.asks(oldest)});
   }
   const Result<TxnResult> begun = txn.commit();
   if (!begun) return begun.error();

@@ -49,7 +49,8 @@ class [[nodiscard]] ActiveRun {
   // the next machine retry. Waits up to `timeout` for the store. You may call it after losing the
   // lock: a recorded success prevents a takeover that has not happened yet. Errors: not_found:
   // somebody has deleted the record. unavailable, unknown_outcome: no response; another machine may
-  // consider the run dead and repeat it.
+  // consider the run dead and repeat it. resource_exhausted: the store stayed full. After these
+  // three the lock is kept, and you may call it again.
   Result<void> finish(int status, std::chrono::milliseconds timeout = std::chrono::seconds(5));
 
  private:
@@ -68,19 +69,22 @@ struct TickAnswer {
   TickState state = TickState::due;
   std::optional<ActiveRun> run{};  // if due: it has begun here
   std::optional<JobRun> newest{};  // if not due: the run that determined `state`
+  // If left out: no other machine is known to have recorded that, so this one should report it.
+  bool first_to_notice = false;
 };
 
 // Lets one of many machines run a job at each tick, while all of them ask at about the same time,
 // from the same crontab line perhaps.
 //
 // Promises: at each tick the job runs until one run has succeeded, and then no more; never two runs
-// at once. Clocks that differ by less than half of `every` do no harm. Whoever finds a run that has
+// at once. Whoever asks after a silence of clearly more than half of `every` begins the next tick.
+// Clocks that differ by less than half of `every` do no harm. Whoever finds a run that has
 // failed or died takes over, up to `attempts` runs a tick.
 //
 // Caveats. A job must tolerate being repeated: if its machine dies just as it finishes, nobody
 // learns the result. A dead run is retried only if a machine is on standby or asks again within
-// half of `every`. If a run takes longer than `every`, the ticks during it are skipped; a standby
-// machine runs the job afterwards for the tick at which it asked.
+// half of `every`. If a run takes longer than `every`, the ticks during it are left out, which
+// list() shows; a standby machine runs the job afterwards for the tick at which it asked.
 //
 // A job has nothing to do with a lock, an election or a semaphore of the same name. Threads: any.
 // Lifetime: the Session's Client must outlive the Once; the Session should.

@@ -1,5 +1,6 @@
 #include "conclave/once/once.h"
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <optional>
@@ -196,6 +197,76 @@ TEST(Once, ALostAnswerCostsNoRun) {
   EXPECT_TRUE(answer->run->finish(0));
   EXPECT_EQ(newest(store).state, State::succeeded);
   EXPECT_EQ(newest(store).number, 1);
+}
+
+// Whether the job runs for a machine that asks at each of these times.
+std::vector<bool> runs_at(std::chrono::milliseconds every,
+                          const std::vector<std::chrono::milliseconds>& times) {
+  test::LocalStore store;
+  Machine machine(store);
+  std::vector<bool> ran;
+  for (const std::chrono::milliseconds time : times) {
+    Result<TickAnswer> answer = machine.ask({.every = every, .asked_at = kNoon + time});
+    ran.push_back(answer.value().run && answer->run->finish(0));
+    EXPECT_EQ(machine.ask({.every = every, .asked_at = kNoon + time + 20s})->state,
+              TickState::done);
+  }
+  return ran;
+}
+
+TEST(Once, RunsAfterEveryGapOfMoreThanHalfAPeriod) {
+  using namespace std::chrono;
+  std::vector<milliseconds> monthly;
+  for (year_month month = 2027y / January; month < 2031y / January; month += months(1)) {
+    monthly.emplace_back(sys_days(month / 1).time_since_epoch());
+  }
+  EXPECT_EQ(runs_at(744h, monthly), std::vector<bool>(48, true));
+  for (const milliseconds gap : {32min, 40min, 59min}) {
+    std::vector<milliseconds> times;
+    for (int i = 0; i < 70; ++i) times.push_back(i * gap);
+    EXPECT_EQ(runs_at(1h, times), std::vector<bool>(70, true)) << gap.count();
+  }
+}
+
+TEST(Once, RunsOnceAPeriodForThoseWhoAskMoreOften) {
+  for (const int asks_an_hour : {2, 3, 12}) {
+    std::vector<std::chrono::milliseconds> times;
+    for (int i = 0; i < 20 * asks_an_hour; ++i) times.push_back(i * 60min / asks_an_hour + i * 5ms);
+    const auto runs = std::ranges::count(runs_at(1h, times), true);
+    EXPECT_TRUE(runs == 20 || runs == 21) << asks_an_hour << ": " << runs;
+  }
+}
+
+TEST(Once, EachPeriodThatIsLeftOutIsRecordedOnce) {
+  test::LocalStore store;
+  Machine first(store);
+  Result<TickAnswer> hung = first.ask(hourly());
+  for (int tick = 1; tick <= 3; ++tick) {
+    for (int machine = 0; machine < 3; ++machine) {
+      const TickAnswer answer = Machine(store).ask(hourly(tick * 1h + machine * 1min)).value();
+      EXPECT_EQ(answer.state, TickState::left_out);
+      EXPECT_EQ(answer.first_to_notice, machine == 0);
+    }
+  }
+  EXPECT_TRUE(hung->run->finish(0));
+  EXPECT_EQ(newest(store).left_out, 3);
+  EXPECT_EQ(newest(store).left_out_ms, newest(store).tick_ms + 3 * 3'600'000);
+}
+
+TEST(Once, AFullStoreRepeatsNoRun) {
+  test::LocalStore store;
+  Machine first(store);
+  Machine second(store);
+  Result<TickAnswer> run = first.ask(hourly());
+  store.set_full(true);
+  EXPECT_EQ(run->run->finish(0, 1ms).error().code, Errc::resource_exhausted);
+  EXPECT_EQ(second.ask(hourly(1min))->state, TickState::under_way);
+  std::jthread makes_room([&] {
+    std::this_thread::sleep_for(50ms);
+    store.set_full(false);
+  });
+  EXPECT_TRUE(run->run->finish(0, 60s));
+  EXPECT_EQ(second.ask(hourly(2min))->state, TickState::done);
 }
 
 }  // namespace
