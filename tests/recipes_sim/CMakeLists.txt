@@ -43,6 +43,7 @@ conclave_test(planted_bugs_test
   SOURCES planted_bugs_test.cc
           ${session}/claim.cc ${session}/claim_wait.cc ${session}/fence.cc ${session}/fields.cc
           ${session}/key_removal.cc ${session}/key_remover.cc ${session}/queue.cc
+          ${session}/queue_place.cc ${session}/store_calls.cc
           ${session}/session_core.cc ${session}/session_machine.cc ${session}/turn.cc
           ${session}/turn_key.cc ${session}/turn_machine.cc
   LINKS lock_simulation
@@ -81,6 +82,23 @@ conclave_test(shards_bugs_test
   TIMEOUT 300)
 target_compile_definitions(shards_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)
 
+# One program for both: with every switch off, these sources do what the shipped ones do.
+set(runner ${CMAKE_SOURCE_DIR}/runner)
+conclave_test(runner_sim_test
+  SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc
+          ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc
+          ${runner}/pin_machine.cc ${runner}/pinned_run.cc ${runner}/run_end.cc
+  LINKS recipe_process conclave_semaphore
+  LABELS sim core
+  TIMEOUT 300)
+target_compile_definitions(runner_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
+if(CONCLAVE_SANITIZE)
+  set_tests_properties(runner_sim_test PROPERTIES ENVIRONMENT "CONCLAVE_SIM_SEEDS=100")
+endif()
+
+add_test(NAME runner_sim_long COMMAND runner_sim_test)
+set_tests_properties(runner_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
 add_test(NAME recipes_sim_long COMMAND recipes_sim_test)
 set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 1200 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=50000")

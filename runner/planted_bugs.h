@@ -1,0 +1,29 @@
+#pragma once
+
+#include "conclave/base/planted_bugs.h"
+
+// Bugs that a test switches on to show that the simulation finds them; see session/planted_bugs.h.
+#ifdef CONCLAVE_PLANTED_BUGS
+
+namespace conclave::runner {
+
+struct PlantedBugs {
+  // The exit status of a command that an outage has ended counts as its own end.
+  bool free_after_outage = false;
+  // So does that of a command that was told to end by a signal.
+  bool free_after_signal = false;
+  // A pinned permit that the store has forgotten counts as taken away.
+  bool forgotten_is_taken = false;
+  // One that was taken away counts as forgotten, and is put back.
+  bool taken_is_forgotten = false;
+  // An overdue run that succeeds is removed before it is counted.
+  bool finish_uncounted = false;
+  // The checkpoint is copied to the store only when the command changes it.
+  bool checkpoint_copied_once = false;
+};
+
+inline thread_local PlantedBugs planted_bugs;
+
+}  // namespace conclave::runner
+
+#endif

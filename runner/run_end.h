@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/runner/guardian/message.h"
+
+namespace conclave::runner {
+
+// What follows from the way in which a run has ended. Pure; README.md has the table of cases.
+
+// The exit statuses that stand for what has happened to the command.
+inline constexpr int kGuardianKilledStatus = 1;
+inline constexpr int kLostStatus = 121;
+inline constexpr int kOvertimeStatus = 124;
+inline constexpr int kCannotExecuteStatus = 126;
+inline constexpr int kNotFoundStatus = 127;
+
+// How the runner's process ends after its command: with an exit status or, if not 0, by a signal.
+struct Outcome {
+  int status = 0;
+  int signal = 0;
+};
+
+struct Report {
+  Outcome outcome{};
+  std::string line{};  // for stderr; empty: the command has ended by itself
+};
+// `lost`: what was held ("the lock deploy") if it is known to be lost; otherwise empty.
+Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost);
+
+// How the wait between the command's success and the release has ended.
+enum class Settled : std::uint8_t {
+  yes,  // or there was no such wait
+  interrupted,
+  lost,
+  check_cannot_run,
+};
+
+struct RunEnding {
+  CommandEnd end{};  // its `signal` also stands for one that came for the runner at the same time
+  bool durable = false;
+  Settled settled = Settled::yes;
+};
+
+// What the store is to learn of a run.
+struct RunResult {
+  std::string failure{};  // why it has failed; empty: it has not
+  bool frees = true;      // the permit passes on
+
+  bool is_success() const { return frees && failure.empty(); }
+  // The run is neither over nor has it failed: the next process with its id goes on with it.
+  bool is_pause() const { return !frees && failure.empty(); }
+  friend bool operator==(const RunResult&, const RunResult&) = default;
+};
+
+// Whether the permit ran out before the command could begin. Such a run has no result.
+bool came_too_late(const CommandEnd& end);
+
+// A durable permit is freed only by the command's own end. Whatever else ends the run may leave the
+// machine in the middle of its work.
+RunResult result_of(const RunEnding& ending);
+
+}  // namespace conclave::runner
