@@ -11,7 +11,7 @@ conclave_room(cli
           verbs/holding.cc verbs/kv.cc verbs/leader.cc verbs/lease.cc verbs/lock.cc verbs/member.cc verbs/mirror.cc
           verbs/once.cc verbs/once_text.cc verbs/queue_pace.cc verbs/queue_text.cc verbs/repeated_command.cc
           verbs/semaphore.cc verbs/semaphore_operator.cc verbs/semaphore_text.cc verbs/semaphore_watch.cc
-          verbs/settling.cc verbs/snapshot.cc verbs/snapshot_file.cc verbs/snapshot_restore.cc
+          verbs/permit_wait.cc verbs/settling.cc verbs/snapshot.cc verbs/snapshot_file.cc verbs/snapshot_restore.cc
           verbs/discover.cc verbs/dns.cc verbs/gateway_templates.cc verbs/health_check.cc verbs/probe.cc verbs/recipe_rights.cc verbs/register.cc
           verbs/render.cc verbs/render_source.cc verbs/render_text.cc verbs/rendered_file.cc verbs/registry_text.cc verbs/registry_verbs.cc
           verbs/turn_queue.cc verbs/turn_verbs.cc verbs/turn_wait.cc verbs/verb_table.cc verbs/watch.cc verbs/watch_handler.cc

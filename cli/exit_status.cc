@@ -39,6 +39,7 @@ std::string exit_status_help(bool holding) {
       "  123  wrong usage\n";
   if (holding) {
     text +=
+        "  124  the command ran for longer than --max-runtime, and has been ended\n"
         "  126  the command cannot be executed\n"
         "  127  the command was not found\n"
         "  The command's own exit status or signal passes through; if that is one of 120 to 123,\n"

@@ -15,6 +15,7 @@ enum class ExitStatus : int {
   lost = 121,            // it was lost while it was held; the command has been ended
   unreachable = 122,     // no server answered, or it is unknown whether the request was carried out
   usage = 123,           // the command line is wrong
+  overtime = 124,        // the command was ended after --max-runtime
   cannot_execute = 126,  // the command exists but cannot be run
   not_found = 127,       // there is no such command
 };

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -10,44 +11,45 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/lock/mutex.h"
+#include "conclave/runner/pinned_permit.h"
+#include "conclave/runner/run_end.h"
 #include "conclave/semaphore/permit.h"
 
 namespace conclave::cli {
 
+// Tells `conclave checkpoint` where the checkpoint of a pinned permit is; empty for other permits.
+inline constexpr const char* kCheckpointFileVariable = "CONCLAVE_CHECKPOINT_FILE";
+
 // A permit of a semaphore that is held while a command runs.
+class CommandPermit {
+ public:
+  virtual ~CommandPermit() = default;
+
+  // A durable permit may be held although its session is lost.
+  virtual bool held() const = 0;
+  virtual std::int64_t slot() const = 0;
+  virtual Instant valid_until() const = 0;
+  virtual std::stop_token lost() const = 0;
+  // Conditions that hold as long as the command may continue.
+  virtual std::vector<Guard> guards() const = 0;
+  virtual std::filesystem::path checkpoint_file() const { return {}; }
+
+  // Call it if the command has not begun, or was ended because the permit or the session is lost.
+  // Does not change what an earlier process has stored. Errors: the reason for the loss.
+  virtual Result<void> give_up() = 0;
+  // Tells the store the result, which must not be a pause, and frees the permit if that says so.
+  virtual Result<void> finish(const runner::RunResult& result, const std::stop_token& stop) = 0;
+};
+
+// A permit whose command lives no longer than its session. `lock` is given for a durable one.
 //
 // The store gives a durable permit to every process that names its id, even while an earlier one
 // still uses it. So the command of a durable permit also runs under a lock, which the next process
 // gets only when the session of the earlier one has ended. The permit itself stays held until this
 // process or an operator releases it, even if this process dies.
-class CommandPermit {
- public:
-  // `lock` is given for a durable permit only.
-  CommandPermit(Permit permit, std::optional<Lock> lock);
-  CommandPermit(CommandPermit&&) noexcept = default;
-  CommandPermit& operator=(CommandPermit&&) = delete;
+std::unique_ptr<CommandPermit> permit_with_session(Permit permit, std::optional<Lock> lock);
 
-  bool durable() const { return lock_.has_value(); }
-  // A durable permit may be held although its session is lost.
-  bool held() const { return permit_.valid(); }
-  std::int64_t slot() const { return permit_.slot(); }
-  Instant valid_until() const { return lock_ ? lock_->valid_until() : permit_.valid_until(); }
-  std::stop_token lost() const;
-  // Conditions that hold as long as the command may continue.
-  std::vector<Guard> guards() const;
-
-  // Call it if the command has not begun, or was ended because the permit or the session is lost.
-  // Does not change what an earlier process has stored. Errors: the reason for the loss.
-  Result<void> give_up();
-  Result<void> fail(const std::string& reason) { return permit_.fail(reason); }
-  Result<void> release(std::chrono::seconds timeout) { return permit_.release(timeout); }
-
- private:
-  struct Loss;
-
-  Permit permit_;
-  std::optional<Lock> lock_;
-  std::shared_ptr<Loss> loss_;  // of permit or lock; null without a lock
-};
+// A permit whose command goes on whatever happens to the store.
+std::unique_ptr<CommandPermit> permit_with_pin(std::unique_ptr<runner::PinnedPermit> permit);
 
 }  // namespace conclave::cli

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <chrono>
-#include <cstdio>
 #include <functional>
 #include <optional>
 #include <string>
@@ -29,7 +28,7 @@ struct TurnVerb {
   std::function<int(Client&, const Turn&)> print{};
   // Releases the turn after the command has ended, unless it is lost. If empty, give_up() is
   // called. Returns how this process has to end.
-  std::function<Outcome(Turn&, const CommandRun&, Outcome, const Signals&)> after_command{};
+  std::function<Outcome(Turn&, const CommandEnd&, Outcome, const Signals&)> after_command{};
 };
 
 // Makes the Holding for a turn with a fence, including the variables for the command.
@@ -75,16 +74,16 @@ Outcome hold_turn(const Arguments& arguments, const TurnVerb<Turn>& verb, std::c
   const Holding holding = verb.holding(turn);
   Outcome outcome;
   if (command) {
-    const CommandRun run = run_while_held(*command, holding, ttl, signals);
-    outcome = outcome_of(run.end, holding, arguments.command.front());
-    const bool cut_off = run.end.cause == EndCause::lost || run.end.cause == EndCause::deadline;
+    const CommandEnd end = run_while_held(*command, holding, ttl, signals);
+    outcome = outcome_of(end, holding, arguments.command.front());
+    const bool cut_off = end.cause == EndCause::lost || end.cause == EndCause::deadline;
     // The guardian ends the command some time before the turn is lost.
     const bool held = !cut_off || !holding.lost.stop_requested();
-    if (verb.after_command && held) return verb.after_command(turn, run, outcome, signals);
+    if (verb.after_command && held) return verb.after_command(turn, end, outcome, signals);
     if (cut_off) {
       // Nothing can be released any more, but give_up() returns the reason for the loss.
       const auto given_up = holding.lost.stop_requested() ? verb.give_up(turn) : Result<void>();
-      if (!given_up) std::fprintf(stderr, "conclave: %s\n", given_up.error().message.c_str());
+      if (!given_up) remark(given_up.error().message);
       return outcome;
     }
   } else {
@@ -94,8 +93,7 @@ Outcome hold_turn(const Arguments& arguments, const TurnVerb<Turn>& verb, std::c
     }
   }
   if (const auto given_up = verb.give_up(turn); !given_up) {
-    std::fprintf(stderr, "conclave: %s ends with its lease only: %s\n", verb.what.c_str(),
-                 given_up.error().message.c_str());
+    remark(verb.what + " ends with its lease only: " + given_up.error().message);
   }
   return outcome;
 }
@@ -108,11 +106,11 @@ int run_turn(const Invocation& invocation, const TurnVerb<Turn>& verb) {
   const auto ttl = ttl_of(arguments);
   if (!ttl) return fail(ttl.error());
   if (const auto status = conflict_status_of(arguments); !status) return fail(status.error());
+  const auto guard = guard_options(arguments);
+  if (!guard) return fail(guard.error());
   std::optional<GuardedCommand> command;
   if (!arguments.command.empty()) {
-    auto prepared = GuardedCommand::prepare(arguments.command,
-                                            {.leave_running = arguments.is_set("leave-running")},
-                                            invocation.command_line);
+    auto prepared = GuardedCommand::prepare(arguments.command, *guard, invocation.command_line);
     if (!prepared) return fail(prepared.error());
     command.emplace(std::move(*prepared));
   }

@@ -1,20 +1,16 @@
 #include "conclave/cli/verbs/holding.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
-#include <cstring>
-#include <system_error>
 
 #include <poll.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/runner/guardian/deadline.h"
+#include "conclave/runner/guardian/notice.h"
 
 namespace conclave::cli {
 namespace {
@@ -22,6 +18,11 @@ namespace {
 // Longer than any use needs, but short enough not to overflow times in the store or on this
 // machine.
 constexpr std::chrono::hours kLongestTtl(8760);
+
+static_assert(static_cast<int>(ExitStatus::lost) == runner::kLostStatus &&
+              static_cast<int>(ExitStatus::overtime) == runner::kOvertimeStatus &&
+              static_cast<int>(ExitStatus::cannot_execute) == runner::kCannotExecuteStatus &&
+              static_cast<int>(ExitStatus::not_found) == runner::kNotFoundStatus);
 
 }  // namespace
 
@@ -73,7 +74,24 @@ bool can_start_command(const Holding& holding, Duration ttl, const std::stop_tok
   return false;
 }
 
-CommandRun run_while_held(GuardedCommand& command, const Holding& holding, Duration ttl,
+Result<GuardOptions> guard_options(const Arguments& arguments) {
+  GuardOptions options{.leave_running = arguments.is_set("leave-running")};
+  if (!arguments.has("max-runtime")) return options;
+  if (arguments.command.empty()) {
+    return Error{Errc::invalid_argument, "--max-runtime needs a COMMAND"};
+  }
+  const std::chrono::milliseconds most = arguments.duration("max-runtime");
+  if (most.count() <= 0)
+    return Error{Errc::invalid_argument, "--max-runtime must be longer than 0"};
+  options.max_runtime = std::min<std::chrono::milliseconds>(most, 100 * kLongestTtl);
+  return options;
+}
+
+void remark(const std::string& text) {
+  try_to_tell("conclave: " + text);
+}
+
+CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Duration ttl,
                           const Signals& signals) {
   const StopEvent lost(holding.lost);
   const auto look_every = std::clamp<std::chrono::milliseconds>(
@@ -84,7 +102,14 @@ CommandRun run_while_held(GuardedCommand& command, const Holding& holding, Durat
   bool told_lost = false;
   int asked_to_end = 0;
   for (;;) {
-    if (auto end = command.poll_end()) return {.end = *end, .signal = asked_to_end};
+    if (auto end = command.poll_end()) {
+      // A shutdown signals all processes at once, and the command may have been faster than we are.
+      while (const auto signal = signals.next()) {
+        if (asks_for_end(*signal)) asked_to_end = *signal;
+      }
+      if (asked_to_end != 0) end->signal = asked_to_end;
+      return *end;
+    }
     if (holding.lost.stop_requested()) {
       if (!told_lost) command.end_now();
       told_lost = true;
@@ -122,36 +147,15 @@ bool hold_until_signal(const Holding& holding, const Signals& signals) {
 }
 
 Outcome outcome_of(const CommandEnd& end, const Holding& holding, const std::string& command) {
-  switch (end.cause) {
-    case EndCause::lost:
-    case EndCause::deadline:
-      say((holding.lost.stop_requested() ? "lost " + holding.what
-                                         : std::string("no answer from the store in time")) +
-          "; " + command +
-          (!end.started       ? " was not started"
-           : end.out_of_reach ? " runs on as another user"
-                              : " has been ended"));
-      return {.status = static_cast<int>(ExitStatus::lost)};
-    case EndCause::abandoned:
-      say("the guardian process was killed; " + command + " has been ended");
-      return {.status = static_cast<int>(ExitStatus::failed)};
-    case EndCause::none:
-    case EndCause::leftovers:
-      break;
+  const runner::Report report =
+      runner::report_of(end, command, holding.lost.stop_requested() ? holding.what : "");
+  const int status = report.outcome.status;
+  if (!report.line.empty()) {
+    remark(report.line);
+  } else if (is_ambiguous(status)) {
+    remark("exit status " + std::to_string(status) + " is that of " + command + " itself");
   }
-  if (!end.started) {
-    say("cannot run " + command + ": " + std::generic_category().message(end.error_number));
-    return {.status = static_cast<int>(end.error_number == ENOENT ? ExitStatus::not_found
-                                                                  : ExitStatus::cannot_execute)};
-  }
-  if (WIFSIGNALED(end.wait_status)) {
-    return {.status = 128 + WTERMSIG(end.wait_status), .signal = WTERMSIG(end.wait_status)};
-  }
-  const int status = WEXITSTATUS(end.wait_status);
-  if (is_ambiguous(status)) {
-    say("exit status " + std::to_string(status) + " is that of " + command + " itself");
-  }
-  return {.status = status};
+  return report.outcome;
 }
 
 }  // namespace conclave::cli

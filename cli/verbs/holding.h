@@ -11,6 +11,7 @@
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/guardian/guarded_command.h"
+#include "conclave/runner/run_end.h"
 #include "conclave/session/session.h"
 
 namespace conclave::cli {
@@ -44,22 +45,20 @@ int wait_failed(const Arguments& arguments, const std::string& what, const Error
 // renewed or lost. Also returns true once `stop` is requested.
 bool can_start_command(const Holding& holding, Duration ttl, const std::stop_token& stop);
 
-struct CommandRun {
-  CommandEnd end{};
-  int signal = 0;  // the last one that asked for an end, and was passed on; 0: none
-};
+// --leave-running and --max-runtime. Errors: invalid_argument, naming the flag.
+Result<GuardOptions> guard_options(const Arguments& arguments);
+
+// Like say(), for a process that waits or holds: it drops the line if nobody reads stderr.
+void remark(const std::string& text);
+
 // Runs the command until it ends, and passes each renewal to its guardian. Ends the command if the
 // holding is lost.
-CommandRun run_while_held(GuardedCommand& command, const Holding& holding, Duration ttl,
+CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Duration ttl,
                           const Signals& signals);
 // Blocks until a signal asks for an end (true) or the holding is lost (false).
 bool hold_until_signal(const Holding& holding, const Signals& signals);
 
-// How this process ends after its command: with an exit status or, if not 0, by a signal.
-struct Outcome {
-  int status = 0;
-  int signal = 0;
-};
+using runner::Outcome;
 // Determines how this process ends after its command. If the exit status alone does not explain
 // that, prints the reason on stderr.
 Outcome outcome_of(const CommandEnd& end, const Holding& holding, const std::string& command);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,7 +16,9 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/turn_wait.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/guarded_command.h"
+#include "conclave/runner/guardian/notice.h"
 
 namespace conclave::cli {
 namespace {
@@ -88,7 +89,8 @@ Outcome run_if_due(const Arguments& arguments, const OnceOptions& options, std::
   };
   StopOnSignal waiting(signals);
   TurnWait wait(arguments, "the job " + name_text(name), ttl, waiting.token());
-  wait.end_by(BootClock::now() + std::min(options.every, kLongestWait));
+  const Instant period_end = BootClock::now() + std::min(options.every, kLongestWait);
+  wait.end_by(period_end);
   auto won = wait.win<TickAnswer>(client, ask);
   const auto signal = waiting.finish();
   if (signal) return {.signal = *signal};
@@ -99,20 +101,27 @@ Outcome run_if_due(const Arguments& arguments, const OnceOptions& options, std::
     return {.status = fail(with_needed_rights(arguments, error))};
   }
   if (!won->turn.run) {
-    if (tells) std::fprintf(stderr, "%s\n", not_here_text(name, won->turn).c_str());
+    // A period that is left out is worth a mail from one of the machines.
+    const bool news = won->turn.first_to_notice && !arguments.is_set("quiet");
+    if (tells || news) try_to_tell(not_here_text(name, won->turn));
     return {};
   }
   ActiveRun& run = *won->turn.run;
   const std::string early = early_text(name, run.record());
-  if (tells && !early.empty()) say(early);
+  if (tells && !early.empty()) remark(early);
   const Holding holding = holding_of(run, name);
-  const CommandRun ended = run_while_held(command, holding, ttl, signals);
-  const Outcome outcome = outcome_of(ended.end, holding, arguments.command.front());
+  const CommandEnd end = run_while_held(command, holding, ttl, signals);
+  const Outcome outcome = outcome_of(end, holding, arguments.command.front());
   // If the store cannot be reached, a signal ends this wait, too.
   const StopOnSignal recording(signals);
-  if (const auto recorded = run.finish(outcome.status, kRecordFor); !recorded) {
-    std::fprintf(stderr, "conclave: %s may be repeated: the store does not know how it ended: %s\n",
-                 name_text(name).c_str(), recorded.error().message.c_str());
+  Result<void> recorded = run.finish(outcome.status, kRecordFor);
+  // While the store is only full, the lock keeps others from repeating the run in this period.
+  while (!recorded && machine::is_store_full(recorded.error()) && BootClock::now() < period_end) {
+    recorded = run.finish(outcome.status, kRecordFor);
+  }
+  if (!recorded) {
+    remark(name_text(name) +
+           " may be repeated: the store does not know how it ended: " + recorded.error().message);
   }
   return outcome;
 }
@@ -126,9 +135,9 @@ int run_once(const Invocation& invocation) {
   if (!once) return fail(once.error());
   const auto ttl = ttl_of(arguments);
   if (!ttl) return fail(ttl.error());
-  auto command = GuardedCommand::prepare(arguments.command,
-                                         {.leave_running = arguments.is_set("leave-running")},
-                                         invocation.command_line);
+  const auto guard = guard_options(arguments);
+  if (!guard) return fail(guard.error());
+  auto command = GuardedCommand::prepare(arguments.command, *guard, invocation.command_line);
   if (!command) return fail(command.error());
   // This may ask for a password. Signals are blocked only afterwards, so that ^C ends the question.
   auto options = client_options(arguments);

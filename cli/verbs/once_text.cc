@@ -71,6 +71,7 @@ std::string run_json(const JobRun& run) {
   if (run.state != JobRun::State::died) {
     out += ",\"duration_ms\":" + std::to_string(run.duration.count());
   }
+  if (run.left_out > 0) out += ",\"left_out\":" + std::to_string(run.left_out);
   out += ",\"host\":" + json_quoted(run.info.host);
   out += ",\"pid\":" + std::to_string(run.info.pid);
   out += ",\"label\":" + json_quoted(run.info.label);
@@ -117,6 +118,13 @@ std::string jobs_text(const std::string& name, const JobList& list) {
         text.resize(std::max(width, text.size()), ' ');
         return text + "  ";
       };
+      if (run.left_out > 0) {
+        const std::string periods = run.left_out == 1
+                                        ? "this period"
+                                        : std::to_string(run.left_out) + " periods up to this one";
+        out += "  " + time_text(run.left_out_ms) + "  " + column("left out", 12) + column("-", 11) +
+               periods + ", behind the run below\n";
+      }
       const std::string length = run.state == JobRun::State::died ? "-" : length_text(run.duration);
       out += "  " + time_text(run.tick_ms) + "  " + column(end_text(run), 12) + column(length, 11) +
              machine_text(run) + "\n";

@@ -6,6 +6,12 @@
 
 namespace conclave::cli {
 
+inline constexpr Flag kMaxRuntimeFlag{
+    .name = "max-runtime",
+    .kind = FlagKind::duration,
+    .help =
+        "end COMMAND after this time (SIGTERM, 2 s later SIGKILL); the exit status is then 124"};
+
 inline constexpr Flag kOnceFlags[] = {
     {.name = "every",
      .kind = FlagKind::duration,
@@ -23,6 +29,7 @@ inline constexpr Flag kOnceFlags[] = {
     {.name = "timeout",
      .kind = FlagKind::duration,
      .help = "how long to wait for the store or, with --standby, for the others (as --every)"},
+    kMaxRuntimeFlag,
     {.name = "quiet",
      .letter = 'q',
      .help = "print nothing about waiting, nor why COMMAND does not run here"},
@@ -47,7 +54,9 @@ inline constexpr std::string_view kOnceDetails =
     "half of --every, or on one that waits with --standby. So COMMAND must bear being repeated; "
     "if\n"
     "it does not, set --attempts 1. Two runs never overlap: if one takes longer than --every, the\n"
-    "periods meanwhile are left out. What conclave lock promises of its COMMAND holds here too.\n"
+    "periods meanwhile are left out, which one machine says on stderr, and --list shows.\n"
+    "--max-runtime ends a run that hangs. What conclave lock promises of its COMMAND holds here\n"
+    "too.\n"
     "\n"
     "COMMAND finds in its environment:\n"
     "  CONCLAVE_FENCE     a number that grows with every run; hand it to what you write to\n"
@@ -57,8 +66,8 @@ inline constexpr std::string_view kOnceDetails =
     "  CONCLAVE_ATTEMPT   1 or, if this run repeats others, a higher number\n"
     "\n"
     "If COMMAND has run here, its exit status or signal passes through. 121: the store was out of\n"
-    "reach for too long, and COMMAND has been ended; 126: it cannot be executed; 127: it was not\n"
-    "found.";
+    "reach for too long, and COMMAND has been ended; 124: --max-runtime has passed; 126: it\n"
+    "cannot be executed; 127: it was not found.";
 
 inline constexpr Verb kOnceVerb{
     .name = "once",
@@ -69,7 +78,7 @@ inline constexpr Verb kOnceVerb{
     .summary = "run a command on one of many machines, once in each period",
     .details = kOnceDetails,
     .example =
-        "  conclave once report --every 1h -- ./report.sh\n"
+        "  conclave once report --every 1h --max-runtime 50m -- ./report.sh\n"
         "  conclave once backup --every 24h --standby --ttl 1m -- ./backup.sh\n"
         "  conclave once --list\n"
         "  conclave once --list report -w json",

@@ -69,6 +69,7 @@ std::string without_comma(const std::string& text) {
 std::string holder_notes(const PermitHolder& holder) {
   std::string text = ", id " + name_text(holder.id) + place_text(holder.zone, holder.weight);
   if (holder.durable) text += ", durable";
+  if (!holder.pin.machine.empty()) text += ", pinned";
   if (holder.overdue) text += ", overdue";
   return without_comma(text);
 }
@@ -109,6 +110,7 @@ std::string holder_json(const PermitHolder& holder) {
   JsonObject out;
   out.add("id", holder.id).add("slot", holder.slot).add("weight", holder.weight);
   out.add("zone", holder.zone).add_flag("durable", holder.durable);
+  if (!holder.pin.machine.empty()) out.add_flag("pinned", true);
   if (holder.deadline_ms != 0) out.add("deadline_ms", holder.deadline_ms);
   out.add_flag("overdue", holder.overdue).add(holder.info).add("age_ms", holder.age.count());
   return out.text();
@@ -158,8 +160,12 @@ std::string obstacle_text(const SemaphoreState& state, const PermitOptions& aske
 
 std::string waiting_text(const std::string& name, const PermitWait& wait,
                          const PermitOptions& asked) {
-  return "waiting for " + name_text(name) + ": " + obstacle_text(wait.state, asked) + "; " +
-         (wait.position <= 0 ? "joining the queue" : "you are " + ordinal(wait.position));
+  const std::string text =
+      "waiting for " + name_text(name) + ": " +
+      (wait.store_full ? "the store is full (NOSPACE)" : obstacle_text(wait.state, asked));
+  if (wait.position <= 0) return text + "; joining the queue";
+  return text + "; you are " + ordinal(wait.position) +
+         (wait.within_zone ? " in zone " + name_text(asked.zone) : "");
 }
 
 std::string semaphore_line(const std::string& name, const SemaphoreState& state,

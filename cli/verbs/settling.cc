@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdio>
 
 #include <poll.h>
 #include <sys/wait.h>
@@ -52,12 +51,12 @@ Result<Settling> Settling::prepare(const Invocation& invocation) {
 
 Settling::End Settling::wait(const Holding& holding, const Signals& signals, int asked_to_end) {
   if (!check_ && time_.count() == 0) return {};
-  const std::string interrupted = "interrupted before it had settled";
-  if (asked_to_end != 0) return {.signal = asked_to_end, .failure = interrupted};
+  using runner::Settled;
+  if (asked_to_end != 0) return {Settled::interrupted, asked_to_end};
   if (!quiet_) {
     const std::string when =
         check_ ? "once this succeeds: " + printable(check_text_) : "in " + go_duration(time_);
-    std::fprintf(stderr, "conclave: %s passes on %s\n", holding.what.c_str(), when.c_str());
+    remark(holding.what + " passes on " + when);
   }
   StopOnSignal on_signal(signals);
   std::stop_source over;
@@ -72,9 +71,9 @@ Settling::End Settling::wait(const Holding& holding, const Signals& signals, int
       pause_for(time_, over.get_token());
     }
   }
-  if (const auto signal = on_signal.finish()) return {.signal = *signal, .failure = interrupted};
-  if (holding.lost.stop_requested()) return {.lost = true, .failure = "lost before it had settled"};
-  if (!can_check) return {.failure = "the check whether it has settled cannot be run"};
+  if (const auto signal = on_signal.finish()) return {Settled::interrupted, *signal};
+  if (holding.lost.stop_requested()) return {Settled::lost};
+  if (!can_check) return {Settled::check_cannot_run};
   return {};
 }
 

@@ -24,9 +24,8 @@ class Settling {
   static Result<Settling> prepare(const Invocation& invocation);
 
   struct End {
-    bool lost = false;      // the permit was lost during the wait
-    int signal = 0;         // the one that ended the wait; 0: none
-    std::string failure{};  // empty: it has settled
+    runner::Settled how = runner::Settled::yes;
+    int signal = 0;  // the one that interrupted the wait
   };
   // Blocks. `asked_to_end`: a signal that came before, or 0; it ends the wait at once.
   End wait(const Holding& holding, const Signals& signals, int asked_to_end);

@@ -36,6 +36,7 @@ constexpr Flag kLockFlags[] = {
     kConflictFlag,
     kQuietFlag,
     {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
+    kMaxRuntimeFlag,
     kLeaveRunningFlag,
     kListFlag,
     kBreakFlag,
@@ -47,6 +48,7 @@ constexpr Flag kElectFlags[] = {
      .help = "how long to wait for the leadership; 0: not at all (without it: for ever)"},
     kConflictFlag,
     kQuietFlag,
+    kMaxRuntimeFlag,
     kLeaveRunningFlag,
     {.name = "leader", .help = "print the leader's value instead; exit status 1 if nobody leads"},
     {.name = "listen", .letter = 'l', .help = "print each new leader instead"},
@@ -76,6 +78,13 @@ constexpr Flag kSemaphoreFlags[] = {
      .kind = FlagKind::text,
      .help = "name of the run, the same on every attempt; allows checkpoints"},
     {.name = "durable", .help = "keep the permit for --id if conclave or its machine dies"},
+    {.name = "pinned",
+     .help = "with --durable: the permit is this machine's, and COMMAND outlasts any outage"},
+    {.name = "take-over",
+     .help = "take the permit of --id although it is pinned to another machine"},
+    {.name = "state-dir",
+     .kind = FlagKind::text,
+     .help = "where --pinned keeps permit and checkpoint; it must survive a reboot"},
     {.name = "resume",
      .help = "for use at boot: run only if --id still has a durable permit (else exit status 120)"},
     {.name = "deadline",
@@ -94,6 +103,7 @@ constexpr Flag kSemaphoreFlags[] = {
     kConflictFlag,
     kQuietFlag,
     {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
+    kMaxRuntimeFlag,
     kLeaveRunningFlag,
     {.name = "status", .help = "show limit, holders, waiters and unfinished runs instead"},
     {.name = "watch", .help = "as --status, and again whenever something changes"},
@@ -153,8 +163,16 @@ constexpr std::string_view kSemaphoreDetails =
     "A run has failed if COMMAND fails or its machine dies. With --id, the next run with that\n"
     "id continues it, and finds its checkpoint (see conclave checkpoint put --help). With\n"
     "--durable, nobody else gets the permit meanwhile, even while the machine reboots: start\n"
-    "the same command line again at boot, with --resume, or free the permit with --release. If\n"
-    "a signal to conclave ends COMMAND, a durable permit stays held.\n"
+    "the same command line again at boot, with --resume, or free the permit with --release. Only\n"
+    "COMMAND's own end frees a durable permit: it stays held after a signal, an outage or\n"
+    "--max-runtime, and if COMMAND cannot be started. Another machine with the same --id takes\n"
+    "it over.\n"
+    "\n"
+    "With --pinned, COMMAND, its checkpoints and --until go on however long the store is away,\n"
+    "also if it is wiped or restored; conclave waits for it to record the result. Another machine\n"
+    "gets the permit only with --take-over: make sure first that COMMAND runs there no more.\n"
+    "Without --state-dir, the permit is kept in /var/lib/conclave-pinned or, for other users than\n"
+    "root, in ~/.local/state/conclave-pinned.\n"
     "\n"
     "If --release takes the permit from a holder, its COMMAND is killed. A holder that cannot\n"
     "be reached goes on, while the next one may already run.\n"
@@ -169,7 +187,8 @@ constexpr std::string_view kCheckpointDetails =
     "COMMAND has come, in a form of its own choice, up to 1 MiB. If COMMAND fails or its\n"
     "machine dies, the next run with the same ID finds the checkpoint; once COMMAND succeeds,\n"
     "it is removed. If the permit is lost, nothing is read or written, and the exit status is\n"
-    "121. If the store does not answer, it is 122.\n"
+    "121. If the store does not answer, it is 122. With --pinned neither command needs the\n"
+    "store.\n"
     "\n"
     "Without VALUE, put reads standard input.";
 
@@ -211,7 +230,7 @@ constexpr VerbRow kTurnRows[] = {
       .details = kSemaphoreDetails,
       .example = "  conclave semaphore backups --limit 3 -- ./backup.sh\n"
                  "  conclave semaphore upgrades --limit 10% --fleet 60 --zone-limit 1 \\\n"
-                 "    --zone rack-7 --id $(hostname) --durable --deadline 1h \\\n"
+                 "    --zone rack-7 --id $(hostname) --durable --pinned --deadline 1h \\\n"
                  "    --until './healthy.sh' -- ./upgrade.sh\n"
                  "  conclave semaphore --status\n"
                  "  conclave semaphore upgrades --status --watch\n"

@@ -1,12 +1,14 @@
 #include "conclave/cli/verbs/turn_wait.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <memory>
 #include <thread>
 
+#include "conclave/cli/verbs/holding.h"
 #include "conclave/cli/verbs/queue_text.h"
+#include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
+#include "conclave/runner/guardian/notice.h"
 
 namespace conclave::cli {
 namespace {
@@ -21,6 +23,25 @@ bool is_away(Errc code) {
 }
 
 }  // namespace
+
+Result<void> WaitTerms::pause(Duration length) const {
+  if (only_if_free) return Error{Errc::would_block, "it would have to wait"};
+  for (const Instant end = BootClock::now() + length; BootClock::now() < end;) {
+    if (stop.stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
+    if (deadline && BootClock::now() >= *deadline) {
+      return Error{Errc::timed_out, "the wait timed out"};
+    }
+    std::this_thread::sleep_for(kPause);
+  }
+  return {};
+}
+
+SessionOptions session_options(std::chrono::seconds ttl, std::chrono::milliseconds open_timeout) {
+  return {.ttl = ttl,
+          .renew_interval = renew_interval_for(ttl),
+          .open_timeout = open_timeout,
+          .close_timeout = kCloseTimeout};
+}
 
 AcquireOptions queue_options(const std::string& name, const WaitTerms& terms) {
   AcquireOptions options;
@@ -52,30 +73,29 @@ bool TurnWait::over() const {
 Result<Session> TurnWait::open(Client& client) {
   bool told_away = false;
   for (;;) {
-    SessionOptions options{.ttl = ttl_,
-                           .renew_interval = renew_interval_for(ttl_),
-                           .open_timeout = command_timeout_,
-                           .close_timeout = kCloseTimeout};
+    SessionOptions options = session_options(ttl_, command_timeout_);
     if (deadline_ && !only_once()) {
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(*deadline_ - BootClock::now());
       options.open_timeout = std::clamp(left, std::chrono::milliseconds(1), options.open_timeout);
     }
     auto session = Session::open(client, options, stop_);
     if (session) {
-      if (told_away && !quiet_) say("the store is back; queueing for " + what_);
+      if (told_away && !quiet_) remark("the store is back; queueing for " + what_);
       return session;
     }
     const Error& error = session.error();
+    if (waits_for_room(error)) continue;
     if (!is_away(error.code)) return of_store(error);
     if (only_once() || over()) return Error{Errc::unavailable, error.message};
-    if (!told_away && !quiet_) say("the store is away (" + error.message + "); waiting for it");
-    told_away = true;
+    if (!told_away && !quiet_) remark("the store is away (" + error.message + "); waiting for it");
+    told_away = after_outage_ = true;
     std::this_thread::sleep_for(kPause);
   }
 }
 
 WaitTerms TurnWait::terms() const {
   WaitTerms terms{.only_if_free = only_once(), .stop = stop_, .deadline = deadline_};
+  terms.after_outage = after_outage_;
   if (quiet_) return terms;
   struct Said {
     std::string place;
@@ -86,7 +106,7 @@ WaitTerms TurnWait::terms() const {
     const Instant now = BootClock::now();
     if (place == said->place && now - said->at < std::chrono::minutes(1)) return;
     *said = {place, now};
-    std::fprintf(stderr, "%s\n", text.c_str());
+    try_to_tell(text);
   };
   return terms;
 }
@@ -95,10 +115,20 @@ Error TurnWait::lost_at_once() {
   return {Errc::session_lost, "no answer from the store in time"};
 }
 
+bool TurnWait::waits_for_room(const Error& error) {
+  if (!machine::is_store_full(error) || only_once() || over()) return false;
+  if (!std::exchange(told_full_, true) && !quiet_) {
+    remark("the store is full (" + error.message + "); waiting for room");
+  }
+  return terms().pause(std::chrono::seconds(1)).has_value();
+}
+
 bool TurnWait::starts_over(const Error& error) {
+  if (waits_for_room(error)) return true;
   if (error.code != Errc::session_lost || only_once() || over()) return false;
+  after_outage_ = true;
   if (!quiet_) {
-    say("lost the place in the queue for " + what_ + " (" + error.message + "); queueing again");
+    remark("lost the place in the queue for " + what_ + " (" + error.message + "); queueing again");
   }
   std::this_thread::sleep_for(kPause);
   return true;

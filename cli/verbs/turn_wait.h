@@ -30,7 +30,14 @@ struct WaitTerms {
   // Prints `text` to stderr if `place` differs from that of the last printed text, or that was a
   // minute ago. Empty with --quiet.
   std::function<void(const std::string& place, const std::string& text)> tell{};
+  bool after_outage = false;  // the store was away, or the place in the queue was lost
+
+  // Waits that long, or until the wait is over. Errors: cancelled; would_block or timed_out.
+  Result<void> pause(Duration length) const;
 };
+
+// The session of a process that runs a command.
+SessionOptions session_options(std::chrono::seconds ttl, std::chrono::milliseconds open_timeout);
 
 // The options for a wait in the queue of a lock or an election.
 AcquireOptions queue_options(const std::string& name, const WaitTerms& terms);
@@ -40,8 +47,8 @@ AcquireOptions queue_options(const std::string& name, const WaitTerms& terms);
 // Says on stderr what it waits for, unless --quiet is set.
 //
 // If the store does not answer when the wait ends, leaving the queue takes up to 1.5 s more. If the
-// store is unreachable when the wait begins, this waits for it, too; with --timeout 0 only for
-// --command-timeout.
+// store is unreachable or full when the wait begins, this waits for it, too; with --timeout 0 only
+// for --command-timeout, and not for room.
 class TurnWait {
  public:
   // `what`: "the lock deploy", for messages. --timeout counts from here.
@@ -80,6 +87,7 @@ class TurnWait {
   Result<Session> open(Client& client);
   WaitTerms terms() const;
   bool starts_over(const Error& error);
+  bool waits_for_room(const Error& error);
   static Error lost_at_once();
 
   std::string what_;
@@ -87,6 +95,8 @@ class TurnWait {
   std::chrono::milliseconds command_timeout_;
   std::stop_token stop_;
   bool quiet_;
+  bool after_outage_ = false;
+  bool told_full_ = false;
   Instant began_;
   std::optional<Instant> deadline_;
 };

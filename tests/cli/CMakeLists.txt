@@ -11,7 +11,7 @@ endfunction()
 
 conclave_command_test(command 120 SOURCES accounts_test.cc command_test.cc process_test.cc queue_test.cc
   LINKS conclave_base nlohmann_json::nlohmann_json)
-conclave_command_test(semaphore 180 SOURCES semaphore_test.cc LINKS conclave_base nlohmann_json::nlohmann_json)
+conclave_command_test(semaphore 180 SOURCES pinned_test.cc semaphore_test.cc LINKS conclave_base nlohmann_json::nlohmann_json)
 # The verbs for clusters, against three members.
 conclave_command_test(cluster 300 SOURCES cluster_test.cc LINKS conclave_client nlohmann_json::nlohmann_json)
 # Members that die and stores that are away.
