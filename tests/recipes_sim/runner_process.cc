@@ -69,6 +69,7 @@ void RunnerProcess::on_permit(const Result<void>& granted) {
     return exit();
   }
   if (host_.pinned) {
+    permit_.reset();
     return keep({.name = "s", .holder = {.id = host_.id, .pin = config_.demand.pin}});
   }
   if (const KeyValue* own = setting_.server.store().find(permit_->key())) {
