@@ -1,15 +1,14 @@
 #pragma once
 
-#include <csignal>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include <sys/types.h>
 
-#include "conclave/cli/guardian/terminal.h"
+#include "conclave/runner/guardian/terminal.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 struct CommandStart {
   pid_t pid = -1;
@@ -19,14 +18,14 @@ struct CommandStart {
 // How a command is run.
 struct CommandSetting {
   std::vector<std::pair<std::string, std::string>> environment;  // beside this process's own
-  sigset_t signals{};                                            // its mask
   // 0: a new group, which gets the terminal.
   pid_t process_group = 0;
 };
 
-// Forks and runs `command` (looked up in PATH). If this process is killed, the kernel kills the
-// command. Blocks until exec has succeeded or failed. Only for a process with one thread.
+// Forks and runs `command` (looked up in PATH), with no signal blocked. If this process is killed,
+// the kernel kills the command. Blocks until exec has succeeded or failed. Only for a process with
+// one thread.
 CommandStart start_command(const std::vector<std::string>& command, const CommandSetting& setting,
                            TerminalLoan& terminal);
 
-}  // namespace conclave::cli
+}  // namespace conclave

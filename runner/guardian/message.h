@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/cli/guardian/deadline.h"
+#include "conclave/runner/guardian/deadline.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 // A message from the keeper of the lock to its guardian: one packet of a SOCK_SEQPACKET pair.
 struct ToGuardian {
@@ -38,7 +38,11 @@ struct CommandEnd {
   EndCause cause = EndCause::none;
   // Some of its processes run on as another user, and may not be signalled.
   bool out_of_reach = false;
+  int signal = 0;  // the last one that asked for an end, and was passed on to it; 0: none
 };
+
+// SIGINT, SIGTERM, SIGHUP and SIGQUIT.
+bool asks_for_end(int signal);
 
 std::string encode(const ToGuardian& message);
 std::string encode(const CommandEnd& end);
@@ -46,4 +50,4 @@ std::string encode(const CommandEnd& end);
 std::optional<ToGuardian> decode_to_guardian(std::string_view bytes);
 std::optional<CommandEnd> decode_command_end(std::string_view bytes);
 
-}  // namespace conclave::cli
+}  // namespace conclave

@@ -1,6 +1,7 @@
-#include "conclave/cli/guardian/command_start.h"
+#include "conclave/runner/guardian/command_start.h"
 
 #include <cerrno>
+#include <csignal>
 #include <cstdlib>
 
 #include <fcntl.h>
@@ -8,9 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
-namespace conclave::cli {
+namespace conclave {
 namespace {
 
 [[noreturn]] void become(const std::vector<std::string>& command, const CommandSetting& setting,
@@ -26,7 +27,10 @@ namespace {
     arguments.push_back(const_cast<char*>(argument.c_str()));
   }
   arguments.push_back(nullptr);
-  ::pthread_sigmask(SIG_SETMASK, &setting.signals, nullptr);
+  // Few programs unblock what they inherit, and would never hear that they are to end.
+  sigset_t none;
+  sigemptyset(&none);
+  ::pthread_sigmask(SIG_SETMASK, &none, nullptr);
   ::execvp(arguments[0], arguments.data());
   const int error_number = errno;
   [[maybe_unused]] const ssize_t told = ::write(failure_fd, &error_number, sizeof(error_number));
@@ -62,4 +66,4 @@ CommandStart start_command(const std::vector<std::string>& command, const Comman
   return {.error_number = error_number};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

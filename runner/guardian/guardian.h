@@ -6,9 +6,10 @@
 
 #include <sys/types.h>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/base/clock.h"
+#include "conclave/runner/guardian/unique_fd.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 struct GuardOptions {
   // Processes that the command leaves behind run on; otherwise the guardian names and ends them.
@@ -16,6 +17,8 @@ struct GuardOptions {
   // The command runs many times, one after another, as a part of the keeper's own job: it stays in
   // that process group, reads from its terminal and is suspended with it.
   bool repeated = false;
+  // The command is ended this long after its start: SIGTERM and, 2 s later, SIGKILL. 0: never.
+  Duration max_runtime{};
 };
 
 // Runs the guardian, in a process of its own with one thread: waits for a `start` on the
@@ -30,4 +33,4 @@ struct GuardOptions {
 [[noreturn]] void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> command,
                                const GuardOptions& options, std::span<char> command_line);
 
-}  // namespace conclave::cli
+}  // namespace conclave
