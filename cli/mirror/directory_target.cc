@@ -127,8 +127,8 @@ Result<bool> DirectoryTarget::read_names() {
 Result<std::optional<MirrorPoint>> DirectoryTarget::begin(const std::stop_token&) {
   try {
     fs::create_directories(root_);
-    lock_ = UniqueFd(::open(root_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (::flock(lock_.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    lock_.reset(::opendir(root_.c_str()));
+    if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
       return Error{Errc::refused, "another mirror writes to " + root_.string()};
     }
     const auto state = contents(root_ / kState);

@@ -2,13 +2,15 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "conclave/cli/guardian/unique_fd.h"
+#include <dirent.h>
+
 #include "conclave/cli/mirror/target.h"
 
 namespace conclave::cli {
@@ -50,7 +52,8 @@ class DirectoryTarget final : public MirrorTarget {
   Result<void> write_owned() const;
 
   const std::filesystem::path root_;
-  UniqueFd lock_;  // on the directory, until this object is destroyed
+  // Holds the lock on the directory, until this object is destroyed.
+  std::unique_ptr<DIR, int (*)(DIR*)> lock_{nullptr, ::closedir};
   const MirrorOrigin origin_;
   const bool replaces_;
   std::set<std::string> names_;  // keys that have a file
