@@ -49,6 +49,8 @@ if(CONCLAVE_SERVER)
     kvcore/transport
     kvcore/server
     embedded
+    bridges/mirror
+    bridges/render
     cli
   )
 endif()

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "conclave/cli/mirror/patience.h"
-#include "conclave/cli/mirror/state.h"
-#include "conclave/cli/mirror/target.h"
+#include "conclave/mirror/state.h"
+#include "conclave/mirror/target.h"
 #include "conclave/client/client.h"
 
 namespace conclave::cli {

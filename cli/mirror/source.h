@@ -10,7 +10,7 @@
 #include <string>
 
 #include "conclave/base/result.h"
-#include "conclave/cli/mirror/target.h"
+#include "conclave/mirror/target.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/mirror.h"
 

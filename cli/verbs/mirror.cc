@@ -11,7 +11,7 @@
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/mirror/cluster_target.h"
-#include "conclave/cli/mirror/directory_target.h"
+#include "conclave/mirror/directory_target.h"
 #include "conclave/cli/mirror/patience.h"
 #include "conclave/cli/mirror/source.h"
 #include "conclave/cli/signals.h"

@@ -9,7 +9,7 @@
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/render_source.h"
-#include "conclave/cli/verbs/render_text.h"
+#include "conclave/render/render_text.h"
 #include "conclave/cli/verbs/rendered_file.h"
 #include "conclave/cli/verbs/verb_table.h"
 

@@ -9,7 +9,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/render_text.h"
+#include "conclave/render/render_text.h"
 #include "conclave/registry/directory.h"
 
 namespace conclave::cli {

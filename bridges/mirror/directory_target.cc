@@ -1,4 +1,4 @@
-#include "conclave/cli/mirror/directory_target.h"
+#include "conclave/mirror/directory_target.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "conclave/base/file.h"
-#include "conclave/cli/mirror/state.h"
+#include "conclave/mirror/state.h"
 
 namespace conclave::cli {
 namespace {

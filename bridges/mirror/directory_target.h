@@ -11,7 +11,7 @@
 
 #include <dirent.h>
 
-#include "conclave/cli/mirror/target.h"
+#include "conclave/mirror/target.h"
 
 namespace conclave::cli {
 

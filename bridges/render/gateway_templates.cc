@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/render_text.h"
+#include "conclave/render/render_text.h"
 
 namespace conclave::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "conclave/base/bytes.h"
-#include "conclave/cli/mirror/target.h"
+#include "conclave/mirror/target.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::cli {

@@ -1,4 +1,4 @@
-#include "conclave/cli/mirror/directory_target.h"
+#include "conclave/mirror/directory_target.h"
 
 #include <filesystem>
 #include <fstream>

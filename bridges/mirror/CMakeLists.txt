@@ -1,0 +1,3 @@
+conclave_room(mirror
+  SOURCES directory_target.cc
+  DEPENDS base session)
