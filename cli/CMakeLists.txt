@@ -7,7 +7,6 @@ conclave_room(cli
           format/member_text.cc format/printer.cc format/simple.cc format/table.cc format/text.cc
           guardian/command_start.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/process_tree.cc guardian/terminal.cc
-          mirror/cluster_target.cc mirror/source.cc
           verbs/accounts.cc verbs/alarm.cc verbs/checkpoint.cc verbs/cluster.cc verbs/command_permit.cc verbs/context.cc
           verbs/elect.cc verbs/hash_agreement.cc
           verbs/holding.cc verbs/kv.cc verbs/leader.cc verbs/lease.cc verbs/lock.cc verbs/member.cc verbs/mirror.cc

@@ -1,3 +1,3 @@
 conclave_room(mirror
-  SOURCES directory_target.cc
-  DEPENDS base session)
+  SOURCES cluster_target.cc copier.cc directory_target.cc file_names.cc keys.cc peer.cc reading.cc rules.cc state.cc
+  DEPENDS base store machine session)

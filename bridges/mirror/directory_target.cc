@@ -4,18 +4,17 @@
 #include <cerrno>
 #include <climits>
 #include <cstdio>
-#include <sstream>
+#include <set>
 #include <system_error>
 #include <vector>
 
-#include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/file.h"
-#include "conclave/mirror/state.h"
 
-namespace conclave::cli {
+namespace conclave::mirror {
 namespace {
 
 namespace fs = std::filesystem;
@@ -25,242 +24,301 @@ constexpr char kNames[] = "%names";
 constexpr char kNew[] = "%new";      // a file that is being written
 constexpr char kMoved[] = "%moved";  // a file that moves into a new directory, or out of one
 constexpr char kValue[] = "%value";
-constexpr char kEmpty[] = "%empty";
+constexpr char kLong[] = "%long";
 
-std::optional<std::string> contents(const fs::path& path) {
+fs::file_type type_of(const fs::path& path) {
+  return fs::symlink_status(path).type();
+}
+
+// nullopt: there is no such file.
+Result<std::optional<std::string>> contents(const fs::path& path) {
   Result<std::string> text = read_file(path);
-  if (!text) return std::nullopt;
-  return std::move(*text);
+  if (text) return std::optional(std::move(*text));
+  if (text.error().code == Errc::not_found) return std::optional<std::string>();
+  return text.error();
 }
 
-std::string encode(std::string_view part) {
-  if (part.empty()) return kEmpty;
-  const bool dots = part == "." || part == "..";
-  std::string out;
-  for (const char c : part) {
-    const auto byte = static_cast<unsigned char>(c);
-    char code[4];
-    std::snprintf(code, sizeof(code), "%%%02x", byte);
-    if (dots || c == '%' || byte < 0x20 || byte == 0x7f) {
-      out += code;
-    } else {
-      out += c;
-    }
+Result<void> append_synced(const fs::path& path, const std::string& text) {
+  const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "ae"), std::fclose);
+  if (file && std::fwrite(text.data(), 1, text.size(), file.get()) == text.size() &&
+      std::fflush(file.get()) == 0 && ::fdatasync(::fileno(file.get())) == 0) {
+    return {};
   }
-  return out;
+  return Error{Errc::io,
+               "cannot write " + path.string() + ": " + std::generic_category().message(errno)};
 }
 
-std::string decode(const std::string& part) {
-  if (part == kEmpty) return "";
-  std::string out;
-  for (std::size_t i = 0; i < part.size(); ++i) {
-    if (part[i] == '%' && i + 2 < part.size()) {
-      out += static_cast<char>(std::strtol(part.substr(i + 1, 2).c_str(), nullptr, 16));
-      i += 2;
-    } else {
-      out += part[i];
-    }
+template <class Work>
+auto catching(const fs::path& root, const Work& work) -> decltype(work()) {
+  try {
+    return work();
+  } catch (const fs::filesystem_error& error) {
+    const fs::path& path = error.path1().empty() ? root : error.path1();
+    return Error{Errc::io, "cannot use " + path.string() + ": " + error.code().message()};
   }
-  return out;
 }
 
 }  // namespace
 
-bool DirectoryTarget::is_folder(const std::string& name) const {
-  const auto below = names_.lower_bound(name + "/");
-  return below != names_.end() && below->starts_with(name + "/");
-}
-
-fs::path DirectoryTarget::folder_of(std::string_view name) const {
-  fs::path path = root_;
-  for (std::size_t begin = 0; begin <= name.size();) {
-    const std::size_t end = std::min(name.find('/', begin), name.size());
-    path /= encode(name.substr(begin, end - begin));
-    begin = end + 1;
-  }
-  return path;
+fs::path DirectoryTarget::place_of(const std::string& name) const {
+  fs::path path = root_ / path_of(name);
+  // The key may later need a directory with its own value in it.
+  const bool fits = path.native().size() + sizeof(kValue) + 1 < PATH_MAX &&
+                    std::all_of(path.begin(), path.end(), [this](const fs::path& part) {
+                      return name_bytes_max_ < 0 || std::ssize(part.native()) <= name_bytes_max_;
+                    });
+  return fits ? path : root_ / kLong / hex(digest_of(name));
 }
 
 fs::path DirectoryTarget::file_of(const std::string& name) const {
-  return is_folder(name) ? folder_of(name) / kValue : folder_of(name);
+  const fs::path place = place_of(name);
+  return type_of(place) == fs::file_type::directory ? place / kValue : place;
 }
 
-Result<bool> DirectoryTarget::read_names() {
-  std::istringstream lines(contents(root_ / kNames).value_or(""));
-  for (std::string line; std::getline(lines, line);) owned_.insert(decode(line));
-  bool complete = true;
-  std::vector<fs::path> unfinished;
+Result<MirrorState> DirectoryTarget::open(const MirrorOrigin& origin) {
+  return catching(root_, [&] { return take_over(origin); });
+}
+
+Result<MirrorState> DirectoryTarget::take_over(const MirrorOrigin& origin) {
+  fs::create_directories(root_);
+  // The directory may be a new one by now.
+  lock_.reset();
+  lock_.reset(::opendir(root_.c_str()));
+  if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return Error{Errc::refused, "another mirror writes to " + root_.string()};
+  }
+  name_bytes_max_ = ::pathconf(root_.c_str(), _PC_NAME_MAX);
+  const auto text = contents(root_ / kState);
+  if (!text) return text.error();
+  const auto is_foreign = [](const fs::path& path) { return path.filename() != kNew; };
+  if (!*text && !was_open_ && std::any_of(fs::directory_iterator(root_), {}, is_foreign)) {
+    return Error{Errc::refused, root_.string() +
+                                    " has files that no mirror has written; give it an empty "
+                                    "directory, or a new one"};
+  }
+  MirrorState state = MirrorState::decode(text->value_or(stored_));
+  if (const auto other = state.other_than(origin)) {
+    if (!replaces_) {
+      return Error{Errc::refused,
+                   root_.string() + " has " + *other + "; give it another directory, or --replace"};
+    }
+    state = {};
+  }
+  state.origin = origin;
+  const auto names = contents(root_ / kNames);
+  if (!names) return names.error();
+  // If the list is gone, this process still knows what it has written.
+  if (*names) records_ = decode_records(names->value_or(""));
+  Result<void> good = clear_up();
+  stored_ = state.encode();
+  if (good && *text != stored_) good = store(kState, stored_);
+  if (good) good = store_records(true);
+  if (!good) return good.error();
+  was_open_ = true;
+  return state;
+}
+
+// Removes what a mirror leaves if it ends in the middle of a change.
+Result<void> DirectoryTarget::clear_up() {
+  std::set<std::string> own;
+  for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
+  std::erase_if(records_, [&](const auto& record) {
+    const fs::path file = file_of(record.first);
+    own.insert(file);
+    return type_of(file) == fs::file_type::not_found;
+  });
   std::vector<fs::path> folders;
   for (const auto& entry : fs::recursive_directory_iterator(root_)) {
-    if (entry.is_directory() && !entry.is_symlink()) folders.push_back(entry.path());
-    if (entry.is_directory()) continue;
-    const fs::path path = entry.path().lexically_relative(root_);
-    if (path == kState || path == kNames) continue;
-    if (path == kNew || path == kMoved) {
-      unfinished.push_back(entry.path());
-      continue;
-    }
-    std::string name;
-    const char* separator = "";
-    for (const fs::path& part : path) {
-      if (part == kValue) break;
-      name += separator + decode(part.string());
-      separator = "/";
-    }
-    if (!owned_.contains(name)) {
+    if (entry.is_directory() && !entry.is_symlink()) {
+      folders.push_back(entry.path());
+    } else if (!was_open_ && !own.contains(entry.path())) {
       return Error{
           Errc::refused,
           entry.path().string() + " was not written by a mirror; move it out of " + root_.string()};
     }
-    complete = names_.insert(name).second && complete;
   }
-  for (const fs::path& path : unfinished) fs::remove(path);
-  // Removes empty directories, which could be in the way of a file. Nested ones come later in the
-  // list, so it is read backwards.
-  for (auto folder = folders.rbegin(); folder != folders.rend(); ++folder) {
+  for (const char* file : {kNew, kMoved}) fs::remove(root_ / file);
+  // Empty directories could be in the way of a file. Nested ones come later in the list.
+  for (auto folder = folders.rbegin(); folder != folders.rend() && !was_open_; ++folder) {
     std::error_code not_empty;
     fs::remove(*folder, not_empty);
   }
-  return complete && unfinished.empty();
+  return {};
 }
 
-Result<std::optional<MirrorPoint>> DirectoryTarget::begin(const std::stop_token&) {
-  try {
-    fs::create_directories(root_);
-    lock_.reset(::opendir(root_.c_str()));
-    if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-      return Error{Errc::refused, "another mirror writes to " + root_.string()};
-    }
-    const auto state = contents(root_ / kState);
-    if (!state && !fs::is_empty(root_)) {
-      return Error{Errc::refused, root_.string() +
-                                      " has files that no mirror has written; give it an empty "
-                                      "directory, or a new one"};
-    }
-    const MirrorState present = MirrorState::decode(state.value_or(""));
-    const auto other = present.other_than(origin_);
-    if (other && !replaces_) {
-      return Error{Errc::refused,
-                   root_.string() + " has " + *other + "; give it another directory, or --replace"};
-    }
-    const Result<bool> complete = read_names();
-    if (!complete) return complete.error();
-    if (!*complete || other || present.revision == 0) return std::optional<MirrorPoint>();
-    return std::optional(
-        MirrorPoint{present.origin.cluster_id, present.revision, std::ssize(names_)});
-  } catch (const fs::filesystem_error& error) {
-    return Error{Errc::io, "cannot use " + root_.string() + ": " + error.code().message()};
+// False if a link, or a file of others, lies where the key needs a folder.
+bool DirectoryTarget::is_way_clear(const std::string& name) const {
+  if (place_of(name).parent_path() == root_ / kLong) return true;
+  for (std::size_t slash = name.find('/'); slash != std::string::npos;
+       slash = name.find('/', slash + 1)) {
+    const std::string above = name.substr(0, slash);
+    const fs::file_type type = type_of(root_ / path_of(above));
+    if (type == fs::file_type::directory) continue;
+    return type == fs::file_type::not_found ||
+           (type == fs::file_type::regular && records_.contains(above));
   }
+  return true;
 }
 
-Result<void> DirectoryTarget::take(const MirrorStep& step, const std::stop_token& stop) {
-  try {
-    if (step.is_whole) {
-      // Until this step is complete, the directory matches no revision of the source.
-      if (Result<void> marked = write_state(step.cluster_id, 0); !marked) return marked;
-      left_out_.clear();
-      const std::set<std::string> present = names_;
-      for (const std::string& name : present) {
-        if (!step.changes.contains(name)) erase(name);
-      }
-    }
-    if (Result<void> claimed = claim_names(step); !claimed) return claimed;
-    for (const auto& [name, value] : step.changes) {
-      if (stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
-      if (!value) {
-        erase(name);
-        left_out_.erase(name);
-      } else if (!has_room_for(name)) {
-        left_out_.insert(name);
-      } else if (!step.is_whole || !names_.contains(name) || contents(file_of(name)) != value) {
-        if (Result<void> written = write(name, *value); !written) return written;
-      }
-    }
-    if (owned_.size() != names_.size()) {
-      owned_ = names_;
-      if (Result<void> written = write_owned(); !written) return written;
-    }
-  } catch (const fs::filesystem_error& error) {
-    return Error{Errc::io,
-                 "cannot write " + error.path1().string() + ": " + error.code().message()};
+Result<std::optional<Held>> DirectoryTarget::look_at(const std::string& name) const {
+  const std::optional<Held> stranger = Held{.author = Author::stranger};
+  if (!is_way_clear(name)) return stranger;
+  const fs::path file = file_of(name);
+  const fs::file_type type = type_of(file);
+  if (type == fs::file_type::not_found) return std::optional<Held>();
+  const auto record = records_.find(name);
+  if (type != fs::file_type::regular || record == records_.end()) return stranger;
+  const Result<std::string> text = read_file(file);
+  if (!text) return Error{Errc::io, text.error().message};
+  Held held{.digest = digest_of(*text), .author = Author::probably_mirror};
+  if (record->second.last) {
+    const bool is_own = record->second.last == held.digest || record->second.former == held.digest;
+    held.author = is_own ? Author::mirror : Author::other;
   }
-  return write_state(step.cluster_id, step.revision);
+  return std::optional(held);
 }
 
-// Names are recorded before their files exist, so that a crash leaves no file that looks foreign.
-Result<void> DirectoryTarget::claim_names(const MirrorStep& step) {
-  const std::size_t before = owned_.size();
-  for (const auto& [name, value] : step.changes) {
-    if (value) owned_.insert(name);
+Result<Holdings> DirectoryTarget::list(const Progress& progress) {
+  return catching(root_, [&]() -> Result<Holdings> {
+    files_ = count_files();
+    Holdings copy;
+    for (const auto& [name, record] : records_) {
+      if (process_.is_stopped()) return interrupted();
+      const auto found = look_at(name);
+      if (!found) return found.error();
+      if (const std::optional<Held>& held = *found) copy.emplace(name, *held);
+      progress(std::ssize(copy), std::ssize(records_));
+    }
+    return copy;
+  });
+}
+
+std::int64_t DirectoryTarget::count_files() const {
+  return std::count_if(fs::recursive_directory_iterator(root_), {}, [](const auto& entry) {
+    return !entry.is_directory() && !entry.path().native().ends_with(kNames);
+  });
+}
+
+Result<void> DirectoryTarget::check(bool counts) {
+  const auto text = contents(root_ / kState);
+  if (!text) return text.error();
+  if (*text != stored_) return Error{Errc::mismatch, root_.string() + " has lost the copy"};
+  return catching(root_, [&]() -> Result<void> {
+    if (!counts || count_files() == files_) return {};
+    return Error{Errc::mismatch, "others have added or removed files in " + root_.string()};
+  });
+}
+
+void DirectoryTarget::settle(const std::string& name, const Held& held) {
+  record(name, held.author == Author::mirror ? held.digest : 0);
+}
+
+Result<Written> DirectoryTarget::write(std::span<const Change> changes, const MirrorState& state) {
+  if (Result<void> there = check(false); !there) return there.error();
+  return catching(root_, [&] { return change_files(changes, state); });
+}
+
+Result<Written> DirectoryTarget::change_files(std::span<const Change> changes,
+                                              const MirrorState& state) {
+  Written written;
+  for (const Change& change : changes) {
+    const auto found = look_at(change.name);
+    if (!found) return found.error();
+    const std::optional<Held>& held = *found;
+    const bool is_expected = held && change.expected ? held->digest == change.expected->digest
+                                                     : !held && !change.expected;
+    if (!is_expected) written.found[change.name] = held;
   }
-  return owned_.size() == before ? Result<void>() : write_owned();
-}
-
-Result<void> DirectoryTarget::write_owned() const {
-  if (owned_.empty()) {
-    fs::remove(root_ / kNames);
-    return {};
+  if (!written.found.empty()) {
+    written.outcome = Written::Outcome::unexpected;
+    return written;
   }
-  std::string lines;
-  for (const std::string& name : owned_) lines += encode(name) + '\n';
-  if (Result<void> good = write_synced(root_ / kNew, lines); !good) return good;
-  return rename_over(root_ / kNew, root_ / kNames);
+  // Values are recorded before their files exist, so that a crash leaves none that looks foreign.
+  for (const Change& change : changes) {
+    if (!change.value) continue;
+    record(change.name, digest_of(*change.value));
+  }
+  Result<void> good = store_records(false);
+  for (auto change = changes.begin(); good && change != changes.end(); ++change) {
+    if (process_.is_stopped()) return interrupted();
+    if (change->value) {
+      good = write_file(change->name, *change->value);
+    } else {
+      erase_file(change->name);
+    }
+    files_ += (change->value ? 1 : 0) - (change->expected ? 1 : 0);
+  }
+  if (good) good = store_records(records_.empty() || appended_ > 2 * records_.size() + 1000);
+  if (good) good = store(kState, state.encode());
+  if (!good) return good.error();
+  stored_ = state.encode();
+  return written;
 }
 
-bool DirectoryTarget::has_room_for(const std::string& name) const {
-  const long part_max = ::pathconf(root_.c_str(), _PC_NAME_MAX);
-  const fs::path path = folder_of(name);
-  // The key may later need a directory with its own value in it.
-  const bool whole_fits = path.string().size() + sizeof(kValue) + 1 < PATH_MAX;
-  return whole_fits && std::all_of(path.begin(), path.end(), [part_max](const fs::path& part) {
-           return part_max < 0 || std::ssize(part.native()) <= part_max;
-         });
+void DirectoryTarget::record(const std::string& name, std::optional<Digest> value) {
+  if (value) {
+    FileRecord& record = records_[name];
+    record.former = std::exchange(record.last, value);
+  } else {
+    records_.erase(name);
+  }
+  unstored_ += record_lines(name, value);
+  ++appended_;
 }
 
-Result<void> DirectoryTarget::write_state(std::uint64_t cluster_id, std::int64_t revision) const {
-  const MirrorState state{.origin = {cluster_id, origin_.prefix}, .revision = revision};
-  if (Result<void> good = write_synced(root_ / kNew, state.encode()); !good) return good;
-  return rename_over(root_ / kNew, root_ / kState);
+Result<void> DirectoryTarget::store_records(bool anew) {
+  const std::string lines = std::exchange(unstored_, {});
+  if (!anew) return lines.empty() ? Result<void>() : append_synced(root_ / kNames, lines);
+  appended_ = 0;
+  if (!records_.empty()) return store(kNames, encode_records(records_));
+  fs::remove(root_ / kNames);
+  return {};
 }
 
-Result<void> DirectoryTarget::write(const std::string& name, const std::string& value) {
-  if (!names_.contains(name)) make_room(name);
+Result<void> DirectoryTarget::store(const char* file, const std::string& text) const {
+  if (Result<void> good = write_successor(root_ / kNew, root_ / file, text); !good) return good;
+  return rename_over(root_ / kNew, root_ / file);
+}
+
+Result<void> DirectoryTarget::write_file(const std::string& name, const std::string& value) {
+  const fs::path place = place_of(name);
+  fs::path folder = root_;
+  for (const fs::path& part : place.lexically_relative(root_).parent_path()) {
+    folder /= part;
+    // The file of another key moves into the new directory.
+    const bool in_the_way = type_of(folder) == fs::file_type::regular;
+    if (in_the_way) fs::rename(folder, root_ / kMoved);
+    fs::create_directory(folder);
+    if (in_the_way) fs::rename(root_ / kMoved, folder / kValue);
+  }
+  if (place.parent_path() == root_ / kLong && !fs::exists(place)) {
+    process_.inform("a key whose name is too long for a file is in " + place.string());
+  }
+  ::rmdir(place.c_str());  // only an empty one
   const fs::path file = file_of(name);
   if (Result<void> good = write_successor(root_ / kNew, file, value); !good) return good;
   return rename_over(root_ / kNew, file);
 }
 
-// Makes the directories for a new key. If the file of another key is in the way, moves it into the
-// new directory.
-void DirectoryTarget::make_room(const std::string& name) {
-  for (std::size_t slash = name.find('/'); slash != std::string::npos;
-       slash = name.find('/', slash + 1)) {
-    const std::string above = name.substr(0, slash);
-    const fs::path folder = folder_of(above);
-    const bool in_the_way = names_.contains(above) && !is_folder(above);
-    if (in_the_way) fs::rename(folder, root_ / kMoved);
-    fs::create_directories(folder);
-    if (in_the_way) fs::rename(root_ / kMoved, folder / kValue);
-  }
-  names_.insert(name);
-}
-
-void DirectoryTarget::erase(const std::string& name) {
-  if (!names_.contains(name)) return;
-  fs::remove(file_of(name));
-  names_.erase(name);
-  // Removes directories that are empty now.
-  for (std::size_t slash = name.rfind('/'); slash != std::string::npos;
-       slash = slash == 0 ? std::string::npos : name.rfind('/', slash - 1)) {
-    const std::string above = name.substr(0, slash);
-    if (is_folder(above)) return;
-    const fs::path folder = folder_of(above);
-    const bool has_value = names_.contains(above);
-    if (has_value) fs::rename(folder / kValue, root_ / kMoved);
+void DirectoryTarget::erase_file(const std::string& name) {
+  const fs::path file = file_of(name);
+  fs::remove(file);
+  record(name, std::nullopt);
+  // Removes directories that are empty now, or have only their own value.
+  for (fs::path above = file.lexically_relative(root_).parent_path(); !above.empty();
+       above = above.parent_path()) {
+    const fs::path folder = root_ / above;
+    if (::rmdir(folder.c_str()) == 0) continue;
+    const auto is_value = [](const fs::path& path) { return path.filename() == kValue; };
+    if (!fs::exists(folder / kValue) ||
+        !std::all_of(fs::directory_iterator(folder), {}, is_value)) {
+      return;
+    }
+    fs::rename(folder / kValue, root_ / kMoved);
     fs::remove(folder);
-    if (has_value) fs::rename(root_ / kMoved, folder);
-    if (has_value) return;
+    fs::rename(root_ / kMoved, folder);
+    return;
   }
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::mirror

@@ -4,60 +4,69 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
-#include <set>
+#include <span>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include <dirent.h>
 
+#include "conclave/mirror/file_names.h"
 #include "conclave/mirror/target.h"
 
-namespace conclave::cli {
+namespace conclave::mirror {
 
 // Copies each key to a file, with a directory for each "/" in the key: app/limits becomes the file
-// limits in the directory app. Files are replaced atomically.
+// limits in the directory app (file_names.h). Files are replaced atomically.
 //
-// Some keys cannot be names of files: "%" and control characters are written as %25 and so on, an
-// empty part of a key as %empty, and the parts "." and ".." as %2e and %2e%2e. If there are both
-// "a" and "a/b", the value of "a" is in a/%value. The file %state contains the revision that the
-// copy has, and %names the keys whose files the mirror has written: it deletes no others.
+// If there are both "a" and "a/b", the value of "a" is in a/%value. A key that is too long for the
+// file system is in %long/, under the digest of its name. The file %state has the MirrorState, and
+// %names the files that the mirror has written, with the digests of their values.
 class DirectoryTarget final : public MirrorTarget {
  public:
-  // `replaces`: also replace the copy of another origin.
-  explicit DirectoryTarget(std::filesystem::path root, MirrorOrigin origin = {},
-                           bool replaces = false)
-      : root_(std::move(root)), origin_(std::move(origin)), replaces_(replaces) {}
+  // `replaces`: also replace the copy of another origin. `process` must outlive the target.
+  DirectoryTarget(Process& process, std::filesystem::path root, bool replaces = false)
+      : process_(process), root_(std::move(root)), replaces_(replaces) {}
 
-  // Further errors: io; refused also if there are files that no mirror has made, or if another
-  // mirror is writing there.
-  Result<std::optional<MirrorPoint>> begin(const std::stop_token& stop) override;
-  Result<void> take(const MirrorStep& step, const std::stop_token& stop) override;
+  // The first call also refuses files that no mirror has made, and a directory to which another
+  // mirror is writing.
+  Result<MirrorState> open(const MirrorOrigin& origin) override;
+  Result<Holdings> list(const Progress& progress) override;
+  Result<Written> write(std::span<const Change> changes, const MirrorState& state) override;
+  Result<void> check(bool counts) override;
+
+  std::size_t changes_max() const override { return 1000; }
+  void settle(const std::string& name, const Held& held) override;
 
  private:
-  bool is_folder(const std::string& name) const;
-  std::filesystem::path folder_of(std::string_view name) const;
-  std::filesystem::path file_of(const std::string& name) const;
-  Result<void> write(const std::string& name, const std::string& value);
-  void make_room(const std::string& name);
-  void erase(const std::string& name);
-  // Whether the file system allows such a long name.
-  bool has_room_for(const std::string& name) const;
-  // Records the revision that the directory has; 0 while it is incomplete.
-  Result<void> write_state(std::uint64_t cluster_id, std::int64_t revision) const;
-  // Returns false if an earlier mirror has ended in the middle of a change.
-  // Errors: refused: a file is not among the recorded names.
-  Result<bool> read_names();
-  Result<void> claim_names(const MirrorStep& step);
-  Result<void> write_owned() const;
+  // These may throw filesystem_error.
+  Result<MirrorState> take_over(const MirrorOrigin& origin);
+  Result<void> clear_up();
+  Result<Written> change_files(std::span<const Change> changes, const MirrorState& state);
+  Result<std::optional<Held>> look_at(const std::string& name) const;
+  bool is_way_clear(const std::string& name) const;
+  Result<void> write_file(const std::string& name, const std::string& value);
+  void erase_file(const std::string& name);
+  std::int64_t count_files() const;
 
+  // The key's file or, if there are keys below it, their folder.
+  std::filesystem::path place_of(const std::string& name) const;
+  std::filesystem::path file_of(const std::string& name) const;
+  void record(const std::string& name, std::optional<Digest> value);
+  Result<void> store_records(bool anew);
+  Result<void> store(const char* file, const std::string& text) const;
+
+  Process& process_;
   const std::filesystem::path root_;
+  const bool replaces_;
   // Holds the lock on the directory, until this object is destroyed.
   std::unique_ptr<DIR, int (*)(DIR*)> lock_{nullptr, ::closedir};
-  const MirrorOrigin origin_;
-  const bool replaces_;
-  std::set<std::string> names_;  // keys that have a file
-  std::set<std::string> owned_;  // as in %names; includes names_
+  bool was_open_ = false;
+  long name_bytes_max_ = 0;  // of one part of a path
+  std::string stored_{};     // the text of %state
+  FileRecords records_{};
+  std::string unstored_{};    // lines for %names
+  std::size_t appended_ = 0;  // changes in %names since it was written anew
+  std::int64_t files_ = 0;    // that the directory should have
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::mirror

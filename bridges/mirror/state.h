@@ -2,49 +2,60 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
-#include "conclave/base/bytes.h"
-#include "conclave/mirror/target.h"
-#include "conclave/session/fields.h"
+#include "conclave/base/digest.h"
 
-namespace conclave::cli {
+namespace conclave::mirror {
 
-// What a mirror stores at its target: the origin of the copy, and the revision that it has.
-struct MirrorState {
-  MirrorOrigin origin{};
-  std::int64_t revision = 0;  // 0: in the middle of a change
-  std::string writer{};       // the mirror, and the number of its transaction
+// Each mirror has a key below this prefix, in the cluster to which it writes.
+inline constexpr char kMirrorStates[] = "+mirror/";
 
-  std::string encode() const {
-    session::Fields fields;
-    fields.set("cluster", static_cast<std::int64_t>(origin.cluster_id));
-    if (origin.prefix) fields.set("prefix", *origin.prefix);
-    fields.set("revision", revision);
-    if (!writer.empty()) fields.set("writer", writer);
-    return fields.encode();
-  }
-  // A malformed text gives an empty state.
-  static MirrorState decode(std::string_view text) {
-    MirrorState state;
-    const auto fields = session::Fields::decode(text);
-    if (!fields) return state;
-    state.origin.cluster_id = static_cast<std::uint64_t>(fields->number("cluster").value_or(0));
-    if (fields->has("prefix")) state.origin.prefix = fields->text("prefix");
-    state.revision = fields->number("revision").value_or(0);
-    return state;
-  }
-
-  // Describes the origin of the copy if it differs from `wanted`.
-  std::optional<std::string> other_than(const MirrorOrigin& wanted) const {
-    if (origin.prefix && wanted.prefix && *origin.prefix != *wanted.prefix) {
-      return origin.prefix->empty() ? "a copy of all keys" : "a copy of " + *origin.prefix;
-    }
-    if (origin.cluster_id == 0 || wanted.cluster_id == 0) return std::nullopt;
-    if (origin.cluster_id == wanted.cluster_id) return std::nullopt;
-    return "a copy of another cluster, " + hex(origin.cluster_id);
-  }
+// Which keys the target has a copy of.
+struct MirrorOrigin {
+  std::uint64_t cluster_id = 0;         // 0: not known
+  std::optional<std::string> prefix{};  // nullopt: not known
 };
 
-}  // namespace conclave::cli
+// A revision of the source, with the marks by which its history can be told from another one. A
+// store that was wiped or restored may have the same cluster id and the same revision numbers.
+struct SourcePoint {
+  std::int64_t revision = 0;            // 0: none
+  std::optional<Digest> fingerprint{};  // of all keys: names, revisions and values
+  // The name of the key that was created last, and its create revision; 0: there is none.
+  Digest youngest = 0;
+  std::int64_t youngest_created = 0;
+};
+
+// What a mirror stores at its target. Earlier releases wrote only the origin, the revision and the
+// writer, and they ignore the rest.
+struct MirrorState {
+  MirrorOrigin origin{};
+  SourcePoint point{};       // every deletion up to it has been dealt with
+  bool is_complete = false;  // and so has every put
+  bool has_kept = false;     // the copy has keys that the source has lost without deleting them
+
+  // The sum over the names and values that mirrors have written, and the names of the other keys.
+  std::optional<Digest> own_sum{};
+  std::set<Digest> others{};
+  // Without own_sum: the target's revision at which the last mirror has written.
+  std::int64_t written_at = 0;
+
+  std::string writer{};    // the mirror's nonce, and the number of its transaction
+  bool follows = false;    // that mirror copies later changes, too
+  std::set<Digest> via{};  // the nonces of the mirrors through which keys come to its source
+
+  std::uint64_t nonce() const;
+  std::string encode() const;
+  // A malformed text gives an empty state.
+  static MirrorState decode(std::string_view text);
+  // Describes the origin of the copy if it differs from `wanted`.
+  std::optional<std::string> other_than(const MirrorOrigin& wanted) const;
+};
+
+// Reads what hex() has written; 0 if the text is something else.
+std::uint64_t from_hex(std::string_view text);
+
+}  // namespace conclave::mirror

@@ -1,56 +1,67 @@
 #pragma once
 
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
-#include <set>
-#include <stop_token>
+#include <span>
 #include <string>
 
 #include "conclave/base/result.h"
+#include "conclave/mirror/keys.h"
+#include "conclave/mirror/reading.h"
+#include "conclave/mirror/state.h"
 
-namespace conclave::cli {
+namespace conclave::mirror {
 
-// Which keys the target has a copy of.
-struct MirrorOrigin {
-  std::uint64_t cluster_id = 0;         // 0: not known
-  std::optional<std::string> prefix{};  // nullopt: not known
+struct Change {
+  std::string name{};
+  std::shared_ptr<const std::string> value{};  // nullptr: delete the key
+  std::chrono::seconds ttl{};                  // of its lease; 0: it has none
+  std::optional<Held> expected{};              // what the copy must have; nullopt: nothing
 };
 
-// Which revision of the source the target has.
-struct MirrorPoint {
-  std::uint64_t cluster_id = 0;
-  std::int64_t revision = 0;
-  std::int64_t keys = 0;
+struct Written {
+  enum class Outcome : std::uint8_t {
+    done,
+    // After the following, nothing was changed.
+    unexpected,  // `found` has the keys that are not as expected
+    too_many,    // the target takes fewer changes at a time
+    too_large,   // or fewer bytes
+  };
+  Outcome outcome = Outcome::done;
+  std::int64_t stamp = 0;  // for Held::stamp
+  std::map<std::string, std::optional<Held>> found{};
 };
 
-// The changes from one revision to a later one. Names are keys without the prefix.
-struct MirrorStep {
-  std::uint64_t cluster_id = 0;  // of the source, at `revision`
-  std::int64_t revision = 0;
-  // `changes` contains all keys; the target removes all others.
-  bool is_whole = false;
-  std::map<std::string, std::optional<std::string>> changes{};  // nullopt: the key is gone
-};
-
-// The destination of a mirror.
+// The destination of a mirror. It decides nothing about keys.
+//
+// Errors of all functions: mismatch: the copy is not as the mirror has left it, and open() has to
+// be called again; refused: another mirror has taken over; those of Peer::call(), or io.
 class MirrorTarget {
  public:
   virtual ~MirrorTarget() = default;
 
-  // Returns the revision that the target has; nullopt if it needs a full copy. Called first.
-  // Errors: refused: the target has keys or files that are no copy of the same origin; it is left
-  // unchanged.
-  virtual Result<std::optional<MirrorPoint>> begin(const std::stop_token& stop) = 0;
-  // Blocks until the target has the whole step. After an error it may have a part of it; begin() of
-  // the next mirror then returns nullopt.
-  virtual Result<void> take(const MirrorStep& step, const std::stop_token& stop) = 0;
+  // Takes the copy over from earlier mirrors, and returns their state. Errors: refused: the target
+  // has keys or files that are no copy of the same origin; it is left unchanged.
+  virtual Result<MirrorState> open(const MirrorOrigin& origin) = 0;
+  virtual Result<Holdings> list(const Progress& progress) = 0;
+  // Makes the changes, if all keys are as expected, and stores the state.
+  virtual Result<Written> write(std::span<const Change> changes, const MirrorState& state) = 0;
+  // Looks whether the state is still there and, if `counts`, as many keys as there should be.
+  virtual Result<void> check(bool counts) = 0;
 
-  // Keys that the target lacks, because their names are too long for it.
-  const std::set<std::string>& left_out() const { return left_out_; }
-
- protected:
-  std::set<std::string> left_out_{};
+  // How many changes write() is given at a time.
+  virtual std::size_t changes_max() const = 0;
+  virtual bool has_leases() const { return false; }
+  // Renews those that are due. Waits for one timeout at most.
+  virtual void keep_leases() {}
+  // Errors: refused: what the mirror writes comes back to its source.
+  virtual Result<void> check_circle() { return {}; }
+  // Tells the target who has written a key whose author it did not know.
+  virtual void settle(const std::string& /*name*/, const Held& /*held*/) {}
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::mirror

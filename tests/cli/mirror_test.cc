@@ -8,6 +8,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/base/bytes.h"
+#include "conclave/base/digest.h"
+
 #include "tests/cli/command_fixture.h"
 
 namespace conclave {
@@ -126,16 +129,51 @@ TEST_F(MirrorCommandTest, LargeValuesComeInSeveralTransactions) {
               HasSubstr("\"count\":14"));
 }
 
-TEST_F(MirrorCommandTest, WhatNoFileCanBeNamedIsLeftOut) {
+TEST_F(MirrorCommandTest, WhatNoFileCanBeNamedGetsAnotherName) {
   const std::string name(300, 'x');
   put("a", "1");
   put(name, "2");
   put("z", "3");
   const Ended ended = run({"mirror", name_ + "/", "--to", file("copy/"), "--once"});
-  EXPECT_EQ(ended.status, 1);
-  EXPECT_THAT(ended.output, HasSubstr("left out, since no file can have so long a name: " + name_));
-  EXPECT_THAT(ended.output, HasSubstr("the copy lacks 1 of 3 keys"));
-  EXPECT_EQ(contents("copy/a") + contents("copy/z"), "13");
+  EXPECT_EQ(ended.status, 0);
+  const std::string place = "copy/%long/" + hex(digest_of(name));
+  EXPECT_THAT(ended.output, HasSubstr(place));
+  EXPECT_EQ(contents("copy/a") + contents(place) + contents("copy/z"), "123");
+}
+
+TEST_F(MirrorCommandTest, TheMirrorThatClosesACircleIsRefused) {
+  const std::string original = name_ + "/";
+  const std::string copy = name_ + "-copy/";
+  const Words back{"mirror",        copy,     "--to",     server_->endpoint(),
+                   "--dest-prefix", original, "--replace"};
+  put("a", "1");
+  Process& first = conclave(to_cluster());
+  ASSERT_TRUE(says(first, "has all")) << first.output();
+  const Ended refused = run(back);
+  EXPECT_EQ(refused.status, 1);
+  EXPECT_THAT(refused.output, HasSubstr("go round for ever"));
+  put("a", "2");
+  ASSERT_TRUE(wait_until([&] { return copied() == with_prefix("a") + "2\n"; })) << first.output();
+  first.kill(SIGTERM);
+  status_of(first);
+  Process& second = conclave(back);
+  EXPECT_TRUE(says(second, "has all")) << "the way back is free: " << second.output();
+}
+
+TEST_F(MirrorCommandTest, ACopiedLockExpires) {
+  queue_other_contender();
+  Words once = to_cluster();
+  once.emplace_back("--once");
+  EXPECT_THAT(run(once).output, HasSubstr("keys with a lease"));
+  EXPECT_THAT(run({"get", name_ + "-copy/squatter", "-w", "json"}).output, HasSubstr("\"lease\":"));
+}
+
+TEST_F(MirrorCommandTest, AnEmptiedCopyIsMadeAgain) {
+  put("a", "1");
+  Process& mirror = conclave(to_cluster());
+  ASSERT_TRUE(says(mirror, "has all")) << mirror.output();
+  EXPECT_EQ(run({"del", name_ + "-copy/", "--prefix"}).status, 0);
+  EXPECT_TRUE(wait_until([&] { return copied() == with_prefix("a") + "1\n"; })) << mirror.output();
 }
 
 TEST_F(MirrorCommandTest, WrongInputIsOneClearError) {

@@ -13,11 +13,12 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/random.h"
 
 #include "tests/support/fresh_directory.h"
 
-namespace conclave::cli {
+namespace conclave::mirror {
 namespace {
 
 namespace fs = std::filesystem;
@@ -34,19 +35,44 @@ std::string value_of(const fs::path& root, const std::string& name) {
   return contents(fs::is_directory(path) ? path / "%value" : path);
 }
 
-class DirectoryTargetTest : public ::testing::Test {
+class DirectoryTargetTest : public ::testing::Test, public Process {
+ public:
+  Instant now() override { return {}; }
+  bool is_stopped() override { return false; }
+  void pause(Duration /*time*/) override {}
+  void warn(const std::string& /*line*/) override {}
+  void inform(const std::string& /*line*/) override {}
+
  protected:
-  std::optional<MirrorPoint> begin() {
-    target_ = std::make_unique<DirectoryTarget>(root_);
-    const auto point = target_->begin({});
-    EXPECT_TRUE(point) << point.error().message;
-    return *point;
+  // A new mirror.
+  Result<MirrorState> open(const MirrorOrigin& origin = {7, ""}, bool replaces = false) {
+    origin_ = origin;
+    target_ = std::make_unique<DirectoryTarget>(*this, root_, replaces);
+    Result<MirrorState> state = target_->open(origin);
+    if (state) copy_ = target_->list([](auto, auto) {}).value();
+    return state;
   }
-  void take(std::map<std::string, std::optional<std::string>> changes, bool is_whole = false) {
-    const auto taken = target_->take({7, ++revision_, is_whole, std::move(changes)}, {});
-    ASSERT_TRUE(taken) << taken.error().message;
+  Written try_to_take(const std::map<std::string, std::optional<std::string>>& values) {
+    std::vector<Change> changes;
+    for (const auto& [name, value] : values) {
+      const auto held = copy_.extract(name);
+      if (!held && !value) continue;
+      Change& change = changes.emplace_back(Change{.name = name});
+      if (held) change.expected = held.mapped();
+      if (!value) continue;
+      change.value = std::make_shared<const std::string>(*value);
+      copy_[name] = {.digest = digest_of(*value)};
+    }
+    const MirrorState state{
+        .origin = origin_, .point = {.revision = ++revision_}, .is_complete = true};
+    return target_->write(changes, state).value();
+  }
+  void take(const std::map<std::string, std::optional<std::string>>& values) {
+    ASSERT_EQ(try_to_take(values).outcome, Written::Outcome::done);
   }
 
+  MirrorOrigin origin_;
+  Holdings copy_;
   const test::FreshDirectory directory_ = test::FreshDirectory::in_memory();
   const fs::path root_ = fs::path(directory_.path()) / "copy";
   std::unique_ptr<DirectoryTarget> target_;
@@ -54,8 +80,8 @@ class DirectoryTargetTest : public ::testing::Test {
 };
 
 TEST_F(DirectoryTargetTest, KeysAreFilesAndSlashesFolders) {
-  EXPECT_EQ(begin(), std::nullopt);
-  take({{"limits", "7"}, {"app/rate", "9"}}, true);
+  EXPECT_EQ(open().value().point.revision, 0);
+  take({{"limits", "7"}, {"app/rate", "9"}});
   EXPECT_EQ(contents(root_ / "limits"), "7");
   EXPECT_EQ(contents(root_ / "app" / "rate"), "9");
   take({{"app", "x"}, {"app/rate", "10"}});
@@ -63,76 +89,82 @@ TEST_F(DirectoryTargetTest, KeysAreFilesAndSlashesFolders) {
   EXPECT_EQ(contents(root_ / "app" / "%value"), "x");
   take({{"app/rate", std::nullopt}});
   EXPECT_EQ(contents(root_ / "app"), "x");
-  const auto point = begin();
-  ASSERT_TRUE(point);
-  EXPECT_EQ(point->revision, 3);
-  EXPECT_EQ(point->cluster_id, 7U);
-  EXPECT_EQ(point->keys, 2);
-  take({{"new", "1"}}, true);
+  const MirrorState state = open().value();
+  EXPECT_EQ(state.point.revision, 3);
+  EXPECT_EQ(state.origin.cluster_id, 7U);
+  EXPECT_EQ(copy_.size(), 2U);
+  take({{"app", std::nullopt}});
   EXPECT_FALSE(fs::exists(root_ / "app"));
 }
 
 TEST_F(DirectoryTargetTest, FilesOfOthersAreLeftAlone) {
   fs::create_directories(root_);
   std::ofstream(root_ / "mine") << "x";
-  DirectoryTarget target(root_);
-  const auto refused = target.begin({});
+  const auto refused = open();
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, Errc::refused);
   EXPECT_EQ(contents(root_ / "mine"), "x");
 }
 
 TEST_F(DirectoryTargetTest, FilesThatOthersAddLaterAreLeftAlone) {
-  begin();
-  take({{"a", "1"}, {"former", "2"}}, true);
+  ASSERT_TRUE(open());
+  take({{"a", "1"}, {"former", "2"}});
   take({{"former", std::nullopt}});
   for (const char* name : {"tls.key", "former", ".git/HEAD"}) {
     fs::create_directories((root_ / name).parent_path());
     std::ofstream(root_ / name) << "x";
-    target_ = std::make_unique<DirectoryTarget>(root_);
-    const auto refused = target_->begin({});
+    const auto refused = open();
     ASSERT_FALSE(refused) << name;
     EXPECT_NE(refused.error().message.find(name), std::string::npos);
     EXPECT_TRUE(fs::remove(root_ / name));
   }
-  EXPECT_TRUE(begin());
+  EXPECT_TRUE(open());
 }
 
 TEST_F(DirectoryTargetTest, ACopyOfSomethingElseIsLeftAlone) {
-  const auto begin_with = [&](MirrorOrigin origin, bool replaces) {
-    target_ = std::make_unique<DirectoryTarget>(root_, std::move(origin), replaces);
-    return target_->begin({});
-  };
-  ASSERT_TRUE(begin_with({7, "a/"}, false));
-  take({{"x", "1"}}, true);
+  ASSERT_TRUE(open({7, "a/"}, false));
+  take({{"x", "1"}});
   for (const MirrorOrigin& other : {MirrorOrigin{7, "b/"}, MirrorOrigin{8, "a/"}}) {
-    const auto refused = begin_with(other, false);
+    const auto refused = open(other, false);
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::refused);
     EXPECT_EQ(contents(root_ / "x"), "1");
   }
-  EXPECT_TRUE(begin_with({7, "a/"}, false).value());
-  EXPECT_EQ(begin_with({8, "a/"}, true).value(), std::nullopt) << "it is filled anew";
+  EXPECT_EQ(open({7, "a/"}).value().point.revision, 1);
+  EXPECT_EQ(open({8, "a/"}, true).value().point.revision, 0) << "it is filled anew";
 }
 
-TEST_F(DirectoryTargetTest, NamesThatAreTooLongAreLeftOut) {
-  begin();
+TEST_F(DirectoryTargetTest, NamesThatAreTooLongGetShortOnes) {
+  ASSERT_TRUE(open());
   const std::string part(300, 'x');
   std::string deep = "d";
   while (deep.size() < 5000) deep += "/" + std::string(100, 'd');
-  take({{"a", "1"}, {part, "2"}, {"b/" + part, "3"}, {deep, "4"}, {"c", "5"}}, true);
-  EXPECT_EQ(target_->left_out(), (std::set<std::string>{part, "b/" + part, deep}));
+  take({{"a", "1"}, {part, "2"}, {"b/" + part, "3"}, {deep, "4"}, {"c", "5"}});
   EXPECT_EQ(contents(root_ / "a") + contents(root_ / "c"), "15");
+  EXPECT_EQ(contents(root_ / "%long" / hex(digest_of(deep))), "4");
   take({{part, std::nullopt}});
-  EXPECT_EQ(target_->left_out().size(), 2U);
-  const auto point = begin();
-  ASSERT_TRUE(point);
-  EXPECT_EQ(point->keys, 2) << "fewer than the store has, so all are read again";
+  ASSERT_TRUE(open());
+  EXPECT_EQ(copy_.size(), 4U);
+}
+
+TEST_F(DirectoryTargetTest, WhatOthersPutInTheWayIsFoundBeforeAnyChange) {
+  ASSERT_TRUE(open());
+  take({{"edited", "1"}, {"folder/a", "1"}});
+  for (const char* name : {"edited", "file", "above", "folder/b"})
+    std::ofstream(root_ / name) << "x";
+  fs::create_directory_symlink(directory_.path(), root_ / "link");
+  const Written written = try_to_take(
+      {{"edited", "2"}, {"file", "2"}, {"above/a", "2"}, {"link/a", "2"}, {"free", "2"}});
+  EXPECT_EQ(written.outcome, Written::Outcome::unexpected);
+  EXPECT_EQ(written.found.size(), 4U);
+  EXPECT_FALSE(fs::exists(root_ / "free"));
+  take({{"folder/a", std::nullopt}});
+  EXPECT_EQ(contents(root_ / "edited") + contents(root_ / "folder" / "b"), "xx");
 }
 
 TEST_F(DirectoryTargetTest, AFileKeepsItsMode) {
-  begin();
-  take({{"secret", "1"}}, true);
+  ASSERT_TRUE(open());
+  take({{"secret", "1"}});
   fs::permissions(root_ / "secret", fs::perms::owner_read);
   take({{"secret", "2"}});
   EXPECT_EQ(contents(root_ / "secret"), "2");
@@ -140,37 +172,39 @@ TEST_F(DirectoryTargetTest, AFileKeepsItsMode) {
 }
 
 TEST_F(DirectoryTargetTest, AnInterruptedChangeIsNoticed) {
-  begin();
-  take({{"a", "1"}}, true);
+  ASSERT_TRUE(open());
+  take({{"a", "1"}});
   std::ofstream(root_ / "%moved") << "of a";
-  EXPECT_EQ(begin(), std::nullopt);
+  fs::remove(root_ / "a");
+  ASSERT_TRUE(open());
+  EXPECT_TRUE(copy_.empty()) << "so it is copied again";
   EXPECT_FALSE(fs::exists(root_ / "%moved"));
 }
 
 TEST_F(DirectoryTargetTest, AnEmptyFolderIsInNobodysWay) {
-  begin();
-  take({{"a/b", "1"}}, true);
+  ASSERT_TRUE(open());
+  take({{"a/b", "1"}});
   fs::create_directories(root_ / "c" / "d");
-  begin();
+  ASSERT_TRUE(open());
   take({{"c", "2"}});
   EXPECT_EQ(contents(root_ / "c"), "2");
   EXPECT_EQ(contents(root_ / "a" / "b"), "1");
 }
 
 TEST_F(DirectoryTargetTest, HasOneMirrorAtATime) {
-  begin();
-  DirectoryTarget second(root_);
-  EXPECT_EQ(second.begin({}).error().code, Errc::refused);
+  ASSERT_TRUE(open());
+  DirectoryTarget second(*this, root_);
+  EXPECT_EQ(second.open({}).error().code, Errc::refused);
   target_.reset();
-  EXPECT_TRUE(second.begin({}));
+  EXPECT_TRUE(second.open({}));
 }
 
 TEST_F(DirectoryTargetTest, AnyKeysInAnyOrder) {
   Random random(3);
   const std::vector<std::string> parts{"a", "b", "", ".", "..", "%value", "%", "\n", "x y"};
   Keys expected;
-  begin();
-  take({}, true);
+  ASSERT_TRUE(open());
+  take({});
   for (int i = 0; i < 1500; ++i) {
     std::string name = parts[random.below(parts.size())];
     for (std::uint64_t more = random.below(3); more > 0; --more) {
@@ -184,9 +218,8 @@ TEST_F(DirectoryTargetTest, AnyKeysInAnyOrder) {
       take({{name, std::nullopt}});
     }
     if (i % 100 != 99) continue;
-    const auto point = begin();
-    ASSERT_TRUE(point);
-    ASSERT_EQ(point->keys, std::ssize(expected));
+    ASSERT_TRUE(open());
+    ASSERT_EQ(copy_.size(), expected.size());
     for (const auto& [key, value] : expected) {
       const bool plain = key.find_first_of("%.\n") == std::string::npos && !key.empty() &&
                          key.find("//") == std::string::npos && key.front() != '/' &&
@@ -197,10 +230,11 @@ TEST_F(DirectoryTargetTest, AnyKeysInAnyOrder) {
     }
   }
   std::map<std::string, std::optional<std::string>> none;
-  take(none, true);
+  for (const auto& [name, value] : expected) none[name] = std::nullopt;
+  take(none);
   EXPECT_EQ(std::distance(fs::directory_iterator(root_), fs::directory_iterator()), 1)
       << "nothing but the state is left";
 }
 
 }  // namespace
-}  // namespace conclave::cli
+}  // namespace conclave::mirror

@@ -1,0 +1,380 @@
+#include "conclave/mirror/cluster_target.h"
+
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/mirror/rules.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave::mirror {
+namespace {
+
+// A running mirror looks at its source each second, so a nonce goes round three clusters in time.
+constexpr Duration kEchoTime = std::chrono::seconds(4);
+// Leaves the time to start a mirror again before its leases expire.
+constexpr std::chrono::seconds kShortestTtl(60);
+// The lower half of a lease's id is its TTL in seconds.
+constexpr LeaseId kTtlBits = 0xffff'ffff;
+
+bool overlap(std::string_view one, std::string_view other) {
+  return one.starts_with(other) || other.starts_with(one);
+}
+
+// These transactions are well-formed, so this is a limit of the target.
+bool exceeds_limit(const Error& error) {
+  return error.code == Errc::invalid_argument;
+}
+
+}  // namespace
+
+ClusterTarget::ClusterTarget(Peer& target, Peer& source, ClusterTargetOptions options)
+    : target_(target),
+      source_(source),
+      options_(std::move(options)),
+      state_key_(kMirrorStates + session::encode_part(options_.prefix)) {}
+
+Result<MirrorState> ClusterTarget::open(const MirrorOrigin& origin) {
+  Result<MirrorState> state = state_to_begin_with(origin);
+  if (!state) return state;
+  // This write changes the state key, which fences off any earlier mirror.
+  Result<void> taken = commit(*state);
+  if (taken) {
+    was_open_ = true;
+    taken = wait_for_echo();
+  }
+  if (!taken) return taken.error();
+  return state;
+}
+
+Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origin) {
+  const Result<GetResult> got = target_.get({.key = state_key_});
+  if (!got) return got.error();
+  if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
+  MirrorState state = state_;
+  stored_.reset();
+  if (!got->kvs.empty()) {
+    stored_ = got->kvs.front().value;
+    state = MirrorState::decode(got->kvs.front().value);
+    if (!state.own_sum && state.written_at == 0) state.written_at = got->kvs.front().mod_revision;
+  }
+  const std::string where =
+      options_.prefix.empty() ? "--to" : "--to, below " + options_.prefix + ",";
+  constexpr char kWayOn[] = "; choose another --dest-prefix, or remove them with --replace";
+  const std::optional<std::string> other = state.other_than(origin);
+  if (other && !options_.replaces) {
+    return Error{Errc::refused, where + " has keys that are " + *other + kWayOn};
+  }
+  if (!was_open_) is_first_mirror_ = !stored_;
+  if (!stored_ && !was_open_ && !options_.replaces) {
+    const Result<std::int64_t> keys = count_keys();
+    if (!keys) return keys.error();
+    if (*keys > 0) {
+      return Error{Errc::refused, where + " has " + std::to_string(*keys) +
+                                      (*keys == 1 ? " key" : " keys") +
+                                      " that no mirror has written" + kWayOn};
+    }
+  }
+  if (other || (!stored_ && !was_open_)) state = {.own_sum = 0};
+  state.origin = origin;
+  return state;
+}
+
+// A mirror that closes a circle is the one to end. So it copies nothing, and passes on no nonces of
+// others, until its own has had the time to come back.
+Result<void> ClusterTarget::wait_for_echo() {
+  Process& process = source_.process();
+  const Instant end = process.now() + kEchoTime;
+  Result<void> good = check_circle();
+  while (good && !tells_via_ && !via_.empty() && process.now() < end) {
+    process.pause(std::chrono::milliseconds(200));
+    good = check_circle();
+  }
+  tells_via_ = true;
+  return good;
+}
+
+Result<std::vector<MirrorState>> ClusterTarget::feeders() {
+  Result<GetResult> got = GetResult();
+  const std::string prefix = state_.origin.prefix.value_or("");
+  if (may_read_states_) {
+    got = source_.get(range_of(kMirrorStates));
+    may_read_states_ = got || got.error().code != Errc::permission_denied;
+  }
+  if (!may_read_states_) {
+    // Only this mirror's own state then, and only at the start.
+    if (tells_via_ || !overlap(prefix, options_.prefix)) return std::vector<MirrorState>();
+    got = source_.get({.key = state_key_});
+    if (!got && got.error().code == Errc::permission_denied) got = GetResult();
+  }
+  if (!got) return got.error();
+  std::vector<MirrorState> states;
+  for (const KeyValue& kv : got->kvs) {
+    const std::string fed = session::decode_part(kv.key.substr(sizeof(kMirrorStates) - 1));
+    if (overlap(fed, prefix)) states.push_back(MirrorState::decode(kv.value));
+  }
+  return states;
+}
+
+// Cluster ids cannot tell a circle, since different clusters may have the same id. Nor can a state
+// by itself, since its mirror may have ended long ago.
+Result<void> ClusterTarget::check_circle() {
+  const Result<std::vector<MirrorState>> states = feeders();
+  if (!states) return states.error();
+  const bool is_same_cluster = std::ranges::any_of(
+      *states, [this](const MirrorState& state) { return state.nonce() == options_.nonce; });
+  if (options_.follows) via_ = upstream_of(*states);
+  if (!is_same_cluster && !via_.contains(options_.nonce)) {
+    return tells_via_ && via_ != state_.via ? commit(state_) : Result<void>();
+  }
+  if (is_same_cluster || (is_first_mirror_ && !tells_via_)) {
+    // Or a later mirror would mistake the keys there for a copy.
+    Txn forget;
+    forget.compares.push_back(value_is(state_key_, stored_.value_or("")));
+    forget.success.emplace_back(Delete{.key = state_key_});
+    static_cast<void>(target_.link().txn(forget, target_.timeout()));
+  }
+  if (is_same_cluster) {
+    return Error{Errc::invalid_argument,
+                 "--to is the same cluster, and the copy would be copied again: choose another "
+                 "--dest-prefix"};
+  }
+  return Error{Errc::refused,
+               "another mirror copies these keys from --to back to the source, so they would go "
+               "round for ever: stop that one first, or choose another --dest-prefix"};
+}
+
+Result<std::int64_t> ClusterTarget::count_keys() {
+  Txn counts;
+  for (const std::string& prefix : {options_.prefix, std::string(kMirrorStates)}) {
+    Get range = range_of(prefix);
+    range.count_only = true;
+    counts.success.emplace_back(std::move(range));
+    if (!std::string_view(kMirrorStates).starts_with(options_.prefix)) break;
+  }
+  const Result<TxnResult> got = target_.call(
+      Peer::Size::large, [&](Duration timeout) { return target_.link().txn(counts, timeout); });
+  if (!got) return got.error();
+  const auto count = [&got](std::size_t i) { return std::get<GetResult>(got->results[i]).count; };
+  return count(0) - (got->results.size() > 1 ? count(1) : 0);
+}
+
+Held ClusterTarget::held_of(const KeyValue& kv, Author author) const {
+  if (kv.lease != 0) {
+    const bool is_ours = (kv.lease & ~kTtlBits) == (lease_for(kShortestTtl) & ~kTtlBits);
+    if (!is_ours) author = Author::other;
+    if (is_ours && author != Author::other) author = Author::mirror;
+  }
+  return {digest_of(kv.value), kv.mod_revision, author, kv.lease != 0};
+}
+
+Result<Holdings> ClusterTarget::list(const Progress& progress) {
+  Holdings copy;
+  Get range = range_of(options_.prefix);
+  const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {
+    if (!is_copied(kv.key)) return;
+    Author author = kv.mod_revision > stored_at_ ? Author::other : Author::unknown;
+    if (!state_.own_sum) {
+      author = kv.mod_revision <= state_.written_at ? Author::probably_mirror : Author::other;
+    }
+    const Held held = held_of(kv, author);
+    if (held.is_leased && held.author == Author::mirror) renewals_.emplace(kv.lease, Instant());
+    copy.emplace(kv.key.substr(options_.prefix.size()), held);
+  });
+  if (!read) return read.error();
+  keys_ = std::ssize(copy);
+  return copy;
+}
+
+Error ClusterTarget::why_not_ours(const std::vector<KeyValue>& state) const {
+  if (state.empty()) return {Errc::mismatch, "--to has lost the copy"};
+  const bool is_later = state.front().mod_revision > stored_at_;
+  if (is_later && MirrorState::decode(state.front().value).nonce() != options_.nonce) {
+    return {Errc::refused, "another mirror writes to the same keys now"};
+  }
+  return {Errc::mismatch, "--to has gone back to an earlier copy"};
+}
+
+Result<void> ClusterTarget::check(bool counts) {
+  const Result<GetResult> got = target_.get({.key = state_key_});
+  if (!got) return got.error();
+  if (got->kvs.empty() || got->kvs.front().value != stored_) return why_not_ours(got->kvs);
+  if (!counts) return {};
+  const Result<std::int64_t> keys = count_keys();
+  if (!keys) return keys.error();
+  if (*keys == keys_) return {};
+  return Error{Errc::mismatch,
+               "--to has " + std::to_string(*keys) + " keys instead of " + std::to_string(keys_)};
+}
+
+Result<std::optional<std::int64_t>> ClusterTarget::commit(Txn txn, MirrorState state) {
+  state.writer = hex(options_.nonce) + "-" + std::to_string(++transactions_);
+  state.follows = options_.follows;
+  state.via = tells_via_ ? via_ : std::set<std::uint64_t>();
+  const std::string text = state.encode();
+  const Peer::Size size = txn.success.empty() ? Peer::Size::small : Peer::Size::large;
+  txn.compares.push_back(stored_ ? value_is(state_key_, *stored_) : absent(state_key_));
+  txn.success.emplace_back(Put{.key = state_key_, .value = text});
+  txn.failure.emplace_back(Get{.key = state_key_});
+  const Result<TxnResult> answer =
+      target_.call(size, [&](Duration timeout) { return target_.link().txn(txn, timeout); });
+  if (!answer) return answer.error();
+  std::int64_t revision = answer->revision;
+  if (!answer->succeeded) {
+    const std::vector<KeyValue>& present = std::get<GetResult>(answer->results.at(0)).kvs;
+    if (present.empty()) return why_not_ours(present);
+    if (present.front().value == stored_) return std::optional<std::int64_t>();
+    if (present.front().value != text) {
+      // The mirror that is being taken over has just written once more.
+      if (!was_open_) return Error{Errc::mismatch, ""};
+      return why_not_ours(present);
+    }
+    // An earlier attempt has succeeded, and its answer was lost.
+    revision = present.front().mod_revision;
+  }
+  stored_ = text;
+  stored_at_ = revision;
+  state_ = std::move(state);
+  return std::optional(revision);
+}
+
+Result<void> ClusterTarget::commit(const MirrorState& state) {
+  const auto done = commit({}, state);
+  return done ? Result<void>() : done.error();
+}
+
+Result<Txn> ClusterTarget::txn_of(std::span<const Change> changes) {
+  Txn txn;
+  for (const Change& change : changes) {
+    const std::string key = options_.prefix + change.name;
+    txn.compares.push_back(modified_at(key, change.expected ? change.expected->stamp : 0));
+    if (!change.value) {
+      txn.success.emplace_back(Delete{.key = key});
+      continue;
+    }
+    const LeaseId lease = change.ttl.count() == 0 ? 0 : lease_for(change.ttl);
+    if (lease != 0 && !renewals_.contains(lease)) {
+      if (Result<void> granted = grant(lease); !granted) return granted.error();
+    }
+    txn.success.emplace_back(Put{.key = key, .value = *change.value, .lease = lease});
+  }
+  return txn;
+}
+
+Result<Written> ClusterTarget::write(std::span<const Change> changes, const MirrorState& state) {
+  Result<Written> written = write_together(changes, state);
+  if (!written && exceeds_limit(written.error()) && changes.size() == 1) {
+    written = write_alone(changes.front(), state);
+  }
+  if (written && written->outcome == Written::Outcome::done) {
+    for (const Change& change : changes) {
+      keys_ += (change.value ? 1 : 0) - (change.expected ? 1 : 0);
+    }
+  }
+  if (written || changes.empty()) return written;
+  const Error& error = written.error();
+  if (error.code == Errc::not_found) {
+    // A lease has expired. The next attempt grants it again.
+    renewals_.clear();
+    return Error{Errc::mismatch, "a lease of the copy has expired"};
+  }
+  if (!exceeds_limit(error)) return written;
+  const bool too_many = error.message.find("too many operations") != std::string::npos;
+  return Written{too_many ? Written::Outcome::too_many : Written::Outcome::too_large};
+}
+
+Result<Written> ClusterTarget::write_together(std::span<const Change> changes,
+                                              const MirrorState& state) {
+  Result<Txn> txn = txn_of(changes);
+  if (!txn) return txn.error();
+  const auto done = commit(std::move(*txn), state);
+  if (!done) return done.error();
+  const std::optional<std::int64_t> revision = *done;
+  if (!revision) return look_again(changes);
+  return Written{.stamp = *revision};
+}
+
+// For a key that fills a request by itself. The state follows it; if the mirror ends between the
+// two, the next one finds a key that equals the source's.
+Result<Written> ClusterTarget::write_alone(const Change& change, const MirrorState& state) {
+  const Result<Txn> txn = txn_of({&change, 1});
+  if (!txn) return txn.error();
+  if (Result<void> ours = check(false); !ours) return ours.error();
+  const Result<TxnResult> answer = target_.call(
+      Peer::Size::large, [&](Duration timeout) { return target_.link().txn(*txn, timeout); });
+  Written written;
+  if (answer) {
+    // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
+    if (!answer->succeeded) return look_again({&change, 1});
+    written.stamp = answer->revision;
+  } else {
+    if (!exceeds_limit(answer.error()) || !change.value) return answer.error();
+    // Not even the compare fits. A plain put is no larger than the one that the source has taken.
+    Result<Written> seen = look_again({&change, 1});
+    if (!seen || !seen->found.empty()) return seen;
+    const Result<PutResult> put = target_.call(Peer::Size::large, [&](Duration timeout) {
+      return target_.link().put(std::get<Put>(txn->success.front()), timeout);
+    });
+    if (!put) return put.error();
+    written.stamp = put->revision;
+  }
+  if (Result<void> stored = commit(state); !stored) return stored.error();
+  return written;
+}
+
+Result<Written> ClusterTarget::look_again(std::span<const Change> changes) {
+  Written written{Written::Outcome::unexpected};
+  for (const Change& change : changes) {
+    const auto got = target_.get({.key = options_.prefix + change.name}, Peer::Size::large);
+    if (!got) return got.error();
+    const std::int64_t stamp = got->kvs.empty() ? 0 : got->kvs.front().mod_revision;
+    if (stamp == (change.expected ? change.expected->stamp : 0)) continue;
+    std::optional<Held>& found = written.found[change.name];
+    if (stamp != 0) found = held_of(got->kvs.front(), Author::other);
+    keys_ += (found ? 1 : 0) - (change.expected ? 1 : 0);
+  }
+  return written;
+}
+
+LeaseId ClusterTarget::lease_for(std::chrono::seconds ttl) const {
+  auto seconds = static_cast<std::uint64_t>(std::min<std::int64_t>(
+      (options_.follows ? std::max(ttl, kShortestTtl) : ttl).count(), 1 << 30));
+  // Rounds up by a sixteenth at most, so that there are few leases however many TTLs there are.
+  const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(seconds) / 16, 1);
+  seconds = (seconds + step - 1) / step * step;
+  return static_cast<LeaseId>(digest_of(state_key_) >> 33 << 32 | seconds);
+}
+
+Result<void> ClusterTarget::grant(LeaseId lease) {
+  const Result<Grant> granted = target_.call(Peer::Size::small, [&](Duration timeout) {
+    return target_.link().grant(lease, std::chrono::seconds(lease & kTtlBits), timeout);
+  });
+  if (!granted && !granted.error().message.ends_with("lease already exists")) {
+    return granted.error();
+  }
+  renewals_[lease] = Instant();
+  keep_leases();
+  return {};
+}
+
+void ClusterTarget::keep_leases() {
+  const Instant now = target_.process().now();
+  for (auto lease = renewals_.begin(); lease != renewals_.end();) {
+    if (lease->second <= now) {
+      const Result<Renewal> renewed = target_.link().renew(lease->first, target_.timeout());
+      if (!renewed && renewed.error().code == Errc::not_found) {
+        lease = renewals_.erase(lease);
+        continue;
+      }
+      lease->second = now + Duration(std::chrono::seconds(lease->first & kTtlBits)) / 6;
+      if (!renewed) return;
+    }
+    ++lease;
+  }
+}
+
+}  // namespace conclave::mirror

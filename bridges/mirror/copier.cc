@@ -1,0 +1,467 @@
+#include "conclave/mirror/copier.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/machine/actions.h"
+#include "conclave/mirror/planted_bugs.h"
+#include "conclave/mirror/reading.h"
+
+namespace conclave::mirror {
+namespace {
+
+constexpr Duration kLookInterval = std::chrono::seconds(1);
+constexpr Duration kCountInterval = std::chrono::seconds(5);
+constexpr Duration kProgressInterval = std::chrono::seconds(5);
+// What fits into one request of etcd, unless it is configured otherwise.
+constexpr std::size_t kRequestBytes = 1'500'000;
+// When so much waits in memory, the watch pauses until it is copied.
+constexpr std::size_t kBacklogBytes = 32'000'000;
+constexpr std::size_t kBytesBesides = 100;  // of a change or an event, besides key and value
+constexpr std::size_t kNamesTold = 5;
+
+Error doubt(const std::string& why) {
+  return {Errc::mismatch, why};
+}
+
+// Makes a key fit on one line.
+std::string key_text(std::string key) {
+  constexpr std::size_t kLengthMax = 80;
+  if (key.size() > kLengthMax) key = key.substr(0, kLengthMax) + "…";
+  std::ranges::replace_if(
+      key, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, '?');
+  return key;
+}
+
+}  // namespace
+
+Copier::Copier(Peer& source, MirrorTarget& target, CopierOptions options)
+    : source_(source),
+      process_(source.process()),
+      target_(target),
+      options_(std::move(options)),
+      changes_max_(target.changes_max()),
+      bytes_max_(kRequestBytes) {}
+
+Result<void> Copier::run() {
+  for (std::string told;;) {
+    const std::int64_t revision_before = state_.point.revision;
+    Result<void> done = compare();
+    if (done && options_.once) break;
+    if (done) done = follow();
+    drop_watch();
+    if (process_.is_stopped()) return interrupted();
+    const Error& error = done.error();
+    // A disk that is full may have room later.
+    const bool may_pass = error.code == Errc::io && has_compared_ && !options_.once;
+    if (error.code != Errc::mismatch && !may_pass) return done;
+    if (!may_pass || state_.point.revision != revision_before) told.clear();
+    if (!error.message.empty() && std::exchange(told, error.message) != error.message) {
+      process_.warn(error.message + (may_pass ? "; trying again" : "; comparing all keys"));
+    }
+    if (!error.message.empty()) process_.pause(may_pass ? kCountInterval : kLookInterval / 5);
+  }
+  const auto lacking =
+      too_large_.names.size() +
+      static_cast<std::size_t>(std::ranges::count_if(
+          left_.names, [this](const std::string& name) { return known_.find(name) != nullptr; }));
+  if (lacking == 0) return {};
+  return Error{Errc::refused, "the copy lacks " + std::to_string(lacking) + " of " +
+                                  std::to_string(known_.keys().size()) + " keys"};
+}
+
+Result<void> Copier::compare() {
+  if (const auto answer = source_.get(source_.probe()); !answer) return answer.error();
+  const MirrorOrigin origin{source_.link().cluster_id(), options_.prefix};
+  if (state_.other_than(origin) && !options_.replaces) {
+    return Error{Errc::refused,
+                 "the source is another cluster than before; the copy stays as it is. Should it "
+                 "follow, start again with --replace"};
+  }
+  Result<MirrorState> opened = target_.open(origin);
+  if (!opened) return opened.error();
+  state_ = std::move(*opened);
+  const Instant begun = process_.now();
+  progress_at_ = begun + kProgressInterval;
+  // The past is read last, so that it vouches for the store from which the present came.
+  Result<Snapshot> now = read_source(source_, options_.prefix, 0, {}, progress("has read"));
+  if (!now) return now.error();
+  Result<std::optional<Snapshot>> read = read_past(*now);
+  if (!read) return read.error();
+  if (source_.link().cluster_id() != origin.cluster_id) return doubt("");
+  std::optional<Snapshot>& stored = *read;
+  const Snapshot* const past = stored ? &*stored : nullptr;
+  const Result<History> history = take_stock(*now, past);
+  if (!history) return history.error();
+
+  // To replay the events since keeps the source's transactions whole.
+  const bool replays = !options_.once && !has_compared_ && *history == History::unbroken &&
+                       past != nullptr && is_copy_of(*past);
+  std::vector<Wish> wishes =
+      replays ? wishes_for(*past, past, *history) : wishes_for(*now, past, *history);
+  known_ = replays && stored ? std::move(*stored) : std::move(*now);
+  known_.drop_values();
+  for (Exceptions* exceptions : {&kept_, &left_, &too_large_}) exceptions->names.clear();
+  if (Result<void> done = carry_out(std::move(wishes)); !done) return done;
+
+  has_compared_ = true;
+  doubts_source_ = false;
+  count_interval_ =
+      std::clamp<Duration>((process_.now() - begun) * 10, kCountInterval, std::chrono::minutes(1));
+  count_at_ = process_.now() + count_interval_;
+  const std::string revision = "revision " + std::to_string(known_.revision());
+  const bool has_all = left_.names.empty() && too_large_.names.empty();
+  process_.inform(replays ? "goes on from " + revision
+                          : (has_all ? "has all " : "has compared ") +
+                                std::to_string(known_.keys().size()) + " keys of " + revision);
+  return {};
+}
+
+Result<std::optional<Snapshot>> Copier::read_past(const Snapshot& now) {
+  const std::int64_t revision = state_.point.revision;
+  if (revision == 0 || revision > now.revision()) return std::optional<Snapshot>();
+  if (revision == now.revision()) return std::optional(now);
+  Result<Snapshot> past =
+      read_source(source_, options_.prefix, revision, now.keys(), progress("has checked"));
+  if (past) return std::optional(std::move(*past));
+  if (past.error().code == Errc::compacted) return std::optional<Snapshot>();
+  return past.error();
+}
+
+// Finds out whose the keys of the copy are, and how far the source can be trusted.
+Result<History> Copier::take_stock(const Snapshot& now, const Snapshot* past) {
+  const Result<Holdings> listed = target_.list(progress("has looked at the copy of"));
+  if (!listed) return listed.error();
+  Holdings copy = *listed;
+  attribute(copy, state_, now, past, ledger_.keys());
+  Result<History> history = judge_history(state_, now, past, copy);
+  if (!history && !options_.replaces) return history;
+  ledger_ = {};
+  for (const auto& [name, held] : copy) {
+    ledger_.set(name, held);
+    if (listed->at(name).author != held.author) target_.settle(name, held);
+  }
+  if (history) return history;
+  state_.point = {};
+  return History::unknown;
+}
+
+std::vector<Copier::Wish> Copier::wishes_for(const Snapshot& keys, const Snapshot* past,
+                                             History history) const {
+  std::vector<Wish> wishes;
+  for (const auto& [name, held] : ledger_.keys()) {
+    if (keys.find(name) != nullptr) continue;
+    const bool was_there = past != nullptr && past->find(name) != nullptr;
+    // A key with a lease was never meant to outlive its owner.
+    const bool was_deleted = history == History::witnessed || held.is_leased ||
+                             (history == History::unbroken && was_there);
+    wishes.push_back({.name = name, .was_deleted = was_deleted});
+  }
+  for (const auto& [name, key] : keys.keys()) wishes.push_back({.name = name, .wanted = key});
+  return wishes;
+}
+
+bool Copier::is_copy_of(const Snapshot& past) const {
+  return state_.is_complete &&
+         std::ranges::all_of(wishes_for(past, &past, History::unbroken), [this](const Wish& wish) {
+           const Action action = action_of(wish);
+           return action == Action::none || (action == Action::leave && !wish.wanted) ||
+                  (action == Action::keep && state_.has_kept);
+         });
+}
+
+void Copier::drop_watch() {
+  if (std::exchange(is_watching_, false)) source_.link().watch(std::nullopt);
+}
+
+// Returns only with an error.
+Result<void> Copier::follow() {
+  for (Instant look_at = process_.now() + kLookInterval;;) {
+    Result<std::vector<Event>> events = gather(std::max(look_at - process_.now(), Duration()));
+    if (!events) return events.error();
+    if (!events->empty()) {
+      if (Result<void> taken = take(std::move(*events)); !taken) return taken;
+    }
+    if (process_.now() < look_at) continue;
+    if (Result<void> good = look_around(); !good) return good;
+    look_at = process_.now() + kLookInterval;
+  }
+}
+
+// Returns all events that have come, of whole revisions; it waits for the first.
+Result<std::vector<Event>> Copier::gather(Duration timeout) {
+  if (!std::exchange(is_watching_, true)) {
+    const Get range = range_of(options_.prefix);
+    source_.link().watch(Watch{.key = range.key,
+                               .range_end = range.range_end,
+                               .start_revision = known_.revision() + 1,
+                               .prev_kv = true,
+                               .seen_revision = known_.revision()});
+  }
+  std::vector<Event> events;
+  for (std::size_t bytes = 0; bytes < kBacklogBytes; timeout = {}) {
+    Result<WatchNotice> notice = source_.link().next(timeout);
+    if (process_.is_stopped()) return interrupted();
+    if (!notice && notice.error().code == Errc::timed_out) return events;
+    if (!notice || notice->kind == WatchNotice::Kind::compacted) {
+      if (!events.empty()) break;
+      if (notice) return doubt("the source no longer has the changes since the copy");
+      if (!machine::is_transient(notice.error().code)) return notice.error();
+      process_.pause(kLookInterval / 5);
+      break;
+    }
+    for (Event& event : notice->events) {
+      bytes += event.kv.key.size() + 2 * event.kv.value.size() + kBytesBesides;
+      events.push_back(std::move(event));
+    }
+  }
+  drop_watch();
+  return events;
+}
+
+Result<void> Copier::take(std::vector<Event> events) {
+  Result<void> good = check_source(events.front().kv.mod_revision - 1, events);
+  if (good) good = target_.check_circle();
+  if (!good) return good;
+  doubts_source_ = false;
+  std::map<std::string, Wish> step;
+  for (auto first = events.begin(); first != events.end() || !step.empty();) {
+    const auto last = std::find_if(first, events.end(), [&first](const Event& event) {
+      return event.kv.mod_revision != first->kv.mod_revision;
+    });
+    // Several revisions go into one write, but none is split if it fits.
+    const auto size = step.size() + static_cast<std::size_t>(last - first);
+    if (!step.empty() && (first == events.end() || size > changes_max_)) {
+      std::vector<Wish> wishes;
+      wishes.reserve(step.size());
+      for (auto& [name, wish] : step) wishes.push_back(std::move(wish));
+      step.clear();
+      if (Result<void> done = carry_out(std::move(wishes)); !done) return done;
+    }
+    for (; first != last; ++first) {
+      known_.advance_to(first->kv.mod_revision);
+      if (!is_copied(first->kv.key)) continue;
+      const std::string name = first->kv.key.substr(options_.prefix.size());
+      if (!known_.leads_to(name, *first)) {
+        return doubt("a change in the source does not fit the keys that were copied");
+      }
+      Wish& wish = step[name] = {.name = name, .was_deleted = true, .is_event = true};
+      if (first->type == Event::Type::put) wish.wanted = original_of(first->kv);
+      known_.set(name, wish.wanted);
+    }
+  }
+  return {};
+}
+
+// A watch goes on by itself if the source was wiped or restored and has the revision again by the
+// time that the client reaches it. So the mirror asks for the youngest key, as it was at
+// `revision`; `next` are the events since.
+Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> next) {
+  const std::string* const name = known_.youngest();
+  Get get = source_.probe();
+  if (name != nullptr) get = {.key = options_.prefix + *name, .keys_only = true};
+  get.revision = revision;
+  Result<GetResult> got = source_.get(get);
+  const bool is_compacted = !got && got.error().code == Errc::compacted;
+  if (is_compacted) {
+    get.revision = 0;
+    got = source_.get(get);
+  }
+  const Error other = doubt("the source does not show the keys that were copied");
+  if (!got) return got.error().message.ends_with("is a future revision") ? other : got.error();
+  if (source_.link().cluster_id() != state_.origin.cluster_id) return other;
+  if (name == nullptr) return {};
+  const Original& key = known_.keys().at(*name);
+  const bool is_same = !got->kvs.empty() && got->kvs.front().create_revision == key.created &&
+                       (is_compacted || got->kvs.front().mod_revision == key.modified);
+  const auto is_deletion = [&](const Event& event) {
+    return event.type == Event::Type::erase && event.kv.key == get.key;
+  };
+  if (is_same || (is_compacted && std::ranges::any_of(next, is_deletion))) return {};
+  return other;
+}
+
+// A watch is just as silent when nothing changes as when a side is away or has lost its keys.
+Result<void> Copier::look_around() {
+  Result<void> good = check_source(known_.revision(), {});
+  // The deletion of the youngest key may be on its way, so one doubt is not enough.
+  const bool doubts = !good && good.error().code == Errc::mismatch;
+  if (!std::exchange(doubts_source_, doubts) && doubts) good = {};
+  if (!good) return good;
+  target_.keep_leases();
+  if (CONCLAVE_PLANTED(never_look_at_target)) return {};
+  const bool counts = process_.now() >= count_at_;
+  if (counts) count_at_ = process_.now() + count_interval_;
+  good = target_.check(counts);
+  return good ? target_.check_circle() : good;
+}
+
+Action Copier::action_of(const Wish& wish) const {
+  const std::optional<Held> held = ledger_.find(wish.name);
+  KeyCase key{.in_source = wish.wanted.has_value(), .was_deleted = wish.was_deleted};
+  if (!held) return action_for(key);
+  key.in_copy = true;
+  key.is_own = held->author == Author::mirror;
+  key.replaces = options_.replaces && held->author != Author::stranger;
+  key.is_same = wish.wanted && wish.wanted->digest == held->digest &&
+                held->is_leased == (target_.has_leases() && wish.wanted->lease != 0) &&
+                !(wish.is_event && key.is_own);
+  return action_for(key);
+}
+
+Result<void> Copier::carry_out(std::vector<Wish> wishes) {
+  // Once the deletions are done, the state can name the new revision: if the mirror ends then, the
+  // next one knows all keys that it may find.
+  std::ranges::stable_partition(wishes, [](const Wish& wish) { return !wish.wanted; });
+  progress_at_ = std::max(progress_at_, process_.now() + kProgressInterval / 5);
+  const Progress tell = progress("has copied");
+  std::span<const Wish> rest = wishes;
+  do {
+    if (process_.is_stopped()) return interrupted();
+    const Result<std::size_t> settled = write_some(rest);
+    if (!settled) return settled.error();
+    rest = rest.subspan(*settled);
+    if (!rest.empty()) tell(std::ssize(wishes) - std::ssize(rest), std::ssize(wishes));
+  } while (!rest.empty());
+  target_.keep_leases();
+  tell_of_exceptions();
+  return {};
+}
+
+Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
+  std::vector<Change> changes;
+  std::size_t bytes = 0;
+  std::size_t count = 0;
+  for (; count < wishes.size(); ++count) {
+    const Wish& wish = wishes[count];
+    const Action action = action_of(wish);
+    if (action == Action::put || action == Action::erase) {
+      const std::size_t more =
+          2 * wish.name.size() + (wish.wanted ? wish.wanted->value->size() : 0) + kBytesBesides;
+      if (changes.size() == changes_max_ || (!changes.empty() && bytes + more > bytes_max_)) break;
+      Result<Change> change = change_of(wish);
+      if (!change) return change.error();
+      changes.push_back(std::move(*change));
+      bytes += more;
+    }
+    note(wish, action);
+  }
+  MirrorState state = state_;
+  const bool has_deleted = count == wishes.size() || wishes[count].wanted;
+  if (has_deleted) state.point = known_.point();
+  state.has_kept = !kept_.names.empty() || (state.has_kept && !has_deleted);
+  state.is_complete = count == wishes.size() && too_large_.names.empty();
+  const Result<Written> written = write(changes, state);
+  if (!written) return written.error();
+  if (written->outcome == Written::Outcome::done) return count;
+  if (written->outcome == Written::Outcome::unexpected) return std::size_t{0};
+  if (changes.size() > 1) {
+    if (written->outcome == Written::Outcome::too_many) changes_max_ = changes.size() / 2;
+    if (written->outcome == Written::Outcome::too_large) bytes_max_ = bytes / 2;
+    return std::size_t{0};
+  }
+  const std::string& name = changes.front().name;
+  too_large_.names.insert(name);
+  if (too_large_.told.insert(name).second) too_large_.news.push_back(name);
+  state.is_complete = false;
+  const Result<Written> without = write({}, state);
+  return without ? Result<std::size_t>(count) : without.error();
+}
+
+void Copier::note(const Wish& wish, Action action) {
+  too_large_.names.erase(wish.name);
+  for (const auto& [exceptions, its_action] :
+       {std::pair(&kept_, Action::keep), std::pair(&left_, Action::leave)}) {
+    if (action != its_action) {
+      exceptions->names.erase(wish.name);
+      exceptions->told.erase(wish.name);
+      continue;
+    }
+    exceptions->names.insert(wish.name);
+    if (exceptions->told.insert(wish.name).second) exceptions->news.push_back(wish.name);
+  }
+  std::optional<Held> held = ledger_.find(wish.name);
+  if (action != Action::none || !held || held->author == Author::mirror) return;
+  // Who undoes a change in the copy gives the key back to the mirror.
+  held->author = Author::mirror;
+  ledger_.set(wish.name, held);
+  target_.settle(wish.name, *held);
+}
+
+Result<Change> Copier::change_of(const Wish& wish) {
+  Change change{.name = wish.name, .expected = ledger_.find(wish.name)};
+  if (!wish.wanted) return change;
+  change.value = wish.wanted->value;
+  const LeaseId lease = wish.wanted->lease;
+  if (lease == 0 || !target_.has_leases()) return change;
+  if (!std::exchange(has_told_of_leases_, true)) {
+    process_.inform("keys with a lease, such as " + key_text(options_.prefix + wish.name) +
+                    ", get one in the copy, too; they expire there once no mirror runs");
+  }
+  if (!ttls_.contains(lease)) {
+    if (ttls_.size() > known_.keys().size()) ttls_.clear();
+    const Result<LeaseInfo> info = source_.call(Peer::Size::small, [&](Duration timeout) {
+      return source_.link().lease_info(lease, timeout);
+    });
+    const bool is_unknown = !info && (info.error().code == Errc::not_found ||
+                                      info.error().code == Errc::permission_denied);
+    if (!info && !is_unknown) return info.error();
+    ttls_[lease] =
+        std::max(std::chrono::seconds(1),
+                 std::chrono::ceil<std::chrono::seconds>(info ? info->granted : Duration()));
+  }
+  change.ttl = ttls_[lease];
+  return change;
+}
+
+// Keeps the ledger in step with the target.
+Result<Written> Copier::write(std::span<const Change> changes, const MirrorState& state) {
+  const auto enter = [&](std::int64_t stamp) {
+    for (const Change& change : changes) {
+      std::optional<Held> held;
+      if (change.value) {
+        held = Held{digest_of(*change.value), stamp, Author::mirror, change.ttl.count() != 0};
+      }
+      ledger_.set(change.name, held);
+    }
+  };
+  enter(0);
+  MirrorState next = state;
+  ledger_.record_in(next);
+  next.written_at = 0;
+  Result<Written> written = target_.write(changes, next);
+  if (written && written->outcome == Written::Outcome::done) {
+    enter(written->stamp);
+    state_ = std::move(next);
+    return written;
+  }
+  for (const Change& change : changes) ledger_.set(change.name, change.expected);
+  if (written) {
+    for (const auto& [name, held] : written->found) ledger_.set(name, held);
+  }
+  return written;
+}
+
+Progress Copier::progress(const char* doing) {
+  return [this, doing](std::int64_t done, std::int64_t all) {
+    target_.keep_leases();
+    if (process_.now() < progress_at_) return;
+    progress_at_ = process_.now() + kProgressInterval;
+    process_.inform(std::string(doing) + " " + std::to_string(done) + " of " + std::to_string(all) +
+                    " keys");
+  };
+}
+
+void Copier::tell_of_exceptions() {
+  for (Exceptions* exceptions : {&kept_, &left_, &too_large_}) {
+    const std::vector<std::string> news = std::exchange(exceptions->news, {});
+    for (std::size_t i = 0; i < std::min(news.size(), kNamesTold); ++i) {
+      process_.warn(key_text(options_.prefix + news[i]) + " is " + exceptions->reason);
+    }
+    if (news.size() > kNamesTold) {
+      process_.warn("and so are " + std::to_string(news.size() - kNamesTold) + " more keys");
+    }
+  }
+}
+
+}  // namespace conclave::mirror

@@ -1,0 +1,107 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "conclave/mirror/keys.h"
+#include "conclave/mirror/peer.h"
+#include "conclave/mirror/rules.h"
+#include "conclave/mirror/target.h"
+
+namespace conclave::mirror {
+
+struct CopierOptions {
+  std::string prefix{};  // in the source
+  bool once = false;
+  bool replaces = false;
+};
+
+// A mirror from its start to its end. It compares source and copy, makes the changes that rules.h
+// allows, and then follows the source's events. Whenever one side is not as it should be, it
+// compares them again. It touches the world only through ports.h and its target.
+class Copier {
+ public:
+  // `source` and `target` must outlive it.
+  Copier(Peer& source, MirrorTarget& target, CopierOptions options);
+
+  // Blocks until a signal (cancelled) or, with `once`, until the copy is made. Errors: refused: the
+  // copy would come to harm, or with `once` it lacks keys; those of the peers and the target.
+  Result<void> run();
+  // Call this while the target does not answer, so that the source's events do not pile up.
+  void drop_watch();
+
+ private:
+  // What the source has for a name.
+  struct Wish {
+    std::string name{};
+    std::optional<Original> wanted{};
+    bool was_deleted = false;
+    bool is_event = false;  // it is written even if the value stays, for the copy's watchers
+  };
+
+  Result<void> compare();
+  Result<std::optional<Snapshot>> read_past(const Snapshot& now);
+  Result<History> take_stock(const Snapshot& now, const Snapshot* past);
+  std::vector<Wish> wishes_for(const Snapshot& keys, const Snapshot* past, History history) const;
+  bool is_copy_of(const Snapshot& past) const;
+
+  Result<void> follow();
+  Result<std::vector<Event>> gather(Duration timeout);
+  Result<void> take(std::vector<Event> events);
+  Result<void> check_source(std::int64_t revision, std::span<const Event> next);
+  Result<void> look_around();
+
+  Action action_of(const Wish& wish) const;
+  // Brings the copy to `known_`.
+  Result<void> carry_out(std::vector<Wish> wishes);
+  // Returns how many of the wishes are settled.
+  Result<std::size_t> write_some(std::span<const Wish> wishes);
+  void note(const Wish& wish, Action action);
+  Result<Change> change_of(const Wish& wish);
+  Result<Written> write(std::span<const Change> changes, const MirrorState& state);
+
+  Progress progress(const char* doing);
+  void tell_of_exceptions();
+
+  Peer& source_;
+  Process& process_;
+  MirrorTarget& target_;
+  const CopierOptions options_;
+
+  MirrorState state_{};  // as the target has it
+  Snapshot known_{};
+  Ledger ledger_{};
+  bool has_compared_ = false;
+  bool is_watching_ = false;
+  bool doubts_source_ = false;
+  Instant count_at_{};
+  Duration count_interval_{};
+  Instant progress_at_{};
+
+  std::size_t changes_max_;  // of one write
+  std::size_t bytes_max_;
+  std::map<LeaseId, std::chrono::seconds> ttls_{};
+  bool has_told_of_leases_ = false;
+
+  // Names at which the copy differs from the source, for one reason.
+  struct Exceptions {
+    const char* reason;
+    std::set<std::string> names{};
+    std::set<std::string> told{};
+    std::vector<std::string> news{};
+  };
+  Exceptions kept_{
+      "kept, since the source has lost it and its history does not show a deletion (--replace "
+      "deletes it)"};
+  Exceptions left_{"left as it is, since others may have written it (--replace does not care)"};
+  Exceptions too_large_{"left out, since --to refuses it; see its --max-request-bytes"};
+};
+
+}  // namespace conclave::mirror

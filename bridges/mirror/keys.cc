@@ -1,0 +1,122 @@
+#include "conclave/mirror/keys.h"
+
+#include "conclave/base/bytes.h"
+
+namespace conclave::mirror {
+namespace {
+
+// The state is written with each change, so it has to stay small.
+constexpr std::size_t kOthersMax = 64;
+
+Digest fingerprint_of(const std::string& name, const Original& key) {
+  std::string bytes = name;
+  append_le(bytes, key.created);
+  append_le(bytes, key.modified);
+  append_le(bytes, key.digest);
+  return digest_of(bytes);
+}
+
+}  // namespace
+
+Original original_of(KeyValue kv) {
+  const Digest digest = digest_of(kv.value);
+  return {kv.create_revision,
+          kv.mod_revision,
+          kv.version,
+          kv.lease,
+          digest,
+          std::make_shared<const std::string>(std::move(kv.value))};
+}
+
+Snapshot::Snapshot(std::int64_t revision, Originals keys)
+    : revision_(revision), keys_(std::move(keys)) {
+  for (const auto& [name, key] : keys_) note(name, key);
+}
+
+void Snapshot::note(const std::string& name, const Original& key) {
+  fingerprint_ += fingerprint_of(name, key);
+  if (key.lease == 0) births_.emplace(key.created, name);
+}
+
+const Original* Snapshot::find(const std::string& name) const {
+  const auto found = keys_.find(name);
+  return found == keys_.end() ? nullptr : &found->second;
+}
+
+const std::string* Snapshot::youngest() const {
+  return births_.empty() ? nullptr : &births_.rbegin()->second;
+}
+
+SourcePoint Snapshot::point() const {
+  SourcePoint point{.revision = revision_, .fingerprint = fingerprint_};
+  if (!births_.empty()) {
+    point.youngest = digest_of(births_.rbegin()->second);
+    point.youngest_created = births_.rbegin()->first;
+  }
+  return point;
+}
+
+bool Snapshot::leads_to(const std::string& name, const Event& event) const {
+  const Original* const key = find(name);
+  const bool is_put = event.type == Event::Type::put;
+  if (key == nullptr) return is_put && event.kv.version == 1;
+  if (is_put &&
+      (event.kv.create_revision != key->created || event.kv.version != key->version + 1)) {
+    return false;
+  }
+  // The store leaves the previous key out if it has just compacted it.
+  return !event.prev_kv || (event.prev_kv->mod_revision == key->modified &&
+                            digest_of(event.prev_kv->value) == key->digest);
+}
+
+void Snapshot::set(const std::string& name, const std::optional<Original>& key) {
+  if (const auto old = keys_.extract(name)) {
+    fingerprint_ -= fingerprint_of(name, old.mapped());
+    births_.erase({old.mapped().created, name});
+  }
+  if (!key) return;
+  keys_.emplace(name, *key).first->second.value.reset();
+  note(name, *key);
+}
+
+void Snapshot::drop_values() {
+  for (auto& [name, key] : keys_) key.value.reset();
+}
+
+Digest share_of(std::string_view name, const Held& held) {
+  // A key with a lease may vanish while no mirror runs.
+  if (held.is_leased) return 0;
+  std::string bytes(name);
+  append_le(bytes, held.digest);
+  return digest_of(bytes);
+}
+
+std::optional<Held> Ledger::find(const std::string& name) const {
+  const auto found = keys_.find(name);
+  if (found == keys_.end()) return std::nullopt;
+  return found->second;
+}
+
+void Ledger::set(const std::string& name, const std::optional<Held>& held) {
+  if (const auto old = keys_.extract(name)) {
+    if (old.mapped().author == Author::mirror) {
+      own_sum_ -= share_of(name, old.mapped());
+    } else {
+      others_.erase(digest_of(name));
+    }
+  }
+  if (!held) return;
+  keys_.emplace(name, *held);
+  if (held->author == Author::mirror) {
+    own_sum_ += share_of(name, *held);
+  } else {
+    others_.insert(digest_of(name));
+  }
+}
+
+void Ledger::record_in(MirrorState& state) const {
+  state.own_sum = own_sum_;
+  state.others = others_.size() <= kOthersMax ? others_ : std::set<Digest>();
+}
+
+}  // namespace conclave::mirror

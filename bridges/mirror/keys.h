@@ -1,0 +1,96 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/mirror/state.h"
+#include "conclave/store/types.h"
+
+namespace conclave::mirror {
+
+// What a mirror remembers of the keys on both sides. A name is a key without the prefix.
+
+// A key of the source.
+struct Original {
+  std::int64_t created = 0;
+  std::int64_t modified = 0;
+  std::int64_t version = 0;
+  LeaseId lease = 0;
+  Digest digest = 0;                           // of the value
+  std::shared_ptr<const std::string> value{};  // only until it is copied
+};
+Original original_of(KeyValue kv);
+using Originals = std::map<std::string, Original>;
+
+// The source's keys at one revision. A change costs the logarithm of their number.
+class Snapshot {
+ public:
+  Snapshot() = default;
+  Snapshot(std::int64_t revision, Originals keys);
+
+  const Originals& keys() const { return keys_; }
+  const Original* find(const std::string& name) const;
+  std::int64_t revision() const { return revision_; }
+  // The name of the key without a lease that was created last; nullptr: there is none.
+  const std::string* youngest() const;
+  SourcePoint point() const;
+
+  // Whether the event can follow these keys. If not, it is of another history.
+  bool leads_to(const std::string& name, const Event& event) const;
+  // nullopt: the key is deleted.
+  void set(const std::string& name, const std::optional<Original>& key);
+  void advance_to(std::int64_t revision) { revision_ = revision; }
+  void drop_values();
+
+ private:
+  void note(const std::string& name, const Original& key);
+
+  std::int64_t revision_ = 0;
+  Originals keys_{};
+  Digest fingerprint_ = 0;
+  std::set<std::pair<std::int64_t, std::string>> births_{};
+};
+
+// Who has written a key of the copy.
+enum class Author : std::uint8_t {
+  mirror,
+  probably_mirror,  // a mirror that kept no record of its values has, unless others came later
+  unknown,
+  other,
+  stranger,  // a file that is not among the mirror's names; not even --replace touches it
+};
+
+// A key of the copy.
+struct Held {
+  Digest digest = 0;       // of the value
+  std::int64_t stamp = 0;  // in a cluster, the revision of the last write
+  Author author = Author::unknown;
+  bool is_leased = false;
+};
+using Holdings = std::map<std::string, Held>;
+
+// The keys of the copy, with what MirrorState records of them.
+class Ledger {
+ public:
+  const Holdings& keys() const { return keys_; }
+  std::optional<Held> find(const std::string& name) const;
+  // nullopt: the key is gone.
+  void set(const std::string& name, const std::optional<Held>& held);
+  void record_in(MirrorState& state) const;
+
+ private:
+  Holdings keys_{};
+  Digest own_sum_ = 0;
+  std::set<Digest> others_{};
+};
+
+// The share of one key in MirrorState::own_sum.
+Digest share_of(std::string_view name, const Held& held);
+
+}  // namespace conclave::mirror

@@ -1,0 +1,61 @@
+#include "conclave/mirror/peer.h"
+
+#include "conclave/base/bytes.h"
+#include "conclave/machine/actions.h"
+
+namespace conclave::mirror {
+namespace {
+
+constexpr Duration kPauseBetweenAttempts = std::chrono::milliseconds(500);
+constexpr Duration kLongestTimeout = std::chrono::minutes(20);
+
+}  // namespace
+
+bool is_full(const Error& error) {
+  return error.code == Errc::resource_exhausted && error.message.ends_with("space exceeded");
+}
+
+Error interrupted() {
+  return {Errc::cancelled, "interrupted"};
+}
+
+Get range_of(const std::string& prefix) {
+  // Keys are never empty.
+  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
+}
+
+Get Peer::probe() const {
+  return {.key = range_of(options_.prefix).key, .count_only = true};
+}
+
+void Peer::answered() {
+  if (!std::exchange(trouble_, {}).empty()) process_.warn(options_.name + " is back");
+}
+
+Result<void> Peer::wait(const Error& error, bool may_be_slow, Instant& heard_at) {
+  if (process_.is_stopped()) return interrupted();
+  if (!is_full(error) && !machine::is_transient(error.code)) return error;
+  while_waiting();
+  if (!is_full(error) && may_be_slow && long_ < kLongestTimeout &&
+      link_.get(probe(), options_.timeout)) {
+    if (long_ == options_.timeout) {
+      process_.inform(options_.name + " is slow; large requests get more time");
+    }
+    long_ *= 2;
+    heard_at = process_.now();
+    return {};
+  }
+  const std::string trouble = options_.name + (is_full(error) ? " is full" : " does not answer");
+  if (!options_.gives_up) {
+    if (std::exchange(trouble_, trouble) != trouble) {
+      process_.warn(trouble + "; the copy may be out of date: " + error.message);
+    }
+  } else if (is_full(error) || process_.now() >= heard_at + options_.timeout) {
+    return Error{error.code, trouble + ": " + error.message};
+  }
+  process_.pause(kPauseBetweenAttempts);
+  if (process_.is_stopped()) return interrupted();
+  return {};
+}
+
+}  // namespace conclave::mirror

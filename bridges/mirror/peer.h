@@ -1,0 +1,78 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "conclave/mirror/ports.h"
+
+namespace conclave::mirror {
+
+struct PeerOptions {
+  std::string name{};    // in messages
+  std::string prefix{};  // below which the user may read
+  Duration timeout = std::chrono::seconds(5);
+  bool gives_up = false;  // after `timeout` without any answer; otherwise it waits without limit
+};
+
+// One of a mirror's two clusters, with the patience that it needs: requests are repeated while the
+// cluster is away or full, and large ones get more time if the link proves to be slow.
+class Peer {
+ public:
+  Peer(Link& link, Process& process, PeerOptions options)
+      : link_(link), process_(process), options_(std::move(options)), long_(options_.timeout) {}
+
+  Link& link() { return link_; }
+  Process& process() { return process_; }
+  Duration timeout() const { return options_.timeout; }
+
+  // Runs before each repetition of a request.
+  std::function<void()> while_waiting = [] {};
+
+  enum class Size : std::uint8_t { small, large };
+  // Repeats `attempt(timeout)` until it is answered. Errors: cancelled; the cluster's refusal; with
+  // gives_up also the last failure.
+  template <class Attempt>
+  auto call(Size size, const Attempt& attempt) -> decltype(attempt(Duration())) {
+    for (Instant heard_at = process_.now();;) {
+      const Instant sent_at = process_.now();
+      const Duration timeout = size == Size::large ? long_ : options_.timeout;
+      auto answer = attempt(timeout);
+      if (answer) {
+        answered();
+        return answer;
+      }
+      const bool may_be_slow = size == Size::large && process_.now() - sent_at > timeout * 3 / 4;
+      if (Result<void> again = wait(answer.error(), may_be_slow, heard_at); !again) {
+        return again.error();
+      }
+    }
+  }
+  Result<GetResult> get(const Get& get, Size size = Size::small) {
+    return call(size, [&](Duration timeout) { return link_.get(get, timeout); });
+  }
+  // The cheapest read that the user has the right to.
+  Get probe() const;
+
+ private:
+  void answered();
+  // Returns an error if the request is not to be repeated.
+  Result<void> wait(const Error& error, bool may_be_slow, Instant& heard_at);
+
+  Link& link_;
+  Process& process_;
+  const PeerOptions options_;
+  Duration long_;          // the timeout of large requests
+  std::string trouble_{};  // that the operator was told of
+};
+
+// Whether the store takes no puts until somebody makes room.
+bool is_full(const Error& error);
+Error interrupted();
+// The keys that begin with `prefix`.
+Get range_of(const std::string& prefix);
+
+}  // namespace conclave::mirror

@@ -1,0 +1,102 @@
+#include "conclave/mirror/rules.h"
+
+#include <algorithm>
+
+#include "conclave/mirror/planted_bugs.h"
+
+namespace conclave::mirror {
+namespace {
+
+Error broken(const std::string& what) {
+  return {Errc::refused,
+          what + "; the copy stays as it is. Should it follow, start again with --replace"};
+}
+
+// Whether the source claims that it has had another value since before the copy was made.
+bool contradicts(const Original* key, const Held& held, std::int64_t revision) {
+  return key != nullptr && key->modified <= revision && key->digest != held.digest;
+}
+
+bool adds_up(const Holdings& copy, const MirrorState& state) {
+  Digest sum = 0;
+  for (const auto& [name, held] : copy) {
+    const bool counts = held.author == Author::unknown && !state.others.contains(digest_of(name));
+    if (counts) sum += share_of(name, held);
+  }
+  return state.own_sum == sum;
+}
+
+}  // namespace
+
+Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
+                              const Holdings& copy) {
+  const SourcePoint& point = state.point;
+  const std::string revision = std::to_string(point.revision);
+  if (now.revision() < point.revision) {
+    return broken("the source has gone back from revision " + revision + " to " +
+                  std::to_string(now.revision()));
+  }
+  if (CONCLAVE_PLANTED(trust_revision)) return History::witnessed;
+  const Error other = broken("the source was wiped or restored: its keys of revision " + revision +
+                             " are not those that were copied");
+  if (past != nullptr) {
+    if (point.fingerprint && point.fingerprint != past->point().fingerprint) return other;
+    return History::unbroken;
+  }
+  bool shares_key = false;
+  for (const auto& [name, held] : copy) {
+    const Original* const key = now.find(name);
+    if (held.author != Author::mirror || key == nullptr || key->modified > point.revision) continue;
+    if (key->digest != held.digest && state.is_complete) return other;
+    shares_key = shares_key || key->digest == held.digest;
+  }
+  if (CONCLAVE_PLANTED(trust_compaction)) return History::witnessed;
+  const bool has_witness = std::ranges::any_of(now.keys(), [&point](const auto& key) {
+    return key.second.created == point.youngest_created && digest_of(key.first) == point.youngest;
+  });
+  return has_witness && shares_key && !state.has_kept ? History::witnessed : History::unknown;
+}
+
+void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, const Snapshot* past,
+               const Holdings& remembered) {
+  const bool is_untouched = adds_up(copy, state);
+  const auto is_own = [&](const std::string& name, const Held& held) {
+    const auto before = remembered.find(name);
+    if (before != remembered.end() && before->second.digest == held.digest) {
+      return before->second.author == Author::mirror;
+    }
+    if (state.others.contains(digest_of(name))) return false;
+    if (held.author == Author::unknown && is_untouched) return true;
+    if (past != nullptr) {
+      const Original* const then = past->find(name);
+      return then != nullptr && then->digest == held.digest;
+    }
+    return held.author == Author::probably_mirror &&
+           !contradicts(now.find(name), held, state.point.revision);
+  };
+  for (auto& [name, held] : copy) {
+    if (held.author != Author::unknown && held.author != Author::probably_mirror) continue;
+    held.author = is_own(name, held) ? Author::mirror : Author::other;
+  }
+}
+
+Action action_for(const KeyCase& key) {
+  const bool is_own = key.is_own || CONCLAVE_PLANTED(own_everything);
+  if (!key.in_copy) return key.in_source ? Action::put : Action::none;
+  if (key.in_source && key.is_same) return Action::none;
+  if (!is_own && !key.replaces) return Action::leave;
+  if (key.in_source) return Action::put;
+  return key.was_deleted || key.replaces ? Action::erase : Action::keep;
+}
+
+std::set<std::uint64_t> upstream_of(std::span<const MirrorState> feeders) {
+  std::set<std::uint64_t> nonces;
+  for (const MirrorState& feeder : feeders) {
+    if (!feeder.follows) continue;
+    nonces.insert(feeder.nonce());
+    nonces.insert(feeder.via.begin(), feeder.via.end());
+  }
+  return nonces;
+}
+
+}  // namespace conclave::mirror

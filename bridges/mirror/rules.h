@@ -1,0 +1,83 @@
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <span>
+#include <string>
+
+#include "conclave/base/result.h"
+#include "conclave/mirror/keys.h"
+#include "conclave/mirror/state.h"
+
+namespace conclave::mirror {
+
+// When a mirror may delete or overwrite. README.md has the reasons.
+
+// How the source relates to the one that was copied.
+enum class History : std::uint8_t {
+  unbroken,   // it still has the copy's revision, with the same keys
+  witnessed,  // it has compacted that revision, but still has the key that was created last
+  unknown,    // it has compacted that revision, or nothing was copied yet
+};
+
+// `past`: the source at the copy's revision; nullptr if it does not have that. `copy`: after
+// attribute().
+//
+//   the source                                                     result
+//   is below the copy's revision                                   refused
+//   has other keys at that revision than were copied               refused
+//   has the same keys at that revision                             unbroken
+//   compacted; has a key that old, with another value than copied  refused
+//   compacted; has the youngest key, created when it was           witnessed, unless keys were kept
+//     and some key that is unchanged
+//   compacted; anything else                                       unknown
+Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
+                              const Holdings& copy);
+
+// Decides for each key of an unknown or probable author whether a mirror has written it. The first
+// line that applies counts:
+//
+//   the key                                                        author
+//   is as this process has left it (`remembered`)                  as remembered
+//   is among the state's others                                    other
+//   adds up to the state's sum, together with the rest             mirror
+//   has the value that the source had at the copy's revision       mirror
+//   is probably a mirror's, and the source cannot tell             mirror, unless the source has
+//                                                                  not changed it and it differs
+//   anything else                                                  other
+void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, const Snapshot* past,
+               const Holdings& remembered);
+
+struct KeyCase {
+  bool in_source = false;
+  bool in_copy = false;
+  bool is_same = false;      // on both sides
+  bool is_own = false;       // a mirror has written what the copy has
+  bool was_deleted = false;  // in the source's unbroken history
+  bool replaces = false;     // the operator has said that the copy is to equal the source
+};
+
+enum class Action : std::uint8_t {
+  none,
+  put,
+  erase,
+  keep,   // the source has lost it, and the copy may be all that is left
+  leave,  // others have written it
+};
+
+//   source  copy                         action   with `replaces`
+//   has it  lacks it                     put      put
+//   has it  the same                     none     none
+//   has it  another value, own           put      put
+//   has it  another value, of others     leave    put
+//   lacks   lacks it                     none     none
+//   lacks   of others                    leave    erase
+//   lacks   own, and it was deleted      erase    erase
+//   lacks   own, and nobody saw it go    keep     erase
+Action action_for(const KeyCase& key);
+
+// The nonces of all mirrors through which keys reach a source, given the states of those that write
+// to it. A mirror that finds its own nonce among them is part of a circle.
+std::set<std::uint64_t> upstream_of(std::span<const MirrorState> feeders);
+
+}  // namespace conclave::mirror

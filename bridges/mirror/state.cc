@@ -1,0 +1,93 @@
+#include "conclave/mirror/state.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "conclave/base/bytes.h"
+#include "conclave/session/fields.h"
+
+namespace conclave::mirror {
+namespace {
+
+void set_digests(session::Fields& fields, const char* name, const std::set<Digest>& digests) {
+  std::string text;
+  for (const Digest digest : digests) text += (text.empty() ? "" : " ") + hex(digest);
+  if (!text.empty()) fields.set(name, text);
+}
+
+std::set<Digest> digests_in(std::string_view text) {
+  std::set<Digest> digests;
+  while (!text.empty()) {
+    digests.insert(from_hex(text));
+    text.remove_prefix(std::min(text.find(' '), text.size() - 1) + 1);
+  }
+  return digests;
+}
+
+}  // namespace
+
+std::uint64_t from_hex(std::string_view text) {
+  std::uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number, 16);
+  return number;
+}
+
+std::uint64_t MirrorState::nonce() const {
+  return from_hex(writer);
+}
+
+std::string MirrorState::encode() const {
+  session::Fields fields;
+  const auto set_unless_0 = [&fields](const char* name, std::int64_t number) {
+    if (number != 0) fields.set(name, number);
+  };
+  fields.set("cluster", static_cast<std::int64_t>(origin.cluster_id));
+  if (origin.prefix) fields.set("prefix", *origin.prefix);
+  fields.set("revision", is_complete ? point.revision : 0);
+  set_unless_0("towards", is_complete ? 0 : point.revision);
+  if (point.fingerprint) fields.set("fingerprint", hex(*point.fingerprint));
+  if (point.youngest_created != 0) fields.set("youngest", hex(point.youngest));
+  set_unless_0("youngest_created", point.youngest_created);
+  set_unless_0("has_kept", has_kept ? 1 : 0);
+  if (own_sum) fields.set("own_sum", hex(*own_sum));
+  set_digests(fields, "others", others);
+  set_unless_0("written_at", written_at);
+  if (!writer.empty()) fields.set("writer", writer);
+  set_unless_0("follows", follows ? 1 : 0);
+  set_digests(fields, "via", via);
+  return fields.encode();
+}
+
+MirrorState MirrorState::decode(std::string_view text) {
+  MirrorState state;
+  const auto decoded = session::Fields::decode(text);
+  if (!decoded) return state;
+  const session::Fields& fields = *decoded;
+  const auto number = [&fields](const char* name) { return fields.number(name).value_or(0); };
+  state.origin.cluster_id = static_cast<std::uint64_t>(number("cluster"));
+  if (fields.has("prefix")) state.origin.prefix = fields.text("prefix");
+  state.is_complete = number("revision") > 0;
+  state.point.revision = std::max<std::int64_t>({0, number("revision"), number("towards")});
+  if (fields.has("fingerprint")) state.point.fingerprint = from_hex(fields.text("fingerprint"));
+  state.point.youngest = from_hex(fields.text("youngest"));
+  state.point.youngest_created = number("youngest_created");
+  state.has_kept = number("has_kept") != 0;
+  if (fields.has("own_sum")) state.own_sum = from_hex(fields.text("own_sum"));
+  state.others = digests_in(fields.text("others"));
+  state.written_at = number("written_at");
+  state.writer = fields.text("writer");
+  state.follows = number("follows") != 0;
+  state.via = digests_in(fields.text("via"));
+  return state;
+}
+
+std::optional<std::string> MirrorState::other_than(const MirrorOrigin& wanted) const {
+  if (origin.prefix && wanted.prefix && *origin.prefix != *wanted.prefix) {
+    return origin.prefix->empty() ? "a copy of all keys" : "a copy of " + *origin.prefix;
+  }
+  if (origin.cluster_id == 0 || wanted.cluster_id == 0) return std::nullopt;
+  if (origin.cluster_id == wanted.cluster_id) return std::nullopt;
+  return "a copy of another cluster, " + hex(origin.cluster_id);
+}
+
+}  // namespace conclave::mirror
