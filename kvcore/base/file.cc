@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 namespace conclave {
@@ -42,7 +43,33 @@ Result<void> fill(int file, const fs::path& path, std::string_view bytes) {
   return {};
 }
 
-// Gives an empty file the owner, the group and the mode of `old`.
+// Gives a file the attributes of `old` that decide, besides its mode, who may read it.
+Result<void> copy_access_lists(int file, const fs::path& old) {
+  constexpr char kPosixList[] = "system.posix_acl_access";
+  // The directory may have given the new file a list that the old one does not have.
+  if (::fremovexattr(file, kPosixList) != 0 && errno != ENODATA && errno != ENOTSUP) {
+    return cannot_write(old, errno);
+  }
+  for (const char* name : {kPosixList, "system.nfs4_acl", "security.selinux", "security.SMACK64"}) {
+    const ssize_t size = ::getxattr(old.c_str(), name, nullptr, 0);
+    if (size <= 0) continue;
+    std::string wanted(static_cast<std::size_t>(size), '\0');
+    std::string present = wanted;
+    if (::getxattr(old.c_str(), name, wanted.data(), wanted.size()) != size) {
+      return cannot_write(old, std::string("its ") + name + " is being changed");
+    }
+    if (::fgetxattr(file, name, present.data(), present.size()) == size && present == wanted) {
+      continue;
+    }
+    if (::fsetxattr(file, name, wanted.data(), wanted.size(), 0) != 0) {
+      return cannot_write(old, std::string("a new file cannot get its ") + name + ": " +
+                                   std::generic_category().message(errno));
+    }
+  }
+  return {};
+}
+
+// Gives an empty file the owner, the group, the access lists and the mode of `old`.
 Result<void> take_after(int file, const fs::path& path, const struct stat& old) {
   struct stat fresh {};
   if (::fstat(file, &fresh) != 0) return cannot_write(path, errno);
@@ -58,6 +85,7 @@ Result<void> take_after(int file, const fs::path& path, const struct stat& old) 
     }
     mode &= ~static_cast<mode_t>(S_IWGRP);
   }
+  if (Result<void> good = copy_access_lists(file, path); !good) return good;
   if (::fchmod(file, mode) != 0) return cannot_write(path, errno);
   return {};
 }
