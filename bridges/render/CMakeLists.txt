@@ -1,3 +1,3 @@
 conclave_room(render
-  SOURCES gateway_templates.cc render_text.cc
-  DEPENDS base registry)
+  SOURCES gateway_templates.cc names.cc render_text.cc renderer.cc rules.cc template.cc
+  DEPENDS base session registry)

@@ -1,7 +1,10 @@
 #include "conclave/render/render_text.h"
 
-namespace conclave::cli {
+namespace conclave::render {
 namespace {
+
+// These templates use only labels, addresses and weights. None of them can have a character that
+// ends a word, so nothing in the store can add a directive.
 
 constexpr std::string_view kNginx = R"(# Written by conclave render.
 worker_processes auto;
@@ -20,10 +23,15 @@ http {
     keepalive 32;
   }
 {{/services}}
+  map $http_host $client_host {
+    "" $server_addr:$server_port;
+    default $http_host;
+  }
   server {
     listen {{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}};
     proxy_http_version 1.1;
     proxy_set_header Connection "";
+    proxy_set_header Host $client_host;
     proxy_connect_timeout 1s;
     proxy_next_upstream error timeout;
 {{#services}}
@@ -77,13 +85,56 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 }
 )";
 
+constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Use in a location:
+#   proxy_pass http://NAME;
+#   proxy_set_header Host $host;
+{{#services}}
+upstream {{small_label}} {
+{{#available}}
+  server {{address}} weight={{weight}} max_fails=1 fail_timeout=2s;
+{{/available}}{{^available}}
+  server 127.0.0.1:1 down;
+{{/available}}
+  keepalive 32;
+}
+{{/services}}
+)";
+
+constexpr std::string_view kHaproxyBackends = R"(# Written by conclave render. Use in a frontend:
+#   default_backend NAME
+{{#services}}
+
+backend {{label}}
+  default-server init-addr last,libc,none
+{{#available}}
+  server {{label}} {{address}} weight {{weight}}
+{{/available}}
+{{/services}}
+)";
+
+constexpr std::string_view kCaddyUpstreams =
+    R"(# Written by conclave render. Use in a reverse_proxy:
+#   import upstreams-NAME
+{{#services}}
+(upstreams-{{label}}) {
+{{#available}}
+  to {{address}}
+{{/available}}
+  fail_duration 2s
+}
+{{/services}}
+)";
+
 }  // namespace
 
 std::optional<std::string_view> built_in_template(std::string_view name) {
   if (name == "nginx") return kNginx;
   if (name == "haproxy") return kHaproxy;
   if (name == "caddy") return kCaddy;
+  if (name == "nginx-upstreams") return kNginxUpstreams;
+  if (name == "haproxy-backends") return kHaproxyBackends;
+  if (name == "caddy-upstreams") return kCaddyUpstreams;
   return std::nullopt;
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::render

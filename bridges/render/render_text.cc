@@ -2,110 +2,18 @@
 
 #include <algorithm>
 
-#include <kainjow/mustache.hpp>
-
-#include "conclave/base/bytes.h"
 #include "conclave/base/url.h"
 
-namespace conclave::cli {
+namespace conclave::render {
 namespace {
 
-using kainjow::mustache::data;
-using kainjow::mustache::mustache;
-
-bool is_small(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
-}
-bool is_letter(char c) {
-  return is_small(c) || (c >= 'A' && c <= 'Z');
-}
-bool is_letter_or_colon(char c) {
-  return is_letter(c) || c == ':';
-}
-
-// Copies plain characters, and writes any other one as ".." and two hexadecimal digits. A "." is
-// copied only before a plain character or at the end, so that it cannot be taken for the beginning
-// of such a code.
-std::string label(std::string_view text, bool (*is_plain)(char)) {
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const bool is_last = i + 1 == text.size();
-    const bool plain_dot = text[i] == '.' && (is_last ? i > 0 : is_plain(text[i + 1]));
-    if (is_plain(text[i]) || plain_dot) {
-      out += text[i];
-    } else {
-      const std::string digits = hex(static_cast<unsigned char>(text[i]));
-      out += ".." + std::string(2 - digits.size(), '0') + digits;
-    }
-  }
-  return out;
-}
-
-// Mustache reads "db.host" as the field "host" of the object "db", so names with dots are nested.
-// If there is also a value "db", that one counts.
-data object_of(const std::map<std::string, std::string>& values, int depth_left = 16) {
-  data object;
-  std::map<std::string, std::map<std::string, std::string>> nested;
-  for (const auto& [name, value] : values) {
-    const std::size_t dot = name.find('.');
-    if (dot == std::string::npos || depth_left == 0) {
-      object.set(name, value);
-    } else {
-      nested[name.substr(0, dot)][name.substr(dot + 1)] = value;
-    }
-  }
-  for (const auto& [name, fields] : nested) {
-    if (!values.contains(name)) object.set(name, object_of(fields, depth_left - 1));
-  }
-  return object;
-}
-
-data instance_data(const KnownInstance& known) {
-  const Instance& instance = known.instance;
-  const HostPort at = parse_host_port(instance.address).value();
-  data out;
-  out.set("id", instance.id);
-  out.set("label", label(instance.id, is_letter_or_colon));
-  out.set("address", instance.address);
-  out.set("host", at.host);
-  out.set("port", std::to_string(at.port));
-  out.set("status", std::string(name_of(instance.status)));
-  out.set("weight", std::to_string(instance.weight));
-  out.set("zone", instance.zone);
-  out.set("version", instance.version);
-  out.set("missing", known.missing);
-  out.set("metadata", object_of(instance.metadata));
-  return out;
-}
-
-data list_of(std::span<const InstancePointer> instances) {
-  data list{data::type::list};
-  for (const InstancePointer& known : instances) list << instance_data(*known);
-  return list;
-}
-
-data services_data(const RenderInput& input) {
-  std::vector<std::string> names = input.services;
-  if (names.empty()) {
-    for (const auto& [name, service] : input.view->services()) names.push_back(name);
-    std::ranges::sort(names);
-  }
-  data list{data::type::list};
-  for (const std::string& name : names) {
-    const auto service = input.view->service(name);
-    data one;
-    one.set("name", name);
-    one.set("label", label(name, is_letter));
-    one.set("small_label", label(name, is_small));
-    one.set("instances", list_of(service->instances()));
-    one.set("available", list_of(service->available()));
-    list << one;
-  }
-  return list;
-}
-
-std::string host_of(const InstancePointer& known) {
-  return parse_host_port(known->instance.address).value().host;
+// Empty for an IP address. This runs for each instance at each change, so it parses nothing: a
+// directory shows only valid addresses.
+std::string host_name_of(const InstancePointer& known) {
+  const std::string& address = known->instance.address;
+  const auto is_numeric = [](char c) { return (c >= '0' && c <= ':') || c == '.'; };
+  if (address.starts_with('[') || std::ranges::all_of(address, is_numeric)) return {};
+  return address.substr(0, address.rfind(':'));
 }
 
 std::shared_ptr<const DirectoryView> with_services(const DirectoryView& view,
@@ -124,7 +32,9 @@ std::set<std::string> named_hosts(const RenderInput& input) {
     const bool wanted =
         input.services.empty() || std::ranges::find(input.services, name) != input.services.end();
     if (!wanted) continue;
-    for (const InstancePointer& known : service->instances()) hosts.insert(host_of(known));
+    for (const InstancePointer& known : service->instances()) {
+      if (std::string host = host_name_of(known); !host.empty()) hosts.insert(std::move(host));
+    }
   }
   std::erase_if(hosts, is_bindable_host);
   return hosts;
@@ -138,7 +48,7 @@ AdjustedView without_hosts(const std::shared_ptr<const DirectoryView>& view,
   for (auto& [name, service] : services) {
     std::vector<InstancePointer> rest;
     for (const InstancePointer& known : service->instances()) {
-      const std::string host = host_of(known);
+      const std::string host = host_name_of(known);
       if (!hosts.contains(host)) {
         rest.push_back(known);
         continue;
@@ -146,6 +56,7 @@ AdjustedView without_hosts(const std::shared_ptr<const DirectoryView>& view,
       out.notes.push_back(name + "/" + known->instance.id + " is left out: " + host +
                           " has no address");
     }
+    if (rest.size() == service->instances().size()) continue;
     service = std::make_shared<const ServiceView>(std::move(rest));
   }
   std::ranges::sort(out.notes);
@@ -184,27 +95,9 @@ void LastInstances::written(const DirectoryView& view) {
   }
 }
 
-Result<std::string> render(const std::string& text, const RenderInput& input) {
-  mustache made(text);
-  if (!made.is_valid()) return Error{Errc::invalid_argument, made.error_message()};
-  made.set_custom_escape([](const std::string& value) { return value; });
-  data root;
-  if (input.view) root.set("services", services_data(input));
-  data keys{data::type::list};
-  std::map<std::string, std::string> values;
-  for (const KeyValue& kv : input.keys) {
-    const std::string name = kv.key.substr(input.prefix.size());
-    data one;
-    one.set("key", kv.key);
-    one.set("name", name);
-    one.set("value", kv.value);
-    keys << one;
-    values[name] = kv.value;
-  }
-  root.set("keys", keys);
-  root.set("value", object_of(values));
-  root.set("set", object_of(input.values));
-  return made.render(root);
+std::set<std::string> LastInstances::named_hosts(const std::vector<std::string>& services) const {
+  const auto view = std::make_shared<const DirectoryView>(0, last_, std::vector<std::string>());
+  return render::named_hosts({.services = services, .view = view});
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::render

@@ -112,17 +112,20 @@ constexpr Flag kRenderFlags[] = {
     {.name = "min",
      .kind = FlagKind::number,
      .fallback = "0",
-     .help = "least number of instances that a service keeps in FILE"},
+     .help = "least number of instances that a service keeps in FILE, or of keys"},
     {.name = "check",
      .kind = FlagKind::text,
      .help = "shell line that must accept the new file, $CONCLAVE_FILE"},
+    {.name = "check-installed",
+     .kind = FlagKind::text,
+     .help = "shell line that must accept FILE once it is new, or the old one comes back"},
     {.name = "exec",
      .kind = FlagKind::text,
      .help = "shell line to run at the start and when the file has changed"},
     {.name = "exec-timeout",
      .kind = FlagKind::duration,
      .fallback = "1m",
-     .help = "time after which --check or --exec is ended and has failed; 0: none"},
+     .help = "time after which a check or --exec is ended and has failed; 0: none"},
     {.name = "set",
      .kind = FlagKind::text,
      .help = "values for the template: NAME=VALUE,…",
@@ -139,32 +142,45 @@ constexpr Flag kRenderFlags[] = {
 
 constexpr std::string_view kRenderDetails =
     "Fills in TEMPLATE with the present services, writes the result to FILE, and keeps running:\n"
-    "whenever instances come, go or change, it replaces FILE as a whole. TEMPLATE is a file, or\n"
-    "a built-in template: nginx, haproxy or caddy. If TEMPLATE is wrong or --check fails, the\n"
-    "old FILE stays, and a line on stderr says why. FILE keeps its owner and its mode. If it is\n"
-    "a link, the file that it leads to is replaced.\n"
+    "whenever instances come, go or change, it replaces FILE as a whole. SIGHUP reads TEMPLATE\n"
+    "again. If TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
+    "\n"
+    "TEMPLATE is a file, or a built-in template. nginx-upstreams, haproxy-backends and\n"
+    "caddy-upstreams have only the services, for a configuration of yours that includes FILE;\n"
+    "nginx, haproxy and caddy are whole configurations.\n"
+    "\n"
+    "A text in FILE that render did not write is first saved beside it, as .FILE.saved-1, -2, …;\n"
+    ".FILE.conclave records what it wrote. FILE keeps its owner, mode and ACL. If it is a link,\n"
+    "the file that it leads to is replaced; a mount point is overwritten in place.\n"
     "\n"
     "--min N applies to each service by itself: if it had at least N instances in FILE, and now\n"
     "fewer than N get requests, the former ones stay in FILE until it has N again or conclave\n"
     "render is restarted. After a start, FILE is first written when each --service has N\n"
-    "instances or, without --service, all services together have them.\n"
+    "instances or, without --service, all services together have them. With --prefix, FILE stays\n"
+    "as it is while there are fewer than N keys.\n"
     "\n"
-    "An instance whose address is a host name is left out while that name cannot be resolved,\n"
-    "since nginx would refuse all of FILE because of it. A line on stderr names it.\n"
+    "An instance whose address is a host name is left out of a new FILE while that name cannot\n"
+    "be resolved, --min or not, since nginx would refuse all of FILE. A line on stderr names it.\n"
     "\n"
     "Templates are in the language of Mustache:\n"
     "  {{#services}} {{name}} {{#available}} {{address}} {{weight}} {{/available}} {{/services}}\n"
     "writes the instances that get requests; {{#instances}} has all. An instance has id,\n"
     "address, host, port, status, weight, zone, version and metadata.NAME. {{label}} is the\n"
     "name or id with its special characters replaced, such as \"/\" by \"..2f\"; {{small_label}}\n"
-    "replaces capital letters, too. With --prefix there are {{#keys}} {{name}} {{value}}\n"
-    "{{/keys}} and {{value.NAME}}. {{set.NAME}} is a value of --set.\n"
+    "replaces capital letters, too. Only labels, addresses and numbers are sure to be one word.\n"
+    "With --prefix there are {{#keys}} {{name}} {{value}} {{/keys}} and {{value.NAME}}.\n"
+    "{{set.NAME}} is a value of --set. Any other name is an error. If a value.NAME that FILE has\n"
+    "is gone, FILE stays. A section asks whether a name exists:\n"
+    "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
     "\n"
-    "For --check and --exec:\n"
-    "  nginx -t -c $CONCLAVE_FILE                  nginx -s reload\n"
-    "  haproxy -c -f $CONCLAVE_FILE                systemctl reload haproxy\n"
-    "  caddy validate --adapter caddyfile --config $CONCLAVE_FILE\n"
-    "                                              caddy reload --adapter caddyfile --config FILE";
+    "Checks, where MAIN is your own configuration:\n"
+    "  nginx-upstreams    --check-installed 'nginx -t'\n"
+    "  haproxy-backends   --check 'haproxy -c -f MAIN -f $CONCLAVE_FILE'\n"
+    "  caddy-upstreams    --check-installed 'caddy validate --config MAIN'\n"
+    "  nginx              --check 'nginx -t -c $CONCLAVE_FILE'\n"
+    "  haproxy            --check 'haproxy -c -f $CONCLAVE_FILE'\n"
+    "  caddy              --check 'caddy validate --adapter caddyfile --config $CONCLAVE_FILE'\n"
+    "For --exec: nginx -s reload, systemctl reload haproxy, systemctl reload caddy";
 
 constexpr Flag kDnsFlags[] = {
     {.name = "listen",
@@ -216,29 +232,31 @@ constexpr Flag kMirrorFlags[] = {
      .kind = FlagKind::text,
      .help = "PEM file: the client's certificate for the other cluster"},
     {.name = "dest-key", .kind = FlagKind::text, .help = "PEM file: the key of --dest-cert"},
-    {.name = "replace", .help = "delete what others have written at the destination; see above"},
+    {.name = "replace", .help = "make the copy equal to the source, whatever that destroys"},
     {.name = "once", .help = "copy what has changed, and exit"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 
 constexpr std::string_view kMirrorDetails =
     "Copies the keys that begin with PREFIX (\"\": all), and then every change, deletions\n"
-    "included. After a restart it continues where it was, or compares all keys if the store has\n"
-    "compacted the changes since.\n"
+    "included. After a restart it continues where it was. It waits while a side is away or full,\n"
+    "and copies again what the destination has lost.\n"
     "\n"
-    "Only the mirror may write to the copy: it deletes all other keys there. If the destination\n"
-    "has keys of others when the first mirror starts, or holds a copy of another prefix or\n"
-    "cluster, the mirror refuses to start unless --replace is given. A directory with files of\n"
-    "others is always refused.\n"
+    "It deletes a key only if the source's unbroken history shows the deletion, and overwrites\n"
+    "only what a mirror wrote. A line on stderr names each key that it leaves for these reasons;\n"
+    "with --once the exit status is 1 if the copy lacks a value. It refuses to go on if the\n"
+    "source was wiped or restored, and to start if the destination has only keys of others, or a\n"
+    "copy of another prefix or cluster. --replace overrides all this: use it once, not in a\n"
+    "service's command line. Files of others in a directory are refused even so.\n"
     "\n"
-    "A transaction of up to 100 keys is also one transaction in the other cluster. Copied keys\n"
-    "have no leases: they are deleted when the original is. If two mirrors write to the same\n"
-    "prefix, the one that was started first ends.\n"
+    "A transaction of up to 100 keys is also one transaction in the other cluster. Keys with a\n"
+    "lease get one there with the same TTL, which the mirror renews (a minute at least, unless\n"
+    "--once): they expire when no mirror runs. If two mirrors write to the same prefix, the one\n"
+    "that was started first ends. A mirror that would close a circle is refused.\n"
     "\n"
     "If --to has a \"/\" or is an existing directory, each key becomes a file in it, and each\n"
     "\"/\" in a key begins a subfolder. A file is replaced as a whole. %state and %names record\n"
-    "what the mirror has written. Keys whose names are too long for a file are left out, and a\n"
-    "line on stderr names them; with --once the exit status is then 1.";
+    "what the mirror has written. Keys whose names are too long for a file are in %long/.";
 
 constexpr VerbRow kRegistryRows[] = {
     {{.name = "register",
@@ -289,8 +307,9 @@ constexpr VerbRow kRegistryRows[] = {
       .operands_max = 2,
       .summary = "keep a configuration file up to date with services or keys",
       .details = kRenderDetails,
-      .example = "  conclave render nginx /etc/nginx/nginx.conf --set port=80 --exec ./reload\n"
-                 "  conclave render limits.tmpl /etc/app/limits --prefix config/app/\n"
+      .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
+                 "    --service web --min 1 --exec ./reload\n"
+                 "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
                  "  conclave render nginx --show",
       .flags = kRenderFlags},
      run_render},

@@ -9,8 +9,8 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/render/render_text.h"
 #include "conclave/registry/directory.h"
+#include "conclave/render/renderer.h"
 
 namespace conclave::cli {
 
@@ -20,28 +20,29 @@ class RenderSource {
  public:
   virtual ~RenderSource() = default;
 
-  virtual RenderInput input() const = 0;
+  // Valid until the next wait().
+  virtual render::RenderInput input() const = 0;
   // Blocks until the values may have changed, `deadline` has passed or `stop` is requested.
   virtual void wait(const std::stop_token& stop, Instant deadline) = 0;
 };
 
 // Finds the host names that have no address. A name is looked up again when its last answer is
 // older than 5 s.
-class HostLookup {
+class HostLookup final : public render::Resolver {
  public:
-  HostLookup();
+  explicit HostLookup(std::stop_token stop);
 
   // Returns those of `hosts` that have no address. Blocks until the name servers have answered, for
   // 2 s at most. A host whose lookup gets no answer keeps its last result; before the first one it
   // counts as having no address. But until any lookup has been answered, the name servers count as
   // unreachable, and the result is empty.
-  std::set<std::string> without_address(const std::set<std::string>& hosts,
-                                        const std::stop_token& stop);
+  std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override;
 
  private:
   struct Book;
   // Shared with the threads that wait for name servers, which may outlive this object.
   std::shared_ptr<Book> book_;
+  std::stop_token stop_;
 };
 
 // Blocks until the store has answered: with --once for --command-timeout at most, otherwise until

@@ -19,5 +19,5 @@ conclave_command_test(absence 300 SOURCES absence_test.cc LINKS conclave_base)
 # A job that one of many machines runs.
 conclave_command_test(once 300 SOURCES once_test.cc LINKS conclave_base)
 # Services, and processes that come and go.
-conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_test.cc
+conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_test.cc render_test.cc
   LINKS conclave_base PkgConfig::LDNS)

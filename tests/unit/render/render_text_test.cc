@@ -10,11 +10,28 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <kainjow/mustache.hpp>
 
-namespace conclave::cli {
+#include "conclave/render/rules.h"
+#include "conclave/render/template.h"
+
+namespace conclave::render {
 namespace {
 
 using ::testing::HasSubstr;
+
+Result<Filled> filled(const std::string& text, const RenderInput& input) {
+  const auto parsed = Template::parse(
+      text, input.keys != nullptr ? Template::Data::keys : Template::Data::services);
+  if (!parsed) return parsed.error();
+  return parsed->fill(input);
+}
+
+Result<std::string> fill(const std::string& text, const RenderInput& input) {
+  const Result<Filled> made = filled(text, input);
+  if (!made) return made.error();
+  return made->text;
+}
 
 RenderInput two_services() {
   const auto known = [](Instance instance) {
@@ -33,15 +50,15 @@ RenderInput two_services() {
 TEST(RenderText, FillsInServicesAndInstances) {
   RenderInput input = two_services();
   input.values = {{"port", "80"}};
-  EXPECT_EQ(render("{{#services}}{{label}}:{{#available}} {{host}} {{port}} {{metadata.path}}"
-                   "{{/available}}{{^available}} nobody{{/available}}; {{/services}}{{set.port}}",
-                   input)
+  EXPECT_EQ(fill("{{#services}}{{label}}:{{#available}} {{host}} {{port}} {{metadata.path}}"
+                 "{{/available}}{{^available}} nobody{{/available}}; {{/services}}{{set.port}}",
+                 input)
                 .value(),
             "db: nobody; web..20api: ::1 80 /v2; 80");
   input.services = {"web api", "new"};
-  EXPECT_EQ(render("{{#services}}{{name}}{{#instances}} {{id}}{{/instances}};{{/services}}", input)
-                .value(),
-            "web api a b;new;");
+  EXPECT_EQ(
+      fill("{{#services}}{{name}}{{#instances}} {{id}}{{/instances}};{{/services}}", input).value(),
+      "web api a b;new;");
 }
 
 std::shared_ptr<const DirectoryView> view_of(
@@ -59,8 +76,8 @@ std::shared_ptr<const DirectoryView> view_of(
 }
 
 std::string addresses_in(const std::shared_ptr<const DirectoryView>& view) {
-  return render("{{#services}}{{name}}:{{#available}} {{address}}{{/available}};{{/services}}",
-                {.view = view})
+  return fill("{{#services}}{{name}}:{{#available}} {{address}}{{/available}};{{/services}}",
+              {.view = view})
       .value();
 }
 
@@ -71,8 +88,8 @@ TEST(RenderText, NoTwoServicesShareALabel) {
     services[name] = {};
   }
   for (const char* label : {"label", "small_label"}) {
-    const std::string made = render("{{#services}}{{" + std::string(label) + "}}\n{{/services}}",
-                                    {.view = view_of(services)})
+    const std::string made = fill("{{#services}}{{" + std::string(label) + "}}\n{{/services}}",
+                                  {.view = view_of(services)})
                                  .value();
     std::istringstream lines(made);
     std::set<std::string> labels;
@@ -116,14 +133,14 @@ TEST(RenderText, EachServiceKeepsItsLastInstances) {
 }
 
 TEST(RenderText, FillsInKeys) {
-  const RenderInput input{.prefix = "app/",
-                          .keys = {{.key = "app/limit", .value = "<7>"}, {.key = "app/x/y"}}};
-  EXPECT_EQ(render("{{#keys}}{{name}}={{value}}\n{{/keys}}{{value.limit}}\n", input).value(),
+  const Values keys{{"limit", "<7>"}, {"x/y", ""}};
+  const RenderInput input{.prefix = "app/", .keys = &keys};
+  EXPECT_EQ(fill("{{#keys}}{{name}}={{value}}\n{{/keys}}{{value.limit}}\n", input).value(),
             "limit=<7>\nx/y=\n<7>\n");
 }
 
 TEST(RenderText, AWrongTemplateIsRefused) {
-  const auto wrong = render("{{#services}} {{name}}", {});
+  const auto wrong = fill("{{#services}} {{name}}", {});
   ASSERT_FALSE(wrong);
   EXPECT_EQ(wrong.error().code, Errc::invalid_argument);
   EXPECT_NE(wrong.error().message, "");
@@ -133,7 +150,7 @@ TEST(RenderText, TheGatewaysGetWhoGetsRequests) {
   RenderInput input = two_services();
   input.values = {{"port", "8081"}};
   for (const char* name : {"nginx", "haproxy", "caddy"}) {
-    const std::string text = render(std::string(*built_in_template(name)), input).value();
+    const std::string text = fill(std::string(*built_in_template(name)), input).value();
     EXPECT_THAT(text, HasSubstr("[::1]:80"));
     EXPECT_THAT(text, HasSubstr("8081"));
     EXPECT_THAT(text, Not(HasSubstr("8080")));
@@ -143,5 +160,144 @@ TEST(RenderText, TheGatewaysGetWhoGetsRequests) {
   EXPECT_FALSE(built_in_template("apache"));
 }
 
+TEST(RenderText, NothingInTheStoreAddsADirective) {
+  const auto text_with = [](const char* name, const std::string& word) {
+    DirectoryView::Services services;
+    const Instance instance{
+        .id = word, .address = "h:1", .zone = word, .version = word, .metadata = {{word, word}}};
+    services[word] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{
+        std::make_shared<const KnownInstance>(KnownInstance{.instance = instance})});
+    const auto view =
+        std::make_shared<const DirectoryView>(1, services, std::vector<std::string>());
+    std::string text =
+        fill(std::string(built_in_template(name).value_or("")), {.view = view}).value();
+    std::erase_if(
+        text, [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.'; });
+    return text;
+  };
+  for (const char* name :
+       {"nginx", "haproxy", "caddy", "nginx-upstreams", "haproxy-backends", "caddy-upstreams"}) {
+    const std::string plain = text_with(name, "a");
+    EXPECT_NE(plain, "");
+    for (const char c : std::string(" \t\r\n;{}#\"'\\$%*()[]<>`~=,|&@/\x85")) {
+      EXPECT_EQ(text_with(name, std::string("a") + c + "b"), plain) << name << " with " << c;
+      const bool may_be_in_address = c == '%';
+      EXPECT_EQ(parse_host_port(std::string("a") + c + "b:1").has_value(), may_be_in_address) << c;
+    }
+  }
+}
+
+TEST(RenderText, ANameThatTheDataCanNeverHaveIsAnErrorWithItsLine) {
+  const Values keys{{"a", "1"}};
+  const std::vector<std::pair<std::string, bool>> wrong = {
+      {"{{#services}}{{#available}}{{adress}}{{/available}}{{/services}}", false},
+      {"{{#services}}{{#availabel}}x{{/availabel}}{{/services}}", false},
+      {"{{^servics}}x{{/servics}}", false},
+      {"{{#services}}{{address}}{{/services}}", false},
+      {"{{#services}}{{^available}}{{address}}{{/available}}{{/services}}", false},
+      {"{{#services}}{{name.first}}{{/services}}", false},
+      {"{{#services}}{{available}}{{/services}}", false},
+      {"{{#services}}{{#instances}}{{#metadata.path}}{{adress}}{{/metadata.path}}{{/instances}}"
+       "{{/services}}",
+       false},
+      {"{{range service \"web\"}}", false},
+      {"{{{nothing}}}", false},
+      {"{{> part}}", false},
+      {"{{}}", false},
+      {"{{set.prot}}", false},
+      {"{{value.a}}", false},
+      {"{{#services}}", false},
+      {"{{#services}}{{/services}}", true},
+      {"{{values.a}}", true},
+      {"{{#keys}}{{valeu}}{{/keys}}", true},
+      {"{{#value.a}}{{nmae}}{{/value.a}}", true},
+  };
+  for (const auto& [text, has_keys] : wrong) {
+    const auto made =
+        fill("one\r\ntwo\n" + text, has_keys ? RenderInput{.keys = &keys} : two_services());
+    ASSERT_FALSE(made) << text;
+    EXPECT_THAT(made.error().message, ::testing::StartsWith("line 3: ")) << text;
+  }
+  EXPECT_FALSE(fill(std::string("\xff\xfe{\0{\0", 6), {}));
+  EXPECT_EQ(fill("\xef\xbb\xbfx", {}).value(), "x");
+}
+
+// Files that were made with the library must not change.
+TEST(RenderText, WritesWhatTheLibraryWrites) {
+  using kainjow::mustache::data;
+  const Values keys{{"a", "1"}, {"db.host", "h"}, {"e", ""}};
+  data list{data::type::list};
+  for (const auto& [name, value] : keys) {
+    data key("name", name);
+    key.set("value", value);
+    list << key;
+  }
+  data values("db", data("host", "h"));
+  values.set("a", "1");
+  values.set("e", "");
+  data root("keys", list);
+  root.set("value", values);
+  for (const char* text :
+       {"{{#keys}}\n  {{name}} {{value}} {{value.a}}\n {{/keys}} \nend",
+        "{{#keys}}\r\n{{value}}\r\n{{/keys}}\r\n{{! comment }}\n\n",
+        "a\n{{#value.no}}\nx\n{{/value.no}}\nb\n{{^value.no}}\ny\n{{/value.no}}\n",
+        "{{#value.e}}[{{.}}]{{/value.e}}{{^value.e}}no{{/value.e}}\n{{^keys}}\n{{/keys}}\n",
+        "{{#value}}{{a}}{{#db}}{{host}}{{a}}{{/db}}{{db.host}}{{no}}{{/value}}",
+        "{{=<% %>=}}{{<%value.db.host%>}} <%&value.a%> <%value.no%>."}) {
+    EXPECT_EQ(fill(text, {.keys = &keys}).value(), kainjow::mustache::mustache(text).render(root))
+        << text;
+  }
+}
+
+TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
+  const Values keys{{"user", "u"}};
+  const Filled made =
+      filled("user {{value.user}}\npass {{value.pass}};\n", {.keys = &keys}).value();
+  EXPECT_EQ(made.had, std::set<std::string>{"user"});
+  const std::string other = "user v\npass ; # edited\n";
+  struct Case {
+    std::optional<std::string> old;
+    Record record;
+    bool is_written;
+  };
+  for (const Case& one : std::vector<Case>{
+           {std::nullopt, {.had = {"pass"}}, true},
+           {"", {.had = {"pass"}}, true},
+           {other, {.digests = {digest_of(other)}, .lacked = {"pass"}}, true},
+           {"anything", {.had = {"pass"}}, false},
+           {"user v\npass ;\n", {}, true},
+           {"user u\npass secret;\n", {}, false},
+           {"anything", {}, true},
+       }) {
+    EXPECT_EQ(check_values(made, one.old, Record::decode(one.record.encode())).has_value(),
+              one.is_written)
+        << one.old.value_or("no file");
+  }
+  const Filled asked =
+      filled("{{#value.pass}}{{value.pass}}{{/value.pass}}", {.keys = &keys}).value();
+  EXPECT_TRUE(check_values(asked, "secret", {.had = {"pass"}}));
+}
+
+TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
+  const Record record{.digests = {digest_of("own")}};
+  EXPECT_EQ(step_for("new", "new", {}), Step::keep);
+  EXPECT_EQ(step_for("new", std::nullopt, {}), Step::replace);
+  EXPECT_EQ(step_for("new", "", {}), Step::replace);
+  EXPECT_EQ(step_for("new", "own", record), Step::replace);
+  EXPECT_EQ(step_for("new", "own, edited", record), Step::save_and_replace);
+  EXPECT_EQ(step_for("new", "own", {}), Step::save_and_replace);
+}
+
+TEST(RenderRules, MinCountsKeysOrInstances) {
+  const Values keys{{"a", ""}};
+  EXPECT_TRUE(check_enough({.keys = &keys}, 1));
+  EXPECT_FALSE(check_enough({.keys = &keys}, 2));
+  RenderInput input = two_services();
+  EXPECT_TRUE(check_enough(input, 1));
+  EXPECT_FALSE(check_enough(input, 2));
+  input.services = {"web api", "db"};
+  EXPECT_FALSE(check_enough(input, 1));
+}
+
 }  // namespace
-}  // namespace conclave::cli
+}  // namespace conclave::render

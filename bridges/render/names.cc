@@ -1,0 +1,117 @@
+#include "conclave/render/names.h"
+
+#include <algorithm>
+#include <array>
+
+#include "conclave/base/bytes.h"
+
+namespace conclave::render {
+namespace {
+
+bool is_small(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
+}
+bool is_letter(char c) {
+  return is_small(c) || (c >= 'A' && c <= 'Z');
+}
+bool is_letter_or_colon(char c) {
+  return is_letter(c) || c == ':';
+}
+
+// Copies plain characters, and writes any other one as ".." and two hexadecimal digits. A "." is
+// copied only before a plain character or at the end, so that it cannot be taken for the beginning
+// of such a code.
+std::string label(std::string_view text, bool (*is_plain)(char)) {
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const bool is_last = i + 1 == text.size();
+    const bool plain_dot = text[i] == '.' && (is_last ? i > 0 : is_plain(text[i + 1]));
+    if (is_plain(text[i]) || plain_dot) {
+      out += text[i];
+    } else {
+      const std::string digits = hex(static_cast<unsigned char>(text[i]));
+      out += ".." + std::string(2 - digits.size(), '0') + digits;
+    }
+  }
+  return out;
+}
+
+Datum text(std::string text) {
+  return {.shape = Shape::text, .text = std::move(text)};
+}
+Datum object(const Values* values) {
+  return {.shape = Shape::object, .values = values};
+}
+Datum list(Shape shape) {
+  return {.shape = shape};
+}
+Datum list(std::span<const InstancePointer> instances) {
+  return {.shape = Shape::instances, .instances = instances};
+}
+HostPort host_port(const Datum& of) {
+  return parse_host_port(of.known->instance.address).value();
+}
+
+using In = const RenderInput&;
+using Of = const Datum&;
+
+// clang-format off
+constexpr auto kFields = std::to_array<Field>({
+  {Shape::root, "services", Shape::services, [](In, Of) { return list(Shape::services); }},
+  {Shape::root, "keys", Shape::keys, [](In, Of) { return list(Shape::keys); }},
+  {Shape::root, "value", Shape::object, [](In in, Of) { return object(in.keys); }},
+  {Shape::root, "set", Shape::object, [](In in, Of) { return object(&in.values); }},
+  {Shape::service, "name", Shape::text, [](In, Of of) { return text(of.text); }},
+  {Shape::service, "label", Shape::text,
+   [](In, Of of) { return text(label(of.text, is_letter)); }},
+  {Shape::service, "small_label", Shape::text,
+   [](In, Of of) { return text(label(of.text, is_small)); }},
+  {Shape::service, "instances", Shape::instances,
+   [](In in, Of of) { return list(in.view->service(of.text)->instances()); }},
+  {Shape::service, "available", Shape::instances,
+   [](In in, Of of) { return list(in.view->service(of.text)->available()); }},
+  {Shape::instance, "id", Shape::text, [](In, Of of) { return text(of.known->instance.id); }},
+  {Shape::instance, "label", Shape::text,
+   [](In, Of of) { return text(label(of.known->instance.id, is_letter_or_colon)); }},
+  {Shape::instance, "address", Shape::text,
+   [](In, Of of) { return text(of.known->instance.address); }},
+  {Shape::instance, "host", Shape::text, [](In, Of of) { return text(host_port(of).host); }},
+  {Shape::instance, "port", Shape::text,
+   [](In, Of of) { return text(std::to_string(host_port(of).port)); }},
+  {Shape::instance, "status", Shape::text,
+   [](In, Of of) { return text(std::string(name_of(of.known->instance.status))); }},
+  {Shape::instance, "weight", Shape::text,
+   [](In, Of of) { return text(std::to_string(of.known->instance.weight)); }},
+  {Shape::instance, "zone", Shape::text, [](In, Of of) { return text(of.known->instance.zone); }},
+  {Shape::instance, "version", Shape::text,
+   [](In, Of of) { return text(of.known->instance.version); }},
+  {Shape::instance, "missing", Shape::flag,
+   [](In, Of of) { return Datum{.shape = of.known->missing ? Shape::flag : Shape::no}; }},
+  {Shape::instance, "metadata", Shape::object,
+   [](In, Of of) { return object(&of.known->instance.metadata); }},
+  {Shape::key, "key", Shape::text, [](In in, Of of) { return text(in.prefix + of.text); }},
+  {Shape::key, "name", Shape::text, [](In, Of of) { return text(of.text); }},
+  {Shape::key, "value", Shape::text, [](In, Of of) { return text(*of.value); }},
+});
+// clang-format on
+
+}  // namespace
+
+std::span<const Field> fields() {
+  return kFields;
+}
+
+Datum member_of(const Datum& object, std::string_view name) {
+  if (object.values == nullptr) return {};
+  std::string path = object.text + std::string(name);
+  const auto found = object.values->find(path);
+  if (found != object.values->end()) {
+    return {.shape = Shape::text, .text = found->second, .values = object.values};
+  }
+  path += '.';
+  const auto below = object.values->lower_bound(path);
+  if (below == object.values->end() || !below->first.starts_with(path)) return {};
+  return {.shape = Shape::object, .text = std::move(path), .values = object.values};
+}
+
+}  // namespace conclave::render

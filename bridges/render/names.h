@@ -1,0 +1,66 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "conclave/render/render_text.h"
+
+namespace conclave::render {
+
+// The names that a template can use:
+//
+//   services   those of --service, or all that have an instance, sorted by name. Each has
+//     name
+//     label: the name, in which each character other than letters, digits, "-", "_" and a single
+//              "." becomes ".." and two hexadecimal digits; so no two services have the same
+//     small_label: the same, but capital letters are replaced, too; for case-insensitive uses
+//     instances: all; available: only those that get requests. Each instance has
+//       id label address host port status weight zone version missing metadata.<name>
+//       where ":" stays as it is in the label
+//   keys       those that begin with --prefix, in order. Each has key, value, and name: the key
+//              without the prefix
+//   value      value.<name> is the value of that key
+//   set        set.<name> is the value of --set
+//
+// Values are not escaped; addresses and labels contain no character that ends a word.
+
+enum class Shape : std::uint8_t {
+  absent,
+  text,
+  flag,    // true
+  no,      // a flag that is false
+  object,  // its names come from the data; Mustache reads "db.host" as "host" in the object "db"
+  root,
+  services,
+  service,
+  instances,
+  instance,
+  keys,
+  key,
+};
+
+// What a name stands for. It points into the RenderInput, so nothing is built that is not written.
+struct Datum {
+  Shape shape = Shape::absent;
+  // Of a text, itself; of a service or a key, its name; of an object, what its names begin with.
+  std::string text{};
+  const Values* values = nullptr;  // of an object, and of a text that is from one
+  std::span<const InstancePointer> instances{};
+  const KnownInstance* known = nullptr;
+  const std::string* value = nullptr;  // of a key
+};
+
+struct Field {
+  Shape owner;
+  std::string_view name;
+  Shape shape;
+  Datum (*of)(const RenderInput& input, const Datum& owner);
+};
+std::span<const Field> fields();
+
+// `name` may have dots.
+Datum member_of(const Datum& object, std::string_view name);
+
+}  // namespace conclave::render

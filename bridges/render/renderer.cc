@@ -1,0 +1,180 @@
+#include "conclave/render/renderer.h"
+
+#include <chrono>
+#include <utility>
+
+#include "conclave/render/planted_bugs.h"
+
+namespace conclave::render {
+namespace {
+
+// A shell line may succeed later, and a host name resolve, without any change in the store. The
+// first attempt comes soon: the check may have failed for a name that has only just gone.
+constexpr Duration kFirstRetry = std::chrono::seconds(1);
+constexpr Duration kRetry = std::chrono::seconds(10);
+constexpr Duration kIdle = std::chrono::hours(1);
+
+Record record_of(const Filled& filled) {
+  Record record{.digests = {digest_of(filled.text)}, .had = filled.had};
+  for (const auto& [name, hole] : filled.lacked) record.lacked.insert(name);
+  return record;
+}
+
+}  // namespace
+
+Renderer::Renderer(Template text, Place& place, Resolver& resolver, RendererOptions options)
+    : template_(std::move(text)),
+      place_(place),
+      resolver_(resolver),
+      options_(std::move(options)),
+      last_instances_(options_.min) {}
+
+Round Renderer::round(RenderInput input) {
+  notes_.clear();
+  found_.reset();
+  is_new_ = false;
+  Round round{.outcome = update(std::move(input))};
+  const bool is_written = round.outcome.has_value();
+  if (is_written) round.outcome = load();
+  if (!round.outcome && !options_.once) {
+    notes_.insert(options_.path + (is_written ? " is new, but " : " stays as it is: ") +
+                  round.outcome.error().message);
+  }
+  for (const std::string& note : notes_) {
+    if (!told_.contains(note)) round.lines.push_back(note);
+  }
+  told_ = notes_;
+  if (round.outcome && (is_new_ || failures_ > 0) && !options_.quiet && !options_.once) {
+    round.lines.push_back(options_.path + (is_new_ ? " is new" : " is up to date again"));
+  }
+  failures_ = round.outcome ? 0 : failures_ + 1;
+  round.next_within = notes_.empty() ? kIdle : kRetry;
+  if (failures_ == 1) round.next_within = kFirstRetry;
+  return round;
+}
+
+Result<void> Renderer::update(RenderInput input) {
+  input.values = options_.values;
+  Result<std::optional<std::string>> old = place_.read();
+  if (!old) return old.error();
+  if (!input.view) {
+    if (Result<void> enough = check_enough(input, options_.min); !enough) return enough;
+  }
+  const Result<Filled> filled =
+      input.view ? fill_with_services(std::move(input), *old) : template_.fill(input);
+  if (!filled) return filled.error();
+  Result<void> written = write(*filled, std::move(*old));
+  if (written && found_) last_instances_.written(*found_);
+  return written;
+}
+
+// Some gateways refuse a whole configuration because of one host name without an address. So no
+// new file has such a name, not even for --min.
+Result<Filled> Renderer::fill_with_services(RenderInput input,
+                                            const std::optional<std::string>& old) {
+  const std::set<std::string> announced = named_hosts(input);
+  std::set<std::string> hosts = last_instances_.named_hosts(input.services);
+  hosts.insert(announced.begin(), announced.end());
+  const std::set<std::string> dead = resolver_.without_address(hosts, failures_ > 0);
+  const auto adopt = [&](AdjustedView adjusted) {
+    notes_.insert(adjusted.notes.begin(), adjusted.notes.end());
+    input.view = std::move(adjusted.view);
+  };
+  adopt(without_hosts(input.view, dead));
+  found_ = input.view;
+  adopt(last_instances_.add_to(input.view));
+  if (Result<void> enough = check_enough(input, options_.min); !enough) return enough.error();
+  if (input.view == found_ || dead.empty() || CONCLAVE_PLANTED(keep_dead_names)) {
+    return template_.fill(input);
+  }
+  // If an instance is still announced, the name servers may be at fault, and the gateway still has
+  // its address. That alone is no reason for a new file.
+  std::set<std::string> gone = dead;
+  std::erase_if(gone, [&announced](const std::string& host) { return announced.contains(host); });
+  adopt(without_hosts(input.view, gone));
+  Result<Filled> filled = template_.fill(input);
+  if (!filled || old == filled->text) return filled;
+  adopt(without_hosts(input.view, dead));
+  return template_.fill(input);
+}
+
+Result<void> Renderer::write(const Filled& filled, std::optional<std::string> old) {
+  Record record = Record::decode(place_.read_record());
+  if (Result<void> good = check_values(filled, old, record); !good) return good;
+  if (step_for(filled.text, old, record) == Step::keep) {
+    const Record fresh = record_of(filled);
+    if (record.digests.contains(*fresh.digests.begin()) && record.had == fresh.had) return {};
+    // Without the record, the worst is one copy too many.
+    static_cast<void>(place_.write_record(fresh.encode()));
+    return {};
+  }
+  if (Result<void> good = place_.prepare(filled.text, true); !good) return good;
+  // Somebody may have written to the file while --check ran.
+  const Result<std::optional<std::string>> present = place_.read();
+  if (!present) {
+    place_.discard();
+    return present.error();
+  }
+  if (*present != old) record = Record::decode(place_.read_record());
+  return replace(filled, *present, std::move(record));
+}
+
+Result<void> Renderer::replace(const Filled& filled, const std::optional<std::string>& old,
+                               Record record) {
+  Record next = record_of(filled);
+  Result<void> good;
+  if (old && step_for(filled.text, old, record) == Step::save_and_replace) {
+    const Result<std::string> copy = place_.save(*old);
+    if (copy) {
+      notes_.insert(options_.path + " had a text that render has no record of; a copy is in " +
+                    *copy);
+    } else {
+      good = copy.error();
+    }
+  } else if (old) {
+    next.digests.insert(digest_of(*old));
+  }
+  if (good) good = place_.write_record(next.encode());
+  if (!good) {
+    place_.discard();
+    return good;
+  }
+  if (good = place_.install(); !good) {
+    static_cast<void>(place_.write_record(record.encode()));
+    return good;
+  }
+  if (good = place_.check_installed(); !good) {
+    put_back(old, record);
+    return good;
+  }
+  for (const auto& [name, hole] : filled.lacked) {
+    if (record.lacked.contains(name)) continue;
+    notes_.insert("value." + name + " in line " + std::to_string(hole.template_line) +
+                  " of the template has no key, and is empty in " + options_.path);
+  }
+  is_new_ = true;
+  is_loaded_ = false;
+  return {};
+}
+
+void Renderer::put_back(const std::optional<std::string>& old, const Record& record) {
+  Result<void> good = old ? place_.prepare(*old, false) : place_.remove();
+  if (good && old) good = place_.install();
+  if (good) {
+    static_cast<void>(place_.write_record(record.encode()));
+    return;
+  }
+  is_loaded_ = false;
+  notes_.insert("the old " + options_.path + " cannot be put back: " + good.error().message);
+}
+
+Result<void> Renderer::load() {
+  if (is_loaded_ || (CONCLAVE_PLANTED(forget_reload) && !is_new_)) return {};
+  // An earlier process may have died before it knew the result.
+  Result<void> good = is_new_ ? Result<void>() : place_.check_installed();
+  if (good) good = place_.exec();
+  is_loaded_ = good.has_value();
+  return good;
+}
+
+}  // namespace conclave::render

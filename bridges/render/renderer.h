@@ -1,0 +1,101 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/render/render_text.h"
+#include "conclave/render/rules.h"
+#include "conclave/render/template.h"
+
+namespace conclave::render {
+
+// The file, and the programs that read it. The command implements this port with real ones, the
+// simulation in memory. The process may die between any two calls. Errors: io; refused: a shell
+// line has failed; cancelled.
+class Place {
+ public:
+  virtual ~Place() = default;
+
+  // nullopt: there is no file.
+  virtual Result<std::optional<std::string>> read() = 0;
+  // Empty: there is none.
+  virtual std::string read_record() = 0;
+  virtual Result<void> write_record(const std::string& text) = 0;
+  // Keeps a copy of `text` that nothing overwrites, and returns its path.
+  virtual Result<std::string> save(const std::string& text) = 0;
+
+  // Makes a new file, without touching the present one; with `checks`, --check has to accept it.
+  virtual Result<void> prepare(const std::string& text, bool checks) = 0;
+  // One of these two follows each prepare() that succeeds.
+  virtual Result<void> install() = 0;
+  virtual void discard() = 0;
+  virtual Result<void> remove() = 0;
+
+  virtual Result<void> check_installed() = 0;
+  virtual Result<void> exec() = 0;
+};
+
+class Resolver {
+ public:
+  virtual ~Resolver() = default;
+
+  // Returns those of `hosts` that have no address. `afresh`: without using earlier answers.
+  virtual std::set<std::string> without_address(const std::set<std::string>& hosts,
+                                                bool afresh) = 0;
+};
+
+struct RendererOptions {
+  std::string path{};  // in messages
+  std::int64_t min = 0;
+  Values values{};  // of --set
+  bool once = false;
+  bool quiet = false;
+};
+
+struct Round {
+  Result<void> outcome{};            // an error: the file is not up to date, or not loaded
+  std::vector<std::string> lines{};  // for the operator; with `once`, without the outcome
+  Duration next_within{};            // the next round is due then, even if nothing changes
+};
+
+// Keeps a file up to date, by the rules of rules.h. It touches the world only through its ports.
+class Renderer {
+ public:
+  // The ports must outlive it.
+  Renderer(Template text, Place& place, Resolver& resolver, RendererOptions options);
+
+  void set_template(Template text) { template_ = std::move(text); }
+  // Call this at the start, and whenever the data or the template may have changed.
+  Round round(RenderInput input);
+
+ private:
+  Result<void> update(RenderInput input);
+  Result<Filled> fill_with_services(RenderInput input, const std::optional<std::string>& old);
+  Result<void> write(const Filled& filled, std::optional<std::string> old);
+  Result<void> replace(const Filled& filled, const std::optional<std::string>& old, Record record);
+  void put_back(const std::optional<std::string>& old, const Record& record);
+  Result<void> load();
+
+  Template template_;
+  Place& place_;
+  Resolver& resolver_;
+  const RendererOptions options_;
+  LastInstances last_instances_;
+  // Whether --exec has succeeded since the last change. False at first: an earlier process may have
+  // ended after it changed the file and before it ran --exec.
+  bool is_loaded_ = false;
+  int failures_ = 0;              // rounds in a row
+  std::set<std::string> told_{};  // the last round's notes
+
+  // Of the present round.
+  std::set<std::string> notes_{};
+  std::shared_ptr<const DirectoryView> found_{};  // without what --min has added
+  bool is_new_ = false;
+};
+
+}  // namespace conclave::render

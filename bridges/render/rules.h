@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "conclave/base/digest.h"
+#include "conclave/base/result.h"
+#include "conclave/render/template.h"
+
+namespace conclave::render {
+
+// When `conclave render` keeps its file, and when it replaces it.
+
+// What render notes beside the file, so that the next process knows it, too.
+struct Record {
+  // Of the last text and the one before: the record is stored before the file is replaced.
+  std::set<Digest> digests{};
+  std::set<std::string> had{};  // as in Filled
+  std::set<std::string> lacked{};
+
+  std::string encode() const;
+  // A malformed text gives an empty record.
+  static Record decode(std::string_view text);
+};
+
+//   the data                                              the file
+//   keys, fewer than `min`                                stays
+//   a service of --service with fewer instances           stays
+//   without --service, fewer instances in all             stays
+//
+// Errors: refused, with the reason.
+Result<void> check_enough(const RenderInput& input, std::int64_t min);
+
+// For each value that the new text lacks, the first line that applies:
+//
+//   the old file                                          the file
+//   is absent or empty                                    is written
+//   lacked it too, says the record                        is written
+//   had it, says the record                               stays
+//   has the very line with the hole                       is written
+//   has a line that begins like it                        stays
+//   has no such line                                      is written
+//
+// The last three are for a file that has no record, or was made from another template.
+// Errors: refused, with the reason.
+Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
+                          const Record& record);
+
+enum class Step : std::uint8_t { keep, replace, save_and_replace };
+
+//   the old file                                          step
+//   has the new text                                      keep
+//   is absent or empty                                    replace
+//   has a text that the record names                      replace
+//   has any other text                                    save_and_replace
+Step step_for(const std::string& text, const std::optional<std::string>& old, const Record& record);
+
+}  // namespace conclave::render
