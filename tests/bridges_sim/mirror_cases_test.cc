@@ -1,0 +1,231 @@
+// Single schedules of a mirror, each with the one right result.
+
+#include <fstream>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/bridges_sim/mirror_rig.h"
+#include "tests/support/fresh_directory.h"
+
+namespace conclave::sim {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+
+class MirrorCase : public ::testing::Test {
+ protected:
+  void put_abc() {
+    for (const char* name : {"a", "b", "c"}) source_.put(name, "1");
+  }
+  void compact() {
+    source_.advance(2);
+    source_.store.compact(source_.store.revision());
+  }
+
+  const Texts abc_{{"a", "1"}, {"b", "1"}, {"c", "1"}};
+  MirrorRig rig_;
+  MirrorSide& source_ = rig_.source;
+  MirrorSide& target_ = rig_.target;
+};
+
+// To a cluster and to a directory.
+class MirrorCaseOfBoth : public MirrorCase, public ::testing::WithParamInterface<bool> {
+ protected:
+  void SetUp() override {
+    if (GetParam()) rig_.directory = folder_.path();
+  }
+  void put_in_copy(const std::string& name, const std::string& value) {
+    if (!GetParam()) return target_.put(name, value);
+    std::ofstream(rig_.directory / name) << value;
+  }
+  // As the first release has left it.
+  void copy_without_record() {
+    const std::string state = "cluster=1\nprefix=p/\nrevision=4\n";
+    for (const auto& [name, value] : abc_) put_in_copy(name, value);
+    if (GetParam()) {
+      put_in_copy("%names", "a\nb\nc\n");
+      return put_in_copy("%state", state);
+    }
+    Txn txn;
+    txn.success.emplace_back(Put{.key = "+mirror/p%2f", .value = state + "writer=5f-2\n"});
+    ASSERT_TRUE(target_.store.txn(txn));
+  }
+
+  const test::FreshDirectory folder_ = test::FreshDirectory::in_memory();
+};
+INSTANTIATE_TEST_SUITE_P(Directory, MirrorCaseOfBoth, ::testing::Bool());
+
+TEST_P(MirrorCaseOfBoth, AWipedSourceWithTheSameKeysAndRevisionsIsRefused) {
+  put_abc();
+  ASSERT_TRUE(rig_.run_once());
+  source_.store = {};
+  for (const char* name : {"a", "b", "c"}) source_.put(name, "default");
+  source_.erase("a");
+  EXPECT_FALSE(rig_.run(10s));
+  EXPECT_EQ(rig_.copy(), abc_);
+  EXPECT_TRUE(rig_.run_once(true));
+  EXPECT_EQ(rig_.copy(), source_.texts());
+}
+
+TEST_P(MirrorCaseOfBoth, AWipeThatTheWatchMissesIsNoticed) {
+  put_abc();
+  rig_.world.after(5s, [this] {
+    source_.store = {};
+    source_.advance(3);
+    source_.put("a", "2");
+    source_.erase("a");
+  });
+  EXPECT_FALSE(rig_.run(20s));
+  EXPECT_EQ(rig_.copy(), abc_);
+}
+
+TEST_P(MirrorCaseOfBoth, ACompactedDeletionNeedsAWitness) {
+  put_abc();
+  ASSERT_TRUE(rig_.run_once());
+  source_.erase("a");
+  compact();
+  ASSERT_TRUE(rig_.run_once());
+  EXPECT_EQ(rig_.copy(), source_.texts());
+  source_.erase("c");
+  source_.put("b", "2");
+  for (int i = 0; i < 2; ++i) {
+    compact();
+    ASSERT_TRUE(rig_.run_once());
+    EXPECT_EQ(rig_.copy(), (Texts{{"b", "2"}, {"c", "1"}}));
+  }
+  EXPECT_THAT(rig_.said, HasSubstr("p/c is kept"));
+}
+
+TEST_P(MirrorCaseOfBoth, ARunningMirrorCopiesDeletionsAfterACompaction) {
+  put_abc();
+  rig_.world.after(3s, [this] { compact(); });
+  rig_.world.after(6s, [this] { source_.erase("c"); });
+  EXPECT_TRUE(rig_.run(10s));
+  EXPECT_EQ(rig_.copy(), source_.texts());
+}
+
+TEST_P(MirrorCaseOfBoth, AnEditInTheCopyStaysUntilItIsUndone) {
+  put_abc();
+  rig_.world.after(2s, [this] {
+    put_in_copy("a", "mine");
+    put_in_copy("b", "mine");
+    source_.put("a", "2");
+    source_.erase("b");
+    source_.put("c", "2");
+  });
+  EXPECT_TRUE(rig_.run(5s));
+  source_.put("c", "3");
+  compact();
+  EXPECT_FALSE(rig_.run_once());
+  EXPECT_EQ(rig_.copy(), (Texts{{"a", "mine"}, {"b", "mine"}, {"c", "3"}}));
+  EXPECT_THAT(rig_.said, HasSubstr("the copy lacks 1 of 2 keys"));
+  put_in_copy("a", "2");
+  EXPECT_TRUE(rig_.run_once());
+  source_.put("a", "3");
+  EXPECT_TRUE(rig_.run_once());
+  EXPECT_EQ(rig_.copy().at("a"), "3");
+}
+
+TEST_P(MirrorCaseOfBoth, GoesOnFromTheStateOfTheFirstRelease) {
+  put_abc();
+  copy_without_record();
+  source_.erase("c");
+  source_.put("a", "2");
+  EXPECT_TRUE(rig_.run(5s));
+  EXPECT_EQ(rig_.copy(), source_.texts());
+  EXPECT_THAT(rig_.said, HasSubstr("goes on from revision 4"));
+}
+
+TEST_P(MirrorCaseOfBoth, TheCopyOfTheFirstReleaseOutlivesAWipedSource) {
+  copy_without_record();
+  source_.advance(9);
+  static_cast<void>(rig_.run(5s));
+  compact();
+  static_cast<void>(rig_.run(5s));
+  EXPECT_EQ(rig_.copy(), abc_);
+}
+
+TEST_P(MirrorCaseOfBoth, TheCopyOfTheFirstReleaseFollowsAfterACompaction) {
+  put_abc();
+  copy_without_record();
+  source_.put("a", "2");
+  compact();
+  EXPECT_TRUE(rig_.run_once());
+  EXPECT_EQ(rig_.copy(), source_.texts());
+}
+
+TEST_P(MirrorCaseOfBoth, WaitsWhileTheTargetIsFull) {
+  put_abc();
+  rig_.world.after(2s, [this] {
+    target_.full_until = rig_.now() + 30s;
+    source_.erase("a");
+    source_.put("d", "1");
+  });
+  rig_.world.after(30s, [this] { EXPECT_EQ(rig_.copy(), abc_); });
+  EXPECT_TRUE(rig_.run(45s));
+  EXPECT_EQ(rig_.copy(), source_.texts());
+}
+
+TEST_F(MirrorCase, DeletedKeysOfTheCopyComeBack) {
+  put_abc();
+  rig_.world.after(2s, [this] { target_.erase("b"); });
+  EXPECT_TRUE(rig_.run(10s));
+  EXPECT_EQ(rig_.copy(), abc_);
+}
+
+TEST_F(MirrorCase, ACopyEndsOnSlowLinksWhileTheSourceCompacts) {
+  for (int i = 0; i < 60; ++i)
+    source_.put(std::to_string(i), std::string(i == 7 ? 900'000 : 20'000, 'x'));
+  source_.bytes_per_s = target_.bytes_per_s = 50'000;
+  for (int i = 1; i < 50; ++i) rig_.world.after(i * 20s, [this] { compact(); });
+  EXPECT_TRUE(rig_.run_once()) << rig_.said;
+  EXPECT_TRUE(rig_.copy() == source_.texts());
+  EXPECT_THAT(rig_.said, HasSubstr("has read "));
+  EXPECT_THAT(rig_.said, HasSubstr("has copied "));
+  EXPECT_LT(source_.bytes, 10'000'000U);
+}
+
+TEST_F(MirrorCase, WhatFillsARequestIsCopiedAndWhatExceedsItIsNamed) {
+  target_.request_bytes_max = 10'000;
+  for (const std::size_t size : {9'000, 9'900, 9'994, 20'000}) {
+    source_.put(std::to_string(size), std::string(size, 'x'));
+  }
+  EXPECT_FALSE(rig_.run_once());
+  EXPECT_THAT(rig_.said, HasSubstr("p/20000 is left out"));
+  EXPECT_EQ(rig_.copy().size(), 3U);
+  source_.put("20000", "small");
+  source_.put("9994", std::string(9'994, 'y'));
+  EXPECT_TRUE(rig_.run_once()) << rig_.said;
+  EXPECT_TRUE(rig_.copy() == source_.texts());
+}
+
+TEST_F(MirrorCase, ALeasedKeyLivesAsLongAsAMirrorRuns) {
+  ASSERT_TRUE(source_.store.grant(3s, 3, rig_.now()));
+  source_.put("lock", "held", 3);
+  ASSERT_TRUE(rig_.run_once());
+  EXPECT_EQ(rig_.copy().size(), 1U);
+  rig_.pass(5s);
+  EXPECT_EQ(rig_.copy().size(), 0U);
+  rig_.world.after(20s, [this] { source_.away_until = rig_.now() + 1h; });
+  EXPECT_TRUE(rig_.run(10min));
+  EXPECT_EQ(rig_.copy().size(), 1U);
+  rig_.pass(65s);
+  EXPECT_EQ(rig_.copy().size(), 0U);
+}
+
+TEST_F(MirrorCase, AChangeCostsLittleHoweverLargeTheCopy) {
+  for (int i = 0; i < 500; ++i) source_.put(std::to_string(i), std::string(1000, 'x'));
+  rig_.world.after(20s, [this] {
+    source_.bytes = target_.bytes = 0;
+    source_.put("7", "new");
+  });
+  EXPECT_TRUE(rig_.run(22s));
+  EXPECT_EQ(rig_.copy().at("7"), "new");
+  EXPECT_LT(source_.bytes + target_.bytes, 2000U);
+}
+
+}  // namespace
+}  // namespace conclave::sim
