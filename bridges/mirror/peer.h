@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -39,6 +38,7 @@ class Peer {
   auto call(Size size, const Attempt& attempt) -> decltype(attempt(Duration())) {
     for (Instant heard_at = process_.now();;) {
       const Instant sent_at = process_.now();
+      if (sent_at > slow_until_) long_ = options_.timeout;
       const Duration timeout = size == Size::large ? long_ : options_.timeout;
       auto answer = attempt(timeout);
       if (answer) {
@@ -59,6 +59,8 @@ class Peer {
 
  private:
   void answered();
+  void tell(const std::string& trouble, const Error& error);
+  bool answers_in_the_end();
   // Returns an error if the request is not to be repeated.
   Result<void> wait(const Error& error, bool may_be_slow, Instant& heard_at);
 
@@ -66,6 +68,7 @@ class Peer {
   Process& process_;
   const PeerOptions options_;
   Duration long_;          // the timeout of large requests
+  Instant slow_until_{};   // then it is the usual one again
   std::string trouble_{};  // that the operator was told of
 };
 

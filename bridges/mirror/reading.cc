@@ -8,7 +8,7 @@
 namespace conclave::mirror {
 namespace {
 
-constexpr std::int64_t kFirstPageKeys = 16;
+constexpr std::int64_t kFirstPageKeys = 4;
 constexpr std::int64_t kPageKeysMax = 10'000;
 constexpr double kPageBytes = 4e6;
 constexpr Duration kPageTime = std::chrono::seconds(1);

@@ -108,7 +108,9 @@ class RigLink final : public mirror::Link {
   // Returns whether the message arrives in time.
   bool travel(std::size_t bytes, Instant deadline) {
     const std::chrono::duration<double> sending(static_cast<double>(bytes) / side_.bytes_per_s);
-    const Duration time = rig_.world.between(1ms, 30ms) + std::chrono::ceil<Duration>(sending);
+    // What was sent takes its time on the link, also if nobody waits for it any more.
+    busy_until_ = std::max(busy_until_, rig_.now()) + std::chrono::ceil<Duration>(sending);
+    const Duration time = rig_.world.between(1ms, 30ms) + (busy_until_ - rig_.now());
     const bool is_lost =
         rig_.now() < side_.away_until || rig_.world.chance(side_.lost_of_1000, 1000);
     const bool arrives = !is_lost && rig_.now() + time <= deadline;
@@ -140,6 +142,7 @@ class RigLink final : public mirror::Link {
   std::uint64_t heard_ = 0;
   std::uint64_t watched_id_ = 0;
   Watch watch_{};
+  Instant busy_until_{};
 };
 
 // Shows each write to the rig, and makes the disk full with the target.
