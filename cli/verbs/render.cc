@@ -32,6 +32,8 @@ Result<std::string> text_of_template(const std::string& name) {
 // Reports a wrong template at once, without waiting for the store.
 Result<render::Template> parse_template(const Arguments& arguments, const std::string& text,
                                         const render::Values& values) {
+  // An editor may be in the middle of saving it, or a download has failed.
+  if (text.empty()) return Error{Errc::invalid_argument, arguments.operands.at(0) + " is empty"};
   using Data = render::Template::Data;
   auto parsed =
       render::Template::parse(text, arguments.has("prefix") ? Data::keys : Data::services);
@@ -52,8 +54,6 @@ Result<render::Template> reread_template(const Arguments& arguments, const rende
   }
   const Result<std::string> text = text_of_template(name);
   if (!text) return text.error();
-  // An editor may be in the middle of saving it.
-  if (text->empty()) return Error{Errc::invalid_argument, name + " is empty"};
   return parse_template(arguments, *text, values);
 }
 

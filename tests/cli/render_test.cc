@@ -57,6 +57,13 @@ TEST_F(RenderCommandTest, AValueThatIsGoneStaysAlsoAfterARestart) {
   EXPECT_EQ(contents("out"), "a=1");
 }
 
+TEST_F(RenderCommandTest, AnEmptyTemplateEmptiesNothing) {
+  EXPECT_EQ(run(words({"--once"})).status, 0);
+  std::ofstream(file("template")) << "";
+  EXPECT_EQ(run(words({"--once"})).status, 123);
+  EXPECT_EQ(contents("out"), "a=1");
+}
+
 TEST_F(RenderCommandTest, SighupReadsTheTemplateUnlessItIsWrong) {
   Process& running = conclave(words({}));
   ASSERT_TRUE(says(running, "is new")) << running.output();
