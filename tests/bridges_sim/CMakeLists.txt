@@ -1,10 +1,9 @@
 # The bridges with their planted bugs, which the shipped program does not contain.
-set(mirror ${CMAKE_SOURCE_DIR}/bridges/mirror)
-set(render ${CMAKE_SOURCE_DIR}/bridges/render)
+file(GLOB bridge_sources CONFIGURE_DEPENDS
+  ${CMAKE_SOURCE_DIR}/bridges/mirror/*.cc ${CMAKE_SOURCE_DIR}/bridges/render/*.cc)
 conclave_test(bridges_sim_test
-  SOURCES mirror_cases_test.cc mirror_rig.cc mirror_sim_test.cc render_sim_test.cc
-          ${mirror}/copier.cc ${mirror}/rules.cc ${render}/renderer.cc ${render}/rules.cc
-  LINKS conclave_mirror conclave_render conclave_test_model
+  SOURCES mirror_cases_test.cc mirror_rig.cc mirror_sim_test.cc render_sim_test.cc ${bridge_sources}
+  LINKS conclave_registry conclave_test_model
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(bridges_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
