@@ -57,6 +57,7 @@ Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origi
   if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
   MirrorState state = state_;
   stored_.reset();
+  found_at_ = got->kvs.empty() ? got->revision : got->kvs.front().mod_revision;
   if (!got->kvs.empty()) {
     stored_ = got->kvs.front().value;
     state = MirrorState::decode(got->kvs.front().value);
@@ -177,7 +178,7 @@ Result<Holdings> ClusterTarget::list(const Progress& progress) {
   Get range = range_of(options_.prefix);
   const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {
     if (!is_copied(kv.key)) return;
-    Author author = kv.mod_revision > stored_at_ ? Author::other : Author::unknown;
+    Author author = kv.mod_revision > found_at_ ? Author::other : Author::unknown;
     if (!state_.own_sum) {
       author = kv.mod_revision <= state_.written_at ? Author::probably_mirror : Author::other;
     }

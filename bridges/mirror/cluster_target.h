@@ -70,6 +70,7 @@ class ClusterTarget final : public MirrorTarget {
   const std::string state_key_;
   std::optional<std::string> stored_{};  // the value of the state key
   std::int64_t stored_at_ = 0;           // its revision
+  std::int64_t found_at_ = 0;  // its revision before open(); later writes are those of others
   MirrorState state_{};
   bool was_open_ = false;
   bool is_first_mirror_ = false;  // there was no state before this one

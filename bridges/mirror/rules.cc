@@ -17,11 +17,21 @@ bool contradicts(const Original* key, const Held& held, std::int64_t revision) {
   return key != nullptr && key->modified <= revision && key->digest != held.digest;
 }
 
-bool adds_up(const Holdings& copy, const MirrorState& state) {
+bool adds_up(const Holdings& copy, const MirrorState& state, const Snapshot& now) {
   Digest sum = 0;
   for (const auto& [name, held] : copy) {
     const bool counts = held.author == Author::unknown && !state.others.contains(digest_of(name));
     if (counts) sum += share_of(name, held);
+  }
+  if (state.own_sum == sum) return true;
+  // Where others have deleted or overwritten a key, the source may still know what was there.
+  for (const auto& [name, key] : now.keys()) {
+    const auto held = copy.find(name);
+    const bool is_lost = held == copy.end() || held->second.author == Author::other;
+    if (is_lost && key.modified <= state.point.revision &&
+        !state.others.contains(digest_of(name))) {
+      sum += share_of(name, {.digest = key.digest, .is_leased = key.lease != 0});
+    }
   }
   return state.own_sum == sum;
 }
@@ -59,7 +69,7 @@ Result<History> judge_history(const MirrorState& state, const Snapshot& now, con
 
 void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, const Snapshot* past,
                const Holdings& remembered) {
-  const bool is_untouched = adds_up(copy, state);
+  const bool is_untouched = state.own_sum && adds_up(copy, state, now);
   const auto is_own = [&](const std::string& name, const Held& held) {
     const auto before = remembered.find(name);
     if (before != remembered.end() && before->second.digest == held.digest) {

@@ -169,6 +169,18 @@ TEST_P(MirrorCaseOfBoth, WaitsWhileTheTargetIsFull) {
   EXPECT_EQ(rig_.copy(), source_.texts());
 }
 
+TEST_F(MirrorCase, WhatOthersDidBetweenTwoRunsHoldsUpNoOtherKey) {
+  put_abc();
+  ASSERT_TRUE(rig_.run_once());
+  target_.put("note", "mine");
+  target_.put("a", "mine");
+  target_.erase("b");
+  source_.put("c", "2");
+  compact();
+  EXPECT_FALSE(rig_.run_once());
+  EXPECT_EQ(rig_.copy(), (Texts{{"a", "mine"}, {"b", "1"}, {"c", "2"}, {"note", "mine"}}));
+}
+
 TEST_F(MirrorCase, DeletedKeysOfTheCopyComeBack) {
   put_abc();
   rig_.world.after(2s, [this] { target_.erase("b"); });
