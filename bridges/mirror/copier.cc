@@ -245,7 +245,10 @@ Result<void> Copier::take(std::vector<Event> events) {
       if (!known_.leads_to(name, *first)) {
         return doubt("a change in the source does not fit the keys that were copied");
       }
-      Wish& wish = step[name] = {.name = name, .was_deleted = true, .is_event = true};
+      // If a key comes and goes within the step, what the copy has of that name is an older one.
+      const Wish fresh{.name = name, .was_deleted = known_.find(name) != nullptr, .is_event = true};
+      Wish& wish = step.try_emplace(name, fresh).first->second;
+      wish.wanted.reset();
       if (first->type == Event::Type::put) wish.wanted = original_of(first->kv);
       known_.set(name, wish.wanted);
     }

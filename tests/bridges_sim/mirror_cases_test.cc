@@ -97,6 +97,10 @@ TEST_P(MirrorCaseOfBoth, ACompactedDeletionNeedsAWitness) {
     EXPECT_EQ(rig_.copy(), (Texts{{"b", "2"}, {"c", "1"}}));
   }
   EXPECT_THAT(rig_.said, HasSubstr("p/c is kept"));
+  source_.put("c", "for a moment");
+  source_.erase("c");
+  EXPECT_TRUE(rig_.run(5s));
+  EXPECT_EQ(rig_.copy(), (Texts{{"b", "2"}, {"c", "1"}}));
 }
 
 TEST_P(MirrorCaseOfBoth, ARunningMirrorCopiesDeletionsAfterACompaction) {
