@@ -132,6 +132,8 @@ Result<std::optional<Snapshot>> Copier::read_past(const Snapshot& now) {
 Result<History> Copier::take_stock(const Snapshot& now, const Snapshot* past) {
   const Result<Holdings> listed = target_.list(progress("has looked at the copy of"));
   if (!listed) return listed.error();
+  // A target that was restored meanwhile has listed keys to which the state does not belong.
+  if (Result<void> same = target_.check(false); !same) return same.error();
   Holdings copy = *listed;
   attribute(copy, state_, now, past, ledger_.keys());
   Result<History> history = judge_history(state_, now, past, copy);
