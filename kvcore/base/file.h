@@ -37,9 +37,9 @@ std::filesystem::path successor_path(const std::filesystem::path& old);
 Result<void> check_replaceable(const std::filesystem::path& old);
 
 // Makes the file `fresh`, which is to replace `old`, and syncs it. `fresh` gets the owner, group
-// and permissions of `old`; if there is no `old`, the umask decides. If this process may not set
-// owner and group, `fresh` is not writable for its group. Errors: io, with the path; also if the
-// owner or group cannot be kept and not everybody may read `old`.
+// and permissions of `old`, access lists included; if there is no `old`, the umask decides. If this
+// process may not set owner and group, `fresh` is not writable for its group. Errors: io, with the
+// path; also if the owner or group cannot be kept and not everybody may read `old`.
 Result<void> write_successor(const std::filesystem::path& fresh, const std::filesystem::path& old,
                              std::string_view bytes);
 
