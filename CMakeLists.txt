@@ -56,6 +56,8 @@ if(CONCLAVE_SERVER)
     kvcore/server
     embedded
     runner
+    bridges/mirror
+    bridges/render
     cli
   )
 endif()

@@ -1,0 +1,324 @@
+#include "conclave/mirror/directory_target.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <cstdio>
+#include <set>
+#include <system_error>
+#include <vector>
+
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/file.h"
+
+namespace conclave::mirror {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr char kState[] = "%state";
+constexpr char kNames[] = "%names";
+constexpr char kNew[] = "%new";      // a file that is being written
+constexpr char kMoved[] = "%moved";  // a file that moves into a new directory, or out of one
+constexpr char kValue[] = "%value";
+constexpr char kLong[] = "%long";
+
+fs::file_type type_of(const fs::path& path) {
+  return fs::symlink_status(path).type();
+}
+
+// nullopt: there is no such file.
+Result<std::optional<std::string>> contents(const fs::path& path) {
+  Result<std::string> text = read_file(path);
+  if (text) return std::optional(std::move(*text));
+  if (text.error().code == Errc::not_found) return std::optional<std::string>();
+  return text.error();
+}
+
+Result<void> append_synced(const fs::path& path, const std::string& text) {
+  const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "ae"), std::fclose);
+  if (file && std::fwrite(text.data(), 1, text.size(), file.get()) == text.size() &&
+      std::fflush(file.get()) == 0 && ::fdatasync(::fileno(file.get())) == 0) {
+    return {};
+  }
+  return Error{Errc::io,
+               "cannot write " + path.string() + ": " + std::generic_category().message(errno)};
+}
+
+template <class Work>
+auto catching(const fs::path& root, const Work& work) -> decltype(work()) {
+  try {
+    return work();
+  } catch (const fs::filesystem_error& error) {
+    const fs::path& path = error.path1().empty() ? root : error.path1();
+    return Error{Errc::io, "cannot use " + path.string() + ": " + error.code().message()};
+  }
+}
+
+}  // namespace
+
+fs::path DirectoryTarget::place_of(const std::string& name) const {
+  fs::path path = root_ / path_of(name);
+  // The key may later need a directory with its own value in it.
+  const bool fits = path.native().size() + sizeof(kValue) + 1 < PATH_MAX &&
+                    std::all_of(path.begin(), path.end(), [this](const fs::path& part) {
+                      return name_bytes_max_ < 0 || std::ssize(part.native()) <= name_bytes_max_;
+                    });
+  return fits ? path : root_ / kLong / hex(digest_of(name));
+}
+
+fs::path DirectoryTarget::file_of(const std::string& name) const {
+  const fs::path place = place_of(name);
+  return type_of(place) == fs::file_type::directory ? place / kValue : place;
+}
+
+Result<MirrorState> DirectoryTarget::open(const MirrorOrigin& origin) {
+  return catching(root_, [&] { return take_over(origin); });
+}
+
+Result<MirrorState> DirectoryTarget::take_over(const MirrorOrigin& origin) {
+  fs::create_directories(root_);
+  // The directory may be a new one by now.
+  lock_.reset();
+  lock_.reset(::opendir(root_.c_str()));
+  if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return Error{Errc::refused, "another mirror writes to " + root_.string()};
+  }
+  name_bytes_max_ = ::pathconf(root_.c_str(), _PC_NAME_MAX);
+  const auto text = contents(root_ / kState);
+  if (!text) return text.error();
+  const auto is_foreign = [](const fs::path& path) { return path.filename() != kNew; };
+  if (!*text && !was_open_ && std::any_of(fs::directory_iterator(root_), {}, is_foreign)) {
+    return Error{Errc::refused, root_.string() +
+                                    " has files that no mirror has written; give it an empty "
+                                    "directory, or a new one"};
+  }
+  MirrorState state = MirrorState::decode(text->value_or(stored_));
+  if (const auto other = state.other_than(origin)) {
+    if (!replaces_) {
+      return Error{Errc::refused,
+                   root_.string() + " has " + *other + "; give it another directory, or --replace"};
+    }
+    state = {};
+  }
+  state.origin = origin;
+  const auto names = contents(root_ / kNames);
+  if (!names) return names.error();
+  // If the list is gone, this process still knows what it has written.
+  if (*names) records_ = decode_records(names->value_or(""));
+  Result<void> good = clear_up();
+  stored_ = state.encode();
+  if (good && *text != stored_) good = store(kState, stored_);
+  if (good) good = store_records(true);
+  if (!good) return good.error();
+  was_open_ = true;
+  return state;
+}
+
+// Removes what a mirror leaves if it ends in the middle of a change.
+Result<void> DirectoryTarget::clear_up() {
+  std::set<std::string> own;
+  for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
+  std::erase_if(records_, [&](const auto& record) {
+    const fs::path file = file_of(record.first);
+    own.insert(file);
+    return type_of(file) == fs::file_type::not_found;
+  });
+  std::vector<fs::path> folders;
+  for (const auto& entry : fs::recursive_directory_iterator(root_)) {
+    if (entry.is_directory() && !entry.is_symlink()) {
+      folders.push_back(entry.path());
+    } else if (!was_open_ && !own.contains(entry.path())) {
+      return Error{
+          Errc::refused,
+          entry.path().string() + " was not written by a mirror; move it out of " + root_.string()};
+    }
+  }
+  for (const char* file : {kNew, kMoved}) fs::remove(root_ / file);
+  // Empty directories could be in the way of a file. Nested ones come later in the list.
+  for (auto folder = folders.rbegin(); folder != folders.rend() && !was_open_; ++folder) {
+    std::error_code not_empty;
+    fs::remove(*folder, not_empty);
+  }
+  return {};
+}
+
+// False if a link, or a file of others, lies where the key needs a folder.
+bool DirectoryTarget::is_way_clear(const std::string& name) const {
+  if (place_of(name).parent_path() == root_ / kLong) return true;
+  for (std::size_t slash = name.find('/'); slash != std::string::npos;
+       slash = name.find('/', slash + 1)) {
+    const std::string above = name.substr(0, slash);
+    const fs::file_type type = type_of(root_ / path_of(above));
+    if (type == fs::file_type::directory) continue;
+    return type == fs::file_type::not_found ||
+           (type == fs::file_type::regular && records_.contains(above));
+  }
+  return true;
+}
+
+Result<std::optional<Held>> DirectoryTarget::look_at(const std::string& name) const {
+  const std::optional<Held> stranger = Held{.author = Author::stranger};
+  if (!is_way_clear(name)) return stranger;
+  const fs::path file = file_of(name);
+  const fs::file_type type = type_of(file);
+  if (type == fs::file_type::not_found) return std::optional<Held>();
+  const auto record = records_.find(name);
+  if (type != fs::file_type::regular || record == records_.end()) return stranger;
+  const Result<std::string> text = read_file(file);
+  if (!text) return Error{Errc::io, text.error().message};
+  Held held{.digest = digest_of(*text), .author = Author::probably_mirror};
+  if (record->second.last) {
+    const bool is_own = record->second.last == held.digest || record->second.former == held.digest;
+    held.author = is_own ? Author::mirror : Author::other;
+  }
+  return std::optional(held);
+}
+
+Result<Holdings> DirectoryTarget::list(const Progress& progress) {
+  return catching(root_, [&]() -> Result<Holdings> {
+    files_ = count_files();
+    Holdings copy;
+    for (const auto& [name, record] : records_) {
+      if (process_.is_stopped()) return interrupted();
+      const auto found = look_at(name);
+      if (!found) return found.error();
+      if (const std::optional<Held>& held = *found) copy.emplace(name, *held);
+      progress(std::ssize(copy), std::ssize(records_));
+    }
+    return copy;
+  });
+}
+
+std::int64_t DirectoryTarget::count_files() const {
+  return std::count_if(fs::recursive_directory_iterator(root_), {}, [](const auto& entry) {
+    return !entry.is_directory() && !entry.path().native().ends_with(kNames);
+  });
+}
+
+Result<void> DirectoryTarget::check(bool counts) {
+  const auto text = contents(root_ / kState);
+  if (!text) return text.error();
+  if (*text != stored_) return Error{Errc::mismatch, root_.string() + " has lost the copy"};
+  return catching(root_, [&]() -> Result<void> {
+    if (!counts || count_files() == files_) return {};
+    return Error{Errc::mismatch, "others have added or removed files in " + root_.string()};
+  });
+}
+
+void DirectoryTarget::settle(const std::string& name, const Held& held) {
+  record(name, held.author == Author::mirror ? held.digest : 0);
+}
+
+Result<Written> DirectoryTarget::write(std::span<const Change> changes, const MirrorState& state) {
+  if (Result<void> there = check(false); !there) return there.error();
+  return catching(root_, [&] { return change_files(changes, state); });
+}
+
+Result<Written> DirectoryTarget::change_files(std::span<const Change> changes,
+                                              const MirrorState& state) {
+  Written written;
+  for (const Change& change : changes) {
+    const auto found = look_at(change.name);
+    if (!found) return found.error();
+    const std::optional<Held>& held = *found;
+    const bool is_expected = held && change.expected ? held->digest == change.expected->digest
+                                                     : !held && !change.expected;
+    if (!is_expected) written.found[change.name] = held;
+  }
+  if (!written.found.empty()) {
+    written.outcome = Written::Outcome::unexpected;
+    return written;
+  }
+  // Values are recorded before their files exist, so that a crash leaves none that looks foreign.
+  for (const Change& change : changes) {
+    if (!change.value) continue;
+    record(change.name, digest_of(*change.value));
+  }
+  Result<void> good = store_records(false);
+  for (auto change = changes.begin(); good && change != changes.end(); ++change) {
+    if (process_.is_stopped()) return interrupted();
+    if (change->value) {
+      good = write_file(change->name, *change->value);
+    } else {
+      erase_file(change->name);
+    }
+    files_ += (change->value ? 1 : 0) - (change->expected ? 1 : 0);
+  }
+  if (good) good = store_records(records_.empty() || appended_ > 2 * records_.size() + 1000);
+  if (good) good = store(kState, state.encode());
+  if (!good) return good.error();
+  stored_ = state.encode();
+  return written;
+}
+
+void DirectoryTarget::record(const std::string& name, std::optional<Digest> value) {
+  if (value) {
+    FileRecord& record = records_[name];
+    record.former = std::exchange(record.last, value);
+  } else {
+    records_.erase(name);
+  }
+  unstored_ += record_lines(name, value);
+  ++appended_;
+}
+
+Result<void> DirectoryTarget::store_records(bool anew) {
+  const std::string lines = std::exchange(unstored_, {});
+  if (!anew) return lines.empty() ? Result<void>() : append_synced(root_ / kNames, lines);
+  appended_ = 0;
+  if (!records_.empty()) return store(kNames, encode_records(records_));
+  fs::remove(root_ / kNames);
+  return {};
+}
+
+Result<void> DirectoryTarget::store(const char* file, const std::string& text) const {
+  if (Result<void> good = write_successor(root_ / kNew, root_ / file, text); !good) return good;
+  return rename_over(root_ / kNew, root_ / file);
+}
+
+Result<void> DirectoryTarget::write_file(const std::string& name, const std::string& value) {
+  const fs::path place = place_of(name);
+  fs::path folder = root_;
+  for (const fs::path& part : place.lexically_relative(root_).parent_path()) {
+    folder /= part;
+    // The file of another key moves into the new directory.
+    const bool in_the_way = type_of(folder) == fs::file_type::regular;
+    if (in_the_way) fs::rename(folder, root_ / kMoved);
+    fs::create_directory(folder);
+    if (in_the_way) fs::rename(root_ / kMoved, folder / kValue);
+  }
+  if (place.parent_path() == root_ / kLong && !fs::exists(place)) {
+    process_.inform("a key whose name is too long for a file is in " + place.string());
+  }
+  ::rmdir(place.c_str());  // only an empty one
+  const fs::path file = file_of(name);
+  if (Result<void> good = write_successor(root_ / kNew, file, value); !good) return good;
+  return rename_over(root_ / kNew, file);
+}
+
+void DirectoryTarget::erase_file(const std::string& name) {
+  const fs::path file = file_of(name);
+  fs::remove(file);
+  record(name, std::nullopt);
+  // Removes directories that are empty now, or have only their own value.
+  for (fs::path above = file.lexically_relative(root_).parent_path(); !above.empty();
+       above = above.parent_path()) {
+    const fs::path folder = root_ / above;
+    if (::rmdir(folder.c_str()) == 0) continue;
+    const auto is_value = [](const fs::path& path) { return path.filename() == kValue; };
+    if (!fs::exists(folder / kValue) ||
+        !std::all_of(fs::directory_iterator(folder), {}, is_value)) {
+      return;
+    }
+    fs::rename(folder / kValue, root_ / kMoved);
+    fs::remove(folder);
+    fs::rename(root_ / kMoved, folder);
+    return;
+  }
+}
+
+}  // namespace conclave::mirror

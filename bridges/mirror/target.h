@@ -1,0 +1,67 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "conclave/base/result.h"
+#include "conclave/mirror/keys.h"
+#include "conclave/mirror/reading.h"
+#include "conclave/mirror/state.h"
+
+namespace conclave::mirror {
+
+struct Change {
+  std::string name{};
+  std::shared_ptr<const std::string> value{};  // nullptr: delete the key
+  std::chrono::seconds ttl{};                  // of its lease; 0: it has none
+  std::optional<Held> expected{};              // what the copy must have; nullopt: nothing
+};
+
+struct Written {
+  enum class Outcome : std::uint8_t {
+    done,
+    // After the following, nothing was changed.
+    unexpected,  // `found` has the keys that are not as expected
+    too_many,    // the target takes fewer changes at a time
+    too_large,   // or fewer bytes
+  };
+  Outcome outcome = Outcome::done;
+  std::int64_t stamp = 0;  // for Held::stamp
+  std::map<std::string, std::optional<Held>> found{};
+};
+
+// The destination of a mirror. It decides nothing about keys.
+//
+// Errors of all functions: mismatch: the copy is not as the mirror has left it, and open() has to
+// be called again; refused: another mirror has taken over; those of Peer::call(), or io.
+class MirrorTarget {
+ public:
+  virtual ~MirrorTarget() = default;
+
+  // Takes the copy over from earlier mirrors, and returns their state. Errors: refused: the target
+  // has keys or files that are no copy of the same origin; it is left unchanged.
+  virtual Result<MirrorState> open(const MirrorOrigin& origin) = 0;
+  virtual Result<Holdings> list(const Progress& progress) = 0;
+  // Makes the changes, if all keys are as expected, and stores the state.
+  virtual Result<Written> write(std::span<const Change> changes, const MirrorState& state) = 0;
+  // Looks whether the state is still there and, if `counts`, as many keys as there should be.
+  virtual Result<void> check(bool counts) = 0;
+
+  // How many changes write() is given at a time.
+  virtual std::size_t changes_max() const = 0;
+  virtual bool has_leases() const { return false; }
+  // Renews those that are due. Waits for one timeout at most.
+  virtual void keep_leases() {}
+  // Errors: refused: what the mirror writes comes back to its source.
+  virtual Result<void> check_circle() { return {}; }
+  // Tells the target who has written a key whose author it did not know.
+  virtual void settle(const std::string& /*name*/, const Held& /*held*/) {}
+};
+
+}  // namespace conclave::mirror
