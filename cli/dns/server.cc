@@ -12,8 +12,6 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "conclave/cli/signals.h"
-
 namespace conclave::cli {
 namespace {
 
@@ -31,16 +29,16 @@ Error cannot_listen(const HostPort& at, const char* why) {
           "cannot listen on " + at.host + " port " + std::to_string(at.port) + ": " + why};
 }
 
-std::uint16_t port_of(const UniqueFd& fd) {
+std::uint16_t port_of(const Socket& socket) {
   sockaddr_storage address{};
   socklen_t size = sizeof(address);
-  ::getsockname(fd.get(), reinterpret_cast<sockaddr*>(&address), &size);
+  ::getsockname(socket.fd(), reinterpret_cast<sockaddr*>(&address), &size);
   const bool v6 = address.ss_family == AF_INET6;
   return ntohs(v6 ? reinterpret_cast<const sockaddr_in6&>(address).sin6_port
                   : reinterpret_cast<const sockaddr_in&>(address).sin_port);
 }
 
-Result<UniqueFd> open_socket(const HostPort& at, int type) {
+Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   addrinfo hints{};
   hints.ai_flags = AI_NUMERICHOST | AI_PASSIVE;
   hints.ai_socktype = type;
@@ -48,16 +46,18 @@ Result<UniqueFd> open_socket(const HostPort& at, int type) {
   const int error = ::getaddrinfo(at.host.c_str(), std::to_string(at.port).c_str(), &hints, &found);
   if (error != 0) return cannot_listen(at, ::gai_strerror(error));
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(found, ::freeaddrinfo);
-  UniqueFd fd(::socket(address->ai_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  const int fd = ::socket(address->ai_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0) return cannot_listen(at, std::strerror(errno));
+  auto socket = std::make_unique<Socket>(fd);
   const int on = 1;
   if (type == SOCK_STREAM) {
-    ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
   }
-  if (fd.get() < 0 || ::bind(fd.get(), address->ai_addr, address->ai_addrlen) != 0 ||
-      (type == SOCK_STREAM && ::listen(fd.get(), SOMAXCONN) != 0)) {
+  if (::bind(fd, address->ai_addr, address->ai_addrlen) != 0 ||
+      (type == SOCK_STREAM && ::listen(fd, SOMAXCONN) != 0)) {
     return cannot_listen(at, std::strerror(errno));
   }
-  return fd;
+  return socket;
 }
 
 // Takes the first whole message away; false: there is none yet.
@@ -76,26 +76,26 @@ bool take_message(std::string& received, std::string& message) {
 Result<DnsServer> DnsServer::listen(const HostPort& at) {
   // The port that the system chooses for TCP may be in use for UDP; then try another one.
   for (int attempt = 1;; ++attempt) {
-    Result<UniqueFd> tcp = open_socket(at, SOCK_STREAM);
+    auto tcp = open_socket(at, SOCK_STREAM);
     if (!tcp) return tcp.error();
-    const std::uint16_t port = port_of(*tcp);
-    Result<UniqueFd> udp = open_socket({at.host, port}, SOCK_DGRAM);
+    const std::uint16_t port = port_of(**tcp);
+    auto udp = open_socket({at.host, port}, SOCK_DGRAM);
     if (udp) return DnsServer(std::move(*udp), std::move(*tcp), port);
     if (at.port != 0 || attempt == 10) return udp.error();
   }
 }
 
-void DnsServer::serve(const Answer& answer, const std::stop_token& stop) {
-  const StopEvent stopped(stop);
-  while (!stop.stop_requested()) {
-    std::vector<pollfd> sources{{stopped.fd(), POLLIN, 0}, {udp_.get(), POLLIN, 0}};
+void DnsServer::serve(const Answer& answer, int stop_fd) {
+  for (;;) {
+    std::vector<pollfd> sources{{stop_fd, POLLIN, 0}, {udp_->fd(), POLLIN, 0}};
     const bool accepts = BootClock::now() >= accepts_from_;
-    sources.push_back({accepts ? tcp_.get() : -1, POLLIN, 0});
+    sources.push_back({accepts ? tcp_->fd() : -1, POLLIN, 0});
     for (const Connection& connection : connections_) {
       const bool sends = !connection.to_send.empty();
-      sources.push_back({connection.fd.get(), static_cast<short>(sends ? POLLOUT : POLLIN), 0});
+      sources.push_back({connection.socket->fd(), static_cast<short>(sends ? POLLOUT : POLLIN), 0});
     }
     ::poll(sources.data(), sources.size(), connections_.empty() && accepts ? -1 : 1000);
+    if (sources[0].revents != 0) return;
     if (sources[1].revents != 0) answer_datagrams(answer);
     const Instant now = BootClock::now();
     std::size_t i = 3;
@@ -115,19 +115,19 @@ void DnsServer::answer_datagrams(const Answer& answer) const {
     sockaddr_storage from{};
     socklen_t from_size = sizeof(from);
     auto* const sender = reinterpret_cast<sockaddr*>(&from);
-    const ssize_t size = ::recvfrom(udp_.get(), query.data(), query.size(), 0, sender, &from_size);
+    const ssize_t size = ::recvfrom(udp_->fd(), query.data(), query.size(), 0, sender, &from_size);
     if (size < 0) return;
     query.resize(static_cast<std::size_t>(size));
     const std::string reply = answer(query, /*over_udp=*/true);
     // If the reply is lost, the client asks again.
-    if (!reply.empty()) ::sendto(udp_.get(), reply.data(), reply.size(), 0, sender, from_size);
+    if (!reply.empty()) ::sendto(udp_->fd(), reply.data(), reply.size(), 0, sender, from_size);
   }
 }
 
 void DnsServer::accept_connections() {
   for (int i = 0; i < kAcceptsInARow; ++i) {
-    UniqueFd fd(::accept4(tcp_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-    if (!fd.valid()) {
+    const int fd = ::accept4(tcp_->fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0) {
       // The connection stays in the queue, so poll() would return at once, again and again.
       if (errno == EMFILE || errno == ENFILE) accepts_from_ = BootClock::now() + kDescriptorPause;
       return;
@@ -136,16 +136,17 @@ void DnsServer::accept_connections() {
     if (connections_.size() == kConnectionsMax) {
       connections_.erase(std::ranges::min_element(connections_, {}, &Connection::idle_since));
     }
-    connections_.push_back({.fd = std::move(fd), .idle_since = BootClock::now()});
+    connections_.push_back(
+        {.socket = std::make_unique<Socket>(fd), .idle_since = BootClock::now()});
   }
 }
 
 bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
   if (connection.to_send.empty()) {
     char bytes[4096];
-    const ssize_t size = ::recv(connection.fd.get(), bytes, sizeof(bytes), 0);
-    if (size <= 0) return size < 0 && (errno == EAGAIN || errno == EINTR);
-    connection.received.append(bytes, static_cast<std::size_t>(size));
+    const Socket::Received received = connection.socket->receive(bytes);
+    if (received.is_end) return false;
+    connection.received.append(bytes, received.bytes);
     for (std::string message; take_message(connection.received, message);) {
       const std::string reply = answer(message, /*over_udp=*/false);
       if (reply.empty()) return false;
@@ -155,10 +156,9 @@ bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
     }
     if (connection.to_send.empty()) return true;
   }
-  const ssize_t sent = ::send(connection.fd.get(), connection.to_send.data(),
-                              connection.to_send.size(), MSG_NOSIGNAL);
-  if (sent < 0) return errno == EAGAIN || errno == EINTR;
-  connection.to_send.erase(0, static_cast<std::size_t>(sent));
+  const std::optional<std::size_t> sent = connection.socket->send(connection.to_send);
+  if (!sent) return false;
+  connection.to_send.erase(0, *sent);
   return true;
 }
 

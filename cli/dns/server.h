@@ -3,13 +3,13 @@
 #include <cstdint>
 #include <functional>
 #include <list>
-#include <stop_token>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/cli/guardian/unique_fd.h"
+#include "conclave/base/socket.h"
 #include "conclave/registry/instance.h"
 
 namespace conclave::cli {
@@ -25,19 +25,19 @@ class DnsServer {
   static Result<DnsServer> listen(const HostPort& at);
 
   std::uint16_t port() const { return port_; }
-  // Blocks until `stop` is requested.
-  void serve(const Answer& answer, const std::stop_token& stop);
+  // Blocks until `stop_fd` is readable.
+  void serve(const Answer& answer, int stop_fd);
 
  private:
   // Over TCP, each message is preceded by its length in two bytes.
   struct Connection {
-    UniqueFd fd;
+    std::unique_ptr<Socket> socket;
     std::string received{};
     std::string to_send{};
     Instant idle_since{};
   };
 
-  DnsServer(UniqueFd udp, UniqueFd tcp, std::uint16_t port)
+  DnsServer(std::unique_ptr<Socket> udp, std::unique_ptr<Socket> tcp, std::uint16_t port)
       : udp_(std::move(udp)), tcp_(std::move(tcp)), port_(port) {}
 
   void answer_datagrams(const Answer& answer) const;
@@ -45,8 +45,8 @@ class DnsServer {
   // False: the connection is to be closed.
   static bool carry_on(Connection& connection, const Answer& answer);
 
-  UniqueFd udp_;
-  UniqueFd tcp_;
+  std::unique_ptr<Socket> udp_;
+  std::unique_ptr<Socket> tcp_;
   std::uint16_t port_;
   std::list<Connection> connections_;
   Instant accepts_from_{};  // later than now after the process had no free descriptor

@@ -65,12 +65,13 @@ int run_dns(const Invocation& invocation) {
     }
     DnsZone zone(*dns_options, std::random_device()());
     DirectoryReader reader(*directory);
+    const StopEvent stopped(stop.token());
     server->serve(
         [&](std::string_view query, bool over_udp) {
           zone.show(reader.view());
           return zone.answer(query, over_udp);
         },
-        stop.token());
+        stopped.fd());
     return 0;
   }();
   if (const auto signal = stop.finish()) die_by(*signal);
