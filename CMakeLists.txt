@@ -48,6 +48,7 @@ if(CONCLAVE_SERVER)
     kvcore/proxy
     kvcore/transport
     kvcore/server
+    bridges/dns
     embedded
     cli
   )

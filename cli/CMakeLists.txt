@@ -1,7 +1,6 @@
 conclave_room(cli
   SOURCES args/account_requests.cc args/help.cc args/member_requests.cc args/numbers.cc args/parse.cc args/requests.cc
           args/run_access.cc args/secrets.cc args/semaphore_flags.cc args/txn_script.cc
-          dns/server.cc dns/zone.cc
           exit_status.cc signals.cc
           format/account_text.cc format/endpoint_rows.cc format/fields.cc format/json.cc format/json_text.cc
           format/member_text.cc format/printer.cc format/simple.cc format/table.cc format/text.cc
@@ -17,8 +16,8 @@ conclave_room(cli
           verbs/discover.cc verbs/dns.cc verbs/gateway_templates.cc verbs/health_check.cc verbs/probe.cc verbs/recipe_rights.cc verbs/register.cc
           verbs/render.cc verbs/render_source.cc verbs/render_text.cc verbs/rendered_file.cc verbs/registry_text.cc verbs/registry_verbs.cc
           verbs/turn_queue.cc verbs/turn_verbs.cc verbs/turn_wait.cc verbs/verb_table.cc verbs/watch.cc verbs/watch_handler.cc
-  DEPENDS base api client session lock election once registry semaphore server
-  LIBRARIES Boost::program_options PkgConfig::LDNS OpenSSL::Crypto)
+  DEPENDS base api client dns session lock election once registry semaphore server
+  LIBRARIES Boost::program_options OpenSSL::Crypto)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)
 conclave_optimize_lightly(conclave_cli conclave)

@@ -2,15 +2,19 @@
 #include <string>
 #include <utility>
 
-#include "conclave/cli/dns/server.h"
-#include "conclave/cli/dns/zone.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/followed_directory.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/dns/server.h"
+#include "conclave/dns/zone.h"
 
 namespace conclave::cli {
 namespace {
+
+using dns::DnsOptions;
+using dns::DnsServer;
+using dns::DnsZone;
 
 Result<DnsOptions> options_of(const Arguments& arguments) {
   DnsOptions options;

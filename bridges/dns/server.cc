@@ -1,4 +1,4 @@
-#include "conclave/cli/dns/server.h"
+#include "conclave/dns/server.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -12,7 +12,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-namespace conclave::cli {
+namespace conclave::dns {
 namespace {
 
 constexpr std::size_t kConnectionsMax = 200;
@@ -162,4 +162,4 @@ bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
   return true;
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::dns

@@ -1,4 +1,4 @@
-#include "conclave/cli/dns/zone.h"
+#include "conclave/dns/zone.h"
 
 #include <algorithm>
 #include <cctype>
@@ -12,7 +12,7 @@
 
 #include "conclave/registry/other_forms.h"
 
-namespace conclave::cli {
+namespace conclave::dns {
 namespace {
 
 constexpr std::size_t kHeaderBytes = 12;
@@ -346,4 +346,4 @@ std::string DnsZone::answer(std::string_view query, bool over_udp) {
   return reply.encode(size_max);
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::dns

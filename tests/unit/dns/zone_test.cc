@@ -9,9 +9,9 @@
 #include <gtest/gtest.h>
 #include <ldns/ldns.h>
 
-#include "conclave/cli/dns/zone.h"
+#include "conclave/dns/zone.h"
 
-namespace conclave::cli {
+namespace conclave::dns {
 namespace {
 
 using ::testing::ElementsAre;
@@ -189,4 +189,4 @@ TEST(DnsOptions, TakesOnlyADomain) {
 }
 
 }  // namespace
-}  // namespace conclave::cli
+}  // namespace conclave::dns

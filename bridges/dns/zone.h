@@ -12,7 +12,7 @@
 #include "conclave/base/result.h"
 #include "conclave/registry/directory_view.h"
 
-namespace conclave::cli {
+namespace conclave::dns {
 
 struct DnsOptions {
   std::string domain{};  // "example.internal"
@@ -68,4 +68,4 @@ class DnsZone {
   std::map<std::string, Names, std::less<>> services_;  // by label
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::dns

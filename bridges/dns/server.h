@@ -12,7 +12,7 @@
 #include "conclave/base/socket.h"
 #include "conclave/registry/instance.h"
 
-namespace conclave::cli {
+namespace conclave::dns {
 
 // Receives DNS queries and sends replies over UDP and TCP, on one thread.
 class DnsServer {
@@ -52,4 +52,4 @@ class DnsServer {
   Instant accepts_from_{};  // later than now after the process had no free descriptor
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::dns

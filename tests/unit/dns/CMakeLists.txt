@@ -1,0 +1,1 @@
+conclave_test(dns_test SOURCES zone_test.cc LINKS conclave_dns)
