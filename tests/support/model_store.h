@@ -30,6 +30,9 @@ class ModelStore {
   Result<TxnResult> txn(const Txn& txn);
   void compact(std::int64_t revision);
 
+  // As under the alarm NOSPACE: grants, and transactions with a put in any branch, are refused.
+  void set_full(bool is_full) { is_full_ = is_full; }
+
   Result<Grant> grant(Duration ttl, LeaseId id, Instant now);
   Result<Duration> renew(LeaseId id, Instant now);
   Result<void> revoke(LeaseId id);
@@ -52,6 +55,7 @@ class ModelStore {
   std::int64_t erase(const std::string& key, const std::string& range_end);
   void commit();
 
+  bool is_full_ = false;
   std::int64_t revision_ = 1;
   std::int64_t compact_revision_ = 0;
   std::map<std::string, KeyValue> keys_;
