@@ -31,7 +31,8 @@ struct DirectoryOptions {
   // How long open() waits for the store; with a copy, a second at most.
   std::chrono::milliseconds open_timeout{5000};
   // The minimum time between views. The directory publishes the first change after an idle period
-  // at once, and delays later changes by up to this long to batch them.
+  // at once, and delays later changes by up to this long to batch them. Unless it is 0, a
+  // change in a very large service is followed by a longer pause: 1 ms for each 1,000 instances.
   std::chrono::milliseconds publish_interval{10};
 
   // An instance announces its withdrawal first, whereas a dead one just vanishes when its lease
@@ -39,7 +40,7 @@ struct DirectoryOptions {
   // So the directory keeps showing each, marked `missing`, until it returns or `keep_for` has
   // passed (0 disables this). It does so when at least `keep_min` instances, and at least
   // `keep_percent` of the service's available ones, vanish. It also keeps every instance that
-  // vanishes right after a store outage.
+  // vanishes right after a store outage, or that a restored or wiped store does not have.
   int keep_percent = 50;
   int keep_min = 3;
   std::chrono::milliseconds keep_for{60'000};

@@ -16,6 +16,12 @@ constexpr Duration kAbsence = std::chrono::seconds(8);
 constexpr Duration kDoubt = std::chrono::seconds(10);
 // The number of keys in one read of the range.
 constexpr std::int64_t kPageSize = 1000;
+// A count walks all keys in the store. A range with n times this many is counted in every n-th
+// probe, unless there is a reason to distrust the watch.
+constexpr std::int64_t kKeysPerProbe = 10'000;
+// The pause after a view for each part of DirectoryState::view_cost(), so that making views takes a
+// small share of the time, however large they are.
+constexpr Duration kPausePerCost = std::chrono::microseconds(1);
 
 machine::MirrorOptions range_of(const std::string& prefix,
                                 const std::optional<DirectoryCopy>& copy) {
@@ -46,6 +52,7 @@ DirectoryMachine::DirectoryMachine(DirectoryConfig config, std::optional<Directo
 }
 
 void DirectoryMachine::start(Instant now) {
+  started_at_ = now;
   if (begun_with_copy_) publish(now);
   mirror_.start(now);
   follow_mirror(now);
@@ -73,8 +80,21 @@ void DirectoryMachine::on_watch(Instant now, const WatchNotice& notice) {
 
 void DirectoryMachine::heard(Instant now) {
   if (heard_at_ != Instant::min() && now > heard_at_ + kAbsence) state_.doubt_until(now + kDoubt);
+  if (problem_) probes_until_count_ = 0;
   heard_at_ = now;
   problem_.reset();
+}
+
+// Whether instances that `loaded` lacks may be alive all the same. A directory that was following
+// the store cannot tell a restore with higher revisions from a compaction, so it assumes a restore.
+// For a copy, a compaction while the process was not running is the usual thing.
+bool DirectoryMachine::distrusts(Instant now, const machine::Loaded& loaded) const {
+  if (CONCLAVE_PLANTED(believe_restore)) return false;
+  if (live_) return true;
+  if (!begun_with_copy_) return false;
+  const bool was_away = now > started_at_ + kAbsence;
+  const bool is_replaced = cluster_id_ != state_cluster_id_ || loaded.revision < state_.revision();
+  return was_away || (copy_recent_ && is_replaced);
 }
 
 void DirectoryMachine::follow_mirror(Instant now) {
@@ -85,7 +105,11 @@ void DirectoryMachine::follow_mirror(Instant now) {
 void DirectoryMachine::take(Instant now, const machine::Loaded& loaded) {
   if (!loaded.resumed) {
     if (live_) ++reloads_;
-    if (!live_ && !copy_recent_) state_ = DirectoryState(config_.keep);
+    if (distrusts(now, loaded)) {
+      state_.doubt_until(now + kDoubt);
+    } else if (!live_ && !copy_recent_) {
+      state_ = DirectoryState(config_.keep);
+    }
     state_.load(now, loaded.revision, loaded.kvs);
     state_cluster_id_ = cluster_id_;
   }
@@ -110,8 +134,12 @@ void DirectoryMachine::publish(Instant now) {
   state_.expire(now);
   publish_at_ = Instant::max();
   if (!state_.changed()) return;
-  if (published_at_ != Instant::min() && now < published_at_ + config_.publish_interval) {
-    publish_at_ = published_at_ + config_.publish_interval;
+  Duration pause = config_.publish_interval;
+  if (pause > Duration(0)) {
+    pause = std::max(pause, kPausePerCost * static_cast<Duration::rep>(state_.view_cost()));
+  }
+  if (published_at_ != Instant::min() && now < published_at_ + pause) {
+    publish_at_ = published_at_ + pause;
     return;
   }
   // Publish nothing before the first read: an empty view would claim that no instances exist.
@@ -124,8 +152,9 @@ void DirectoryMachine::probe(Instant now) {
   probed_at_ = now;
   probe_at_ = Instant::max();
   Txn txn;
-  txn.success.emplace_back(
-      Get{.key = prefix_, .range_end = prefix_end(prefix_), .count_only = true});
+  probe_counts_ = --probes_until_count_ <= 0 || suspected_.has_value();
+  txn.success.emplace_back(Get{
+      .key = prefix_, .range_end = probe_counts_ ? prefix_end(prefix_) : "", .count_only = true});
   actions_.emplace_back(SendTxn{++probe_, std::move(txn), now + machine::kRequestTimeout});
 }
 
@@ -136,8 +165,10 @@ void DirectoryMachine::on_txn(Instant now, std::uint64_t request, const Result<T
     probe_at_ = now + kProbeRetry;
     return;
   }
+  if (probe_counts_) probes_until_count_ = state_.key_count() / kKeysPerProbe;
   heard(std::max(heard_at_, probed_at_));
   probe_at_ = now + kProbeInterval;
+  if (!probe_counts_) return;
   const auto count = std::get<GetResult>(answer->results.at(0)).count;
   if (count == state_.key_count()) {
     suspected_.reset();

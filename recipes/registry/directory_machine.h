@@ -37,8 +37,9 @@ using DirectoryAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Pu
 // The machine of a directory: mirrors the range of its services and publishes a view of it, at once
 // after a quiet time, and then not more often than every publish_interval.
 //
-// Every few seconds the machine asks the store for the key count. The response bounds the view's
-// age. A wrong count reveals that the watch has missed events; the machine then rereads the range.
+// Every few seconds the machine probes the store, usually by asking for the key count. The response
+// bounds the view's age. A wrong count reveals that the watch has missed events; the machine then
+// rereads the range.
 class DirectoryMachine {
  public:
   // The machine serves `copy` until the store responds. If `recent` is set, instances that are in
@@ -73,6 +74,7 @@ class DirectoryMachine {
   void take(Instant now, const machine::Advanced& advanced);
   void take(Instant now, const machine::MirrorFailed& failed);
   void heard(Instant now);
+  bool distrusts(Instant now, const machine::Loaded& loaded) const;
   void publish(Instant now);
   void probe(Instant now);
 
@@ -85,6 +87,7 @@ class DirectoryMachine {
   std::uint64_t state_cluster_id_ = 0;  // the cluster that state_ came from
   machine::Mirror mirror_;
   bool live_ = false;
+  Instant started_at_{};
 
   std::uint64_t reloads_ = 0;
   Instant heard_at_ = Instant::min();
@@ -97,6 +100,8 @@ class DirectoryMachine {
 
   Instant probe_at_ = Instant::max();
   Instant probed_at_{};
+  std::int64_t probes_until_count_ = 0;
+  bool probe_counts_ = false;              // whether the latest probe asks for the number of keys
   std::uint64_t probe_ = 0;                // the id of the latest probe request
   std::optional<std::int64_t> suspected_;  // the revision at which the number of keys was wrong
   std::vector<DirectoryAction> actions_;

@@ -28,14 +28,14 @@ InstancePointer DirectoryState::Service::known(const std::string& id) const {
   static const Entry none;
   const auto found = entries.find(id);
   const Entry& entry = found == entries.end() ? none : found->second;
-  if (entry.announced) {
+  if (missing.is_kept(id)) {
+    const MissingInstances::Missing& gone = *missing.find(id);
     return std::make_shared<const KnownInstance>(
-        overridden({*entry.announced, entry.decided, entry.revision}));
+        overridden({gone.instance, entry.decided, gone.revision, /*missing=*/true}));
   }
-  const auto gone = missing.find(id);
-  if (gone == missing.end() || !gone->second.kept) return nullptr;
+  if (!entry.announced) return nullptr;
   return std::make_shared<const KnownInstance>(
-      overridden({gone->second.instance, entry.decided, gone->second.revision, /*missing=*/true}));
+      overridden({*entry.announced, entry.decided, entry.revision}));
 }
 
 void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs) {
@@ -50,7 +50,11 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
     const auto old = keys_.find(kv.key);
-    if (old == keys_.end() || old->second != kv) put(now, kv);
+    if (old == keys_.end()) {
+      put(now, kv);
+    } else if (old->second != kv) {
+      put(now, kv, now < doubts_until_ && kv.mod_revision < old->second.mod_revision);
+    }
   }
   revision_ = revision;
   changed_ = true;
@@ -62,7 +66,6 @@ void DirectoryState::apply(Instant now, std::int64_t revision, const std::vector
       put(now, event.kv);
     } else {
       erase(now, event.kv.key);
-      if (now < doubts_until_) keep(event.kv.key);
     }
   }
   revision_ = revision;
@@ -77,51 +80,53 @@ std::vector<KeyValue> DirectoryState::sorted_keys() const {
   return kvs;
 }
 
-template <class Predicate>
-void DirectoryState::forget_missing_if(Service& service, Predicate predicate) {
-  for (auto next = service.missing.begin(); next != service.missing.end();) {
-    const auto one = next++;
-    if (!predicate(one->second)) continue;
-    missing_since_.erase(missing_since_.find(one->second.since));
-    service.stale.insert(one->first);
-    service.missing.erase(one);
-  }
+void DirectoryState::forget_missing(Service& service, const std::string& id) {
+  const MissingInstances::Missing* const one = service.missing.find(id);
+  if (one == nullptr) return;
+  missing_since_.erase({one->since, one->instance.service, id});
+  service.stale.insert(id);
+  service.missing.remove(id);
 }
 
 template <class Change>
-void DirectoryState::update(Instant now, const EntryName& name, Change change) {
+void DirectoryState::update(Instant now, const EntryName& name, bool is_rolled_back,
+                            Change change) {
   Service& service = services_[name.service];
   Entry& entry = service.entries[name.id];
-  Entry before = entry;
+  const Entry before = entry;
   change(entry);
   service.stale.insert(name.id);
 
+  const bool is_instance = name.kind == EntryName::Kind::instance;
   const bool got = before.gets_requests();
   const bool gets = entry.gets_requests();
-  const std::int64_t missing = std::ssize(service.missing);
-  if (got && !entry.announced) {
-    service.missing.emplace(name.id, Missing{*std::move(before.announced), before.revision, now,
-                                             service.available + missing});
-    missing_since_.insert(missing_since_.end(), now);
+  // Draining is believed: it lasts for seconds, so it is news rather than a part of the backup.
+  const bool is_outdated = is_instance && is_rolled_back && !gets && entry.announced &&
+                           entry.announced->status != InstanceStatus::draining &&
+                           !CONCLAVE_PLANTED(believe_backup);
+  if (got && before.announced && (!entry.announced || is_outdated)) {
+    forget_missing(service, name.id);
+    service.missing.add({*before.announced, before.revision, now}, service.available);
+    missing_since_.emplace(now, name.service, name.id);
+    if (now < doubts_until_ && !CONCLAVE_PLANTED(believe_emptiness)) service.missing.keep(name.id);
   } else if (got && !gets) {
-    for (auto& [id, other] : service.missing) {
-      // Never below the number of missing ones: an instance may leave, come back and leave again.
-      if (other.of > missing) --other.of;
-    }
+    service.missing.one_has_left();
   }
   service.available += static_cast<int>(gets) - static_cast<int>(got);
 
   if (entry.announced) {
-    forget_missing_if(service, [&](const Missing& other) {
-      return other.instance.id == name.id || other.instance.address == entry.announced->address;
-    });
+    if (!is_instance || is_outdated) return;
+    forget_missing(service, name.id);
+    for (const std::string& id : service.missing.ids_at(entry.announced->address)) {
+      forget_missing(service, id);
+    }
   } else if (!entry.decided) {
     service.entries.erase(name.id);
     if (service.empty()) services_.erase(name.service);
   }
 }
 
-void DirectoryState::put(Instant now, const KeyValue& kv) {
+void DirectoryState::put(Instant now, const KeyValue& kv, bool is_rolled_back) {
   keys_[kv.key] = kv;
   unreadable_.erase(kv.key);
   const std::optional<EntryName> name = parse_key(kv.key);
@@ -137,7 +142,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv) {
       unreadable_[kv.key] = result.error().message;
     }
   };
-  update(now, *name, [&](Entry& entry) {
+  update(now, *name, is_rolled_back, [&](Entry& entry) {
     entry.revision = kv.mod_revision;
     if (name->kind == EntryName::Kind::instance) {
       read(decode_instance(*name, kv), entry.announced);
@@ -153,7 +158,7 @@ void DirectoryState::erase(Instant now, const std::string& key) {
   unreadable_.erase(key);
   const std::optional<EntryName> name = parse_key(key);
   if (!name) return;
-  update(now, *name, [&](Entry& entry) {
+  update(now, *name, /*is_rolled_back=*/false, [&](Entry& entry) {
     if (name->kind == EntryName::Kind::instance) {
       entry.announced.reset();
     } else {
@@ -163,45 +168,33 @@ void DirectoryState::erase(Instant now, const std::string& key) {
 }
 
 void DirectoryState::expire(Instant now) {
-  if (now < next_expiry()) return;
-  for (auto& [name, service] : services_) {
-    forget_missing_if(service,
-                      [&](const Missing& one) { return now >= one.since + rule_.keep_for; });
+  while (next_expiry() != Instant::max() && now >= next_expiry()) {
+    const auto [since, name, id] = *missing_since_.begin();
+    Service& service = services_.at(name);
+    forget_missing(service, id);
+    if (service.empty()) services_.erase(name);
+    changed_ = true;
   }
-  std::erase_if(services_, [](const auto& named) { return named.second.empty(); });
-  changed_ = true;
 }
 
 Instant DirectoryState::next_expiry() const {
   if (missing_since_.empty() || CONCLAVE_PLANTED(keep_for_ever)) return Instant::max();
-  return *missing_since_.begin() + rule_.keep_for;
+  return std::get<Instant>(*missing_since_.begin()) + rule_.keep_for;
 }
 
 bool DirectoryState::keeps_missing(const Service& service) const {
-  if (std::ssize(service.missing) < std::max<std::int64_t>(rule_.min, 1) ||
+  if (service.missing.count() < std::max<std::int64_t>(rule_.min, 1) ||
       CONCLAVE_PLANTED(believe_emptiness)) {
     return false;
   }
-  std::int64_t of = 0;
-  for (const auto& [id, one] : service.missing) of = std::max(of, one.of);
-  return service.available * 100 <= (100 - rule_.percent) * of;
-}
-
-void DirectoryState::keep(const std::string& key) {
-  const std::optional<EntryName> name = parse_key(key);
-  if (!name || CONCLAVE_PLANTED(believe_emptiness)) return;
-  const auto service = services_.find(name->service);
-  if (service == services_.end()) return;
-  const auto one = service->second.missing.find(name->id);
-  if (one != service->second.missing.end()) one->second.kept = true;
+  return service.available * 100 <= (100 - rule_.percent) * service.missing.expected();
 }
 
 // Merges the stale instances into the last view; both are sorted by id.
 void DirectoryState::refresh(Service& service) const {
   if (keeps_missing(service)) {
-    for (auto& [id, one] : service.missing) {
-      if (!std::exchange(one.kept, true)) service.stale.insert(id);
-    }
+    std::set<std::string> kept = service.missing.keep_all();
+    service.stale.merge(kept);
   }
   const auto id_of = [](const InstancePointer& known) -> const std::string& {
     return known->instance.id;
@@ -224,12 +217,17 @@ void DirectoryState::refresh(Service& service) const {
 std::shared_ptr<const DirectoryView> DirectoryState::view() {
   DirectoryView::Services shown;
   shown.reserve(services_.size());
+  std::size_t largest = 0;
   for (auto& [name, service] : services_) {
-    if (!service.stale.empty()) refresh(service);
+    if (!service.stale.empty()) {
+      refresh(service);
+      largest = std::max(largest, service.shown->instances().size());
+    }
     if (!service.shown->instances().empty()) shown.emplace(name, service.shown);
   }
   std::vector<std::string> unreadable;
   for (const auto& [key, why] : unreadable_) unreadable.push_back(why);
+  view_cost_ = services_.size() + largest + unreadable.size();
   changed_ = false;
   return std::make_shared<const DirectoryView>(revision_, std::move(shown), std::move(unreadable));
 }

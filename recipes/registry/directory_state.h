@@ -6,12 +6,14 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/missing_instances.h"
 #include "conclave/store/types.h"
 
 namespace conclave::registry {
@@ -36,11 +38,13 @@ class DirectoryState {
  public:
   explicit DirectoryState(KeepRule rule) : rule_(rule) {}
 
-  // All keys at `revision`, which replace those that were known.
+  // All keys at `revision`, which replace those that were known. While the store is in doubt, an
+  // instance also goes missing if its key is back at an older value by which it gets no requests,
+  // as in a backup that was made while it was starting.
   void load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs);
   void apply(Instant now, std::int64_t revision, const std::vector<Event>& events);
-  // Keeps every instance that goes missing before `end`, because live instances may lose their
-  // leases after a store outage. This does not apply to load(), which cannot see how they left.
+  // Keeps every instance that goes missing before `end`. Live instances may lose their leases after
+  // a store outage, and their keys in a restore.
   void doubt_until(Instant end) { doubts_until_ = end; }
   // Drops instances that have been missing for KeepRule::keep_for.
   void expire(Instant now);
@@ -53,17 +57,10 @@ class DirectoryState {
   // Whether the last view() is out of date.
   bool changed() const { return changed_; }
   std::shared_ptr<const DirectoryView> view();
+  // What the last view() has cost: its services, and the instances of the largest changed one.
+  std::size_t view_cost() const { return view_cost_; }
 
  private:
-  struct Missing {
-    Instance instance;
-    std::int64_t revision = 0;
-    Instant since;
-    // The base for KeepRule::percent: how many instances were available or missing just before this
-    // one vanished, minus those that have left since.
-    std::int64_t of = 0;
-    bool kept = false;  // whether the views show it
-  };
   struct Entry {
     std::optional<Instance> announced{};
     std::optional<InstanceOverride> decided{};
@@ -71,28 +68,27 @@ class DirectoryState {
 
     bool gets_requests() const;
   };
-  // All by instance id. The work for a change depends on what changed and what is missing, so
-  // nothing iterates over `entries`.
+  // All by instance id. The work for a change depends on what changed, so nothing iterates over
+  // `entries`.
   struct Service {
     std::unordered_map<std::string, Entry> entries;
-    std::map<std::string, Missing> missing;
+    MissingInstances missing;
     std::int64_t available = 0;  // how many announced instances get requests
     std::shared_ptr<const ServiceView> shown = std::make_shared<const ServiceView>();
     std::set<std::string> stale;  // the instances for which `shown` is out of date
 
-    bool empty() const { return entries.empty() && missing.empty(); }
+    bool empty() const { return entries.empty() && missing.count() == 0; }
     InstancePointer known(const std::string& id) const;  // nullptr: the views do not show it
   };
 
-  void put(Instant now, const KeyValue& kv);
+  // `is_rolled_back`: the key had a newer value before.
+  void put(Instant now, const KeyValue& kv, bool is_rolled_back = false);
   void erase(Instant now, const std::string& key);
   // Lets `change` edit the entry, and updates what depends on it.
   template <class Change>
-  void update(Instant now, const EntryName& name, Change change);
-  template <class Predicate>
-  void forget_missing_if(Service& service, Predicate predicate);
+  void update(Instant now, const EntryName& name, bool is_rolled_back, Change change);
+  void forget_missing(Service& service, const std::string& id);
   bool keeps_missing(const Service& service) const;
-  void keep(const std::string& key);
   void refresh(Service& service) const;
 
   KeepRule rule_;
@@ -101,7 +97,8 @@ class DirectoryState {
   std::unordered_map<std::string, KeyValue> keys_;
   std::map<std::string, std::string> unreadable_;  // the parse error of each key
   std::map<std::string, Service> services_;
-  std::multiset<Instant> missing_since_;  // Missing::since of all services
+  std::set<std::tuple<Instant, std::string, std::string>> missing_since_;  // with service and id
+  std::size_t view_cost_ = 0;
   bool changed_ = true;
 };
 

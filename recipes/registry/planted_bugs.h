@@ -28,6 +28,14 @@ struct PlantedBugs {
   bool trust_old_copy = false;
   // An operator's decision is forgotten when the instance announces itself again.
   bool forget_override = false;
+  // A directory drops the instances that a restored or wiped store does not have.
+  bool believe_restore = false;
+  // A directory takes an instance out because a backup has it as starting or down.
+  bool believe_backup = false;
+  // An instance goes on getting requests while a full store refuses its new status.
+  bool stay_up_when_full = false;
+  // Instances expire while a full store grants no new lease.
+  bool expire_when_full = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

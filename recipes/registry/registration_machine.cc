@@ -36,6 +36,7 @@ void RegistrationMachine::start(Instant now) {
 void RegistrationMachine::on_lease(Instant now, LeaseId lease, std::optional<Error> problem) {
   lease_ = lease;
   problem_ = std::move(problem);
+  is_full_ = problem_ && problem_->code == Errc::resource_exhausted;
   if (!mirror_failed_) retry_at_ = Instant::max();
   // A late request can bring the key back only on the former lease, which removes it when it ends.
   if (gone_) done_ = true;
@@ -45,6 +46,8 @@ void RegistrationMachine::on_lease(Instant now, LeaseId lease, std::optional<Err
 void RegistrationMachine::set(Instant now, Instance instance, std::uint64_t change) {
   wanted_ = std::move(instance);
   change_ = change;
+  // The store may have room again, so a new status is tried before the key is deleted.
+  if (lease_ != 0) is_full_ = false;
   act(now);
 }
 
@@ -151,6 +154,12 @@ void RegistrationMachine::act(Instant now) {
 }
 
 std::optional<Txn> RegistrationMachine::announcement() {
+  // A full store takes no new status. Deleting the key is the only way to stop the requests.
+  if (is_full_ && !gets_requests(wanted_) && !CONCLAVE_PLANTED(stay_up_when_full)) {
+    if (own_in_doubt_) return look();
+    const std::optional<Instance> stored = stored_instance();
+    if (stored && gets_requests(*stored)) return erase();
+  }
   if (lease_ == 0) return std::nullopt;
   if (own_in_doubt_) return look();
   if (is_replaced()) {
@@ -165,9 +174,9 @@ std::optional<Txn> RegistrationMachine::withdrawal() {
   if (own_in_doubt_) return look();
   if (is_ours() || (own_ && CONCLAVE_PLANTED(withdraw_anybody))) {
     // Write `draining` first, so that directories can tell a withdrawal from a crash.
-    const auto name = parse_key(key_);
-    auto instance = decode_instance(*name, *own_);
-    if (instance && instance->status == InstanceStatus::up &&
+    std::optional<Instance> instance = stored_instance();
+    const bool can_write = !is_full_ || CONCLAVE_PLANTED(stay_up_when_full);
+    if (instance && instance->status == InstanceStatus::up && can_write &&
         !CONCLAVE_PLANTED(withdraw_in_silence)) {
       instance->status = InstanceStatus::draining;
       return write(*instance, own_->lease, {});
@@ -248,12 +257,28 @@ void RegistrationMachine::erase_other_forms(Txn& txn) {
   next_forms_.clear();
 }
 
+std::optional<Instance> RegistrationMachine::stored_instance() const {
+  const std::optional<EntryName> name = parse_key(key_);
+  if (!name || !own_ || !is_ours()) return std::nullopt;
+  Result<Instance> instance = decode_instance(*name, *own_);
+  if (!instance) return std::nullopt;
+  return std::move(*instance);
+}
+
+Instance RegistrationMachine::overridden(Instance instance) const {
+  if (decided_ && decided_->status) instance.status = *decided_->status;
+  if (decided_ && decided_->weight) instance.weight = *decided_->weight;
+  return instance;
+}
+
+bool RegistrationMachine::gets_requests(const Instance& instance) const {
+  const Instance shown = overridden(instance);
+  return shown.status == InstanceStatus::up && shown.weight > 0;
+}
+
 std::vector<OtherForm> RegistrationMachine::forms_to_show() const {
-  Instance shown = wanted_;
-  if (decided_ && decided_->status) shown.status = *decided_->status;
-  if (decided_ && decided_->weight) shown.weight = *decided_->weight;
-  if (shown.status != InstanceStatus::up || shown.weight == 0) return {};
-  return other_forms(shown, forms_);
+  if (!gets_requests(wanted_)) return {};
+  return other_forms(overridden(wanted_), forms_);
 }
 
 void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
@@ -261,6 +286,7 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
   if (request != request_ || !asking_) return;
   asking_ = false;
   if (!answer) {
+    is_full_ = answer.error().code == Errc::resource_exhausted;
     if (answer.error().code != Errc::unavailable) {
       own_in_doubt_ = true;
       forms_in_doubt_ = !other_forms(wanted_, forms_).empty();
@@ -270,8 +296,12 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
     retry_at_ = now + backoff_.next();
     return act(now);
   }
-  backoff_.reset();
-  problem_.reset();
+  // A full store answers reads and deletes, which says nothing about the next write.
+  if (writes_key_) is_full_ = false;
+  if (!is_full_) {
+    backoff_.reset();
+    problem_.reset();
+  }
   learn_answer(now, *answer);
   act(now);
 }

@@ -87,6 +87,9 @@ class RegistrationMachine {
   Txn remove_other_forms();
   void erase_other_forms(Txn& txn);
   void learn_answer(Instant now, const TxnResult& answer);
+  std::optional<Instance> stored_instance() const;  // nullopt unless this process has written it
+  Instance overridden(Instance instance) const;
+  bool gets_requests(const Instance& instance) const;
   std::vector<OtherForm> forms_to_show() const;
   void report();
   RegistrationState state() const;
@@ -101,6 +104,7 @@ class RegistrationMachine {
   Announcer me_;
   LeaseId lease_ = 0;
   std::uint64_t cluster_id_ = 0;  // of the cluster that answered last; 0: not known
+  bool is_full_ = false;          // the store has refused the last write or lease for lack of space
   bool leaving_ = false;
   bool gone_ = false;  // the store has carried the withdrawal out
   bool done_ = false;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/registry/planted_bugs.h"
+
 namespace conclave::registry {
 namespace {
 
@@ -31,6 +33,13 @@ void RegistryCore::open_session() {
 void RegistryCore::on_opened(const Result<void>& opened) {
   if (closed_) return;
   if (!opened) {
+    // A full store grants no lease but renews those that it has, and the instances are still on the
+    // former one. If this renewal fails, the next attempt brings another.
+    if (opened.error().code == Errc::resource_exhausted && keys_lease_ != 0 &&
+        !CONCLAVE_PLANTED(expire_when_full)) {
+      store_.renew(keys_lease_, executor().now() + machine::kRequestTimeout,
+                   [](const Result<Renewal>&) {});
+    }
     tell(0, opened.error());
     return run_within(std::chrono::seconds(1), &RegistryCore::open_session);
   }
@@ -61,9 +70,16 @@ void RegistryCore::on_session_lost(const Error& reason) {
 
 void RegistryCore::tell(LeaseId lease, const std::optional<Error>& problem) {
   lease_ = lease;
+  if (lease != 0) keys_lease_ = lease;
   // Iterate over a copy, because on_lease() may end a registration.
-  const auto registrations = registrations_;
-  for (const auto& registration : registrations) registration->on_lease(lease, problem);
+  for (const auto& registration : registrations()) registration->on_lease(lease, problem);
+}
+
+std::vector<std::shared_ptr<RegistrationCore>> RegistryCore::registrations() const {
+  std::vector<std::shared_ptr<RegistrationCore>> all;
+  all.reserve(registrations_.size());
+  for (const auto& [number, registration] : registrations_) all.push_back(registration);
+  return all;
 }
 
 std::shared_ptr<RegistrationCore> RegistryCore::make_registration(Instance instance,
@@ -73,15 +89,15 @@ std::shared_ptr<RegistrationCore> RegistryCore::make_registration(Instance insta
 
 void RegistryCore::announce(const std::shared_ptr<RegistrationCore>& registration) {
   if (closed_) return registration->end();
-  registrations_.push_back(registration);
-  registration->start(lease_, [weak = weak_from_this(), one = std::weak_ptr(registration)] {
-    if (const auto self = weak.lock()) std::erase(self->registrations_, one.lock());
+  registrations_.emplace(++announced_, registration);
+  registration->start(lease_, [weak = weak_from_this(), number = announced_] {
+    if (const auto self = weak.lock()) self->registrations_.erase(number);
   });
 }
 
 void RegistryCore::close(Done done) {
   if (std::exchange(closed_, true)) return done({});
-  for (const auto& registration : std::exchange(registrations_, {})) registration->end();
+  for (const auto& [number, one] : std::exchange(registrations_, {})) one->end();
   if (!session_) return done({});
   session_->close({Errc::session_lost, "the registry was closed"},
                   [session = session_, done = std::move(done)](Result<void> closed) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -31,9 +32,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
 
   void start();
   void announce(const std::shared_ptr<RegistrationCore>& registration);
-  const std::vector<std::shared_ptr<RegistrationCore>>& registrations() const {
-    return registrations_;
-  }
+  std::vector<std::shared_ptr<RegistrationCore>> registrations() const;
   std::shared_ptr<RegistrationCore> make_registration(Instance instance, std::uint64_t nonce) const;
   // Revokes the lease, which deletes all its keys.
   void close(Done done);
@@ -55,8 +54,10 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   std::shared_ptr<session::SessionCore> session_;  // also set while the session is opening
   bool had_session_ = false;
   LeaseId lease_ = 0;  // the lease last passed to the registrations
+  LeaseId keys_lease_ = 0;  // the last such lease other than 0
   bool closed_ = false;
-  std::vector<std::shared_ptr<RegistrationCore>> registrations_;
+  std::uint64_t announced_ = 0;
+  std::map<std::uint64_t, std::shared_ptr<RegistrationCore>> registrations_;  // by announced_
 };
 
 }  // namespace conclave::registry

@@ -66,7 +66,7 @@ conclave_test(registry_bugs_test
           ${registry}/directory_copy.cc ${registry}/directory_core.cc ${registry}/directory_machine.cc
           ${registry}/directory_state.cc ${registry}/directory_view.cc ${registry}/entries.cc ${registry}/instance.cc
           ${registry}/other_forms.cc ${registry}/registration_core.cc ${registry}/registration_machine.cc
-          ${registry}/registry_core.cc
+          ${registry}/missing_instances.cc ${registry}/registry_core.cc
   LINKS registry_simulation
   LABELS sim
   TIMEOUT 300)

@@ -72,5 +72,21 @@ TEST(RegistryBugs, ForgetOverride) {
   EXPECT_NE(first_finding({.forget_override = true}), 0U);
 }
 
+TEST(RegistryBugs, BelieveRestore) {
+  EXPECT_NE(first_finding({.believe_restore = true}), 0U);
+}
+
+TEST(RegistryBugs, BelieveBackup) {
+  EXPECT_NE(first_finding({.believe_backup = true}), 0U);
+}
+
+TEST(RegistryBugs, StayUpWhenFull) {
+  EXPECT_NE(first_finding({.stay_up_when_full = true}), 0U);
+}
+
+TEST(RegistryBugs, ExpireWhenFull) {
+  EXPECT_NE(first_finding({.expire_when_full = true}), 0U);
+}
+
 }  // namespace
 }  // namespace conclave::sim

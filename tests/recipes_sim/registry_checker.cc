@@ -54,6 +54,8 @@ void RegistryChecker::changed(const std::vector<Event>& events) {
   for (const Event& event : events) {
     trace("revision " + std::to_string(event.kv.mod_revision) + " " + event.kv.key + " " +
           (event.type == Event::Type::put ? event.kv.value : "erased"));
+    changed_at_[event.kv.key.substr(0, event.kv.key.rfind('/') + 1)] = {histories_.size() - 1,
+                                                                        event.kv.mod_revision};
     const auto found = keys_.find(event.kv.key);
     const KeyValue* before = found == keys_.end() ? nullptr : &found->second;
     if (is_instance(event.kv.key)) {
@@ -93,6 +95,7 @@ void RegistryChecker::check_put(const Event& event, const KeyValue* before) {
 void RegistryChecker::check_erase(const KeyValue& before) {
   if (operator_acts_) return;
   if (server_.store().expires_at(before.lease) == Instant::max()) return on_expired(before);
+  if (was_full) return;
   if (!leaving_.contains(announcer_of(before).nonce)) {
     return fail(before.key + " was deleted by somebody else");
   }
@@ -121,8 +124,19 @@ bool RegistryChecker::fits(const Shown& shown, const DirectoryView& view,
     return false;
   }
   const auto after = histories_[cluster].upper_bound(view.revision());
-  return after != histories_[cluster].begin() &&
-         instance_lines(std::prev(after)->second, shown.service) == instance_lines(view);
+  if (after == histories_[cluster].begin()) return false;
+  Keys keys = std::prev(after)->second;
+  // A missing instance may stand for an older value of its key, which a restore has brought back.
+  for (const auto& [name, service] : view.services()) {
+    for (const InstancePointer& known : service->instances()) {
+      const auto stored = keys.find(registry::instance_key(name, known->instance.id));
+      if (cluster > 0 && known->missing && stored != keys.end() &&
+          stored->second.mod_revision < known->revision) {
+        keys.erase(stored);
+      }
+    }
+  }
+  return instance_lines(keys, shown.service) == instance_lines(view);
 }
 
 void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> view) {
@@ -143,8 +157,9 @@ void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> v
   // Skips the check if the last view is old, as after a pause: the directory may have kept and then
   // dropped missing instances in between. The factor 9/10 allows for a fast clock.
   const Instant now = server_.world().now();
-  if (shown.view && cluster == shown.cluster && now < shown.at + kKeepFor * 9 / 10) {
-    check_not_emptied(shown, *view);
+  if (shown.view && now < shown.at + kKeepFor * 9 / 10) {
+    if (cluster == shown.cluster && keep_min == 1) check_not_emptied(shown, *view);
+    check_not_dropped(shown, *view);
   }
   shown.view = std::move(view);
   shown.at = now;
@@ -159,6 +174,24 @@ void RegistryChecker::check_not_emptied(const Shown& before, const DirectoryView
       if (said_goodbye(known->instance, before.view->revision())) continue;
       fail("a directory shows " + name + " as empty, though " + known->instance.id +
            " never said that it leaves");
+    }
+  }
+}
+
+void RegistryChecker::check_not_dropped(const Shown& before, const DirectoryView& view) {
+  for (const auto& [name, service] : before.view->services()) {
+    for (const InstancePointer& known : service->available()) {
+      const std::string& id = known->instance.id;
+      const auto changed_at = changed_at_[registry::instance_prefix(name, id)];
+      if (known->missing || changed_at > std::pair(before.cluster, before.view->revision()))
+        continue;
+      const InstancePointer present = view.service(name)->find(id);
+      // A restore also takes an operator's decisions back, and directories believe `draining`.
+      if (known->decided || (present && present->decided)) continue;
+      if (present && present->instance.status == InstanceStatus::draining) continue;
+      if (!present || !present->gets_requests()) {
+        fail("a directory has dropped " + name + "/" + id + ", whose keys nobody has changed");
+      }
     }
   }
 }

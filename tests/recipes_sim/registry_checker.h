@@ -6,6 +6,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/registry/directory_view.h"
@@ -24,6 +25,8 @@ struct RegistryTally {
   int kept = 0;  // views with missing instances
   int resumed = 0;
   int restored = 0;
+  int wiped = 0;
+  int filled = 0;
 };
 
 // The last view of a directory.
@@ -41,6 +44,8 @@ struct Shown {
 // - Each view is the store's registry at the view's revision, but for instances that are missing
 //   and marked so. No view is of an earlier revision or cluster than the one before.
 // - A service does not become empty unless its instances said that they left.
+// - An instance gets requests for as long as nobody writes or deletes its keys, whatever becomes of
+//   the store.
 class RegistryChecker {
  public:
   RegistryChecker(ModelServer& server, std::function<void(const std::string&)> report);
@@ -62,6 +67,9 @@ class RegistryChecker {
   // One line for each decodable instance in the store, with the operator's overrides applied.
   std::set<std::string> in_store(const std::string& service) const;
   RegistryTally tally;
+  std::int64_t keep_min = 1;  // of all directories
+  // A full store takes no goodbye, and an instance that is to get no requests deletes its key.
+  bool was_full = false;
 
  private:
   using Keys = std::map<std::string, KeyValue>;
@@ -75,12 +83,15 @@ class RegistryChecker {
   // Whether a view may follow on `shown` in the history of this cluster.
   bool fits(const Shown& shown, const DirectoryView& view, std::size_t cluster) const;
   void check_not_emptied(const Shown& before, const DirectoryView& view);
+  void check_not_dropped(const Shown& before, const DirectoryView& view);
   bool said_goodbye(const Instance& instance, std::int64_t after) const;
 
   ModelServer& server_;
   std::function<void(const std::string&)> report_;
   Keys keys_;
   std::vector<History> histories_;  // of each cluster
+  // By the prefix of an instance's keys: the cluster and the revision of their last change.
+  std::map<std::string, std::pair<std::size_t, std::int64_t>> changed_at_;
   std::set<std::uint64_t> leaving_;
   bool operator_acts_ = false;
 };

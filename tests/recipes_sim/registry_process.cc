@@ -16,10 +16,12 @@ session::SessionConfig session_config(World& world) {
   return config;
 }
 
-registry::DirectoryConfig directory_config(World& world, const std::string& service) {
+registry::DirectoryConfig directory_config(World& world, const std::string& service,
+                                           std::int64_t keep_min) {
   registry::DirectoryConfig config;
   config.service = service;
   config.publish_interval = world.chance(1, 2) ? 10ms : 500ms;
+  config.keep.min = keep_min;
   config.keep.keep_for = RegistryChecker::kKeepFor;
   return config;
 }
@@ -80,13 +82,19 @@ void AnnouncingProcess::act() {
   static_cast<void>(offer->registration->change(offer->wanted));
 }
 
+void AnnouncingProcess::set_status(std::size_t offer, InstanceStatus status) {
+  offers_.at(offer).wanted.status = status;
+  static_cast<void>(offers_.at(offer).registration->change(offers_.at(offer).wanted));
+}
+
 ObservingProcess::ObservingProcess(RegistrySetting& setting, Weather weather, std::string service,
                                    std::optional<registry::DirectoryCopy> copy)
     : RecipeProcess(setting.server, weather, false, setting.sessions_lost),
       setting_(setting),
       copy_recent_(world_.chance(1, 2)),
       directory_(std::make_shared<registry::DirectoryCore>(
-          client_, directory_config(world_, service), std::move(copy), copy_recent_)) {
+          client_, directory_config(world_, service, setting.checker.keep_min), std::move(copy),
+          copy_recent_)) {
   shown_.service = std::move(service);
 }
 

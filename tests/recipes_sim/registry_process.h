@@ -33,6 +33,8 @@ class AnnouncingProcess final : public RecipeProcess {
   };
 
   void start();
+  // Sets the status of an offer, as a health check would.
+  void set_status(std::size_t offer, InstanceStatus status);
   const std::string& host() const { return host_; }
   const std::vector<Offer>& offers() const { return offers_; }
   LeaseId lease() const { return registry_->lease(); }

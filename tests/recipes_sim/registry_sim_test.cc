@@ -27,14 +27,17 @@ TEST(RegistrySimulation, HoldsUnderFaults) {
     sum.kept += outcome.tally.kept;
     sum.resumed += outcome.tally.resumed;
     sum.restored += outcome.tally.restored;
+    sum.wiped += outcome.tally.wiped;
+    sum.filled += outcome.tally.filled;
   }
   std::cout << "announced " << sum.announced << ", taken over " << sum.taken_over << ", withdrawn "
             << sum.withdrawn << ", views " << sum.views << ", with missing instances " << sum.kept
-            << ", directories with a copy " << sum.resumed << ", restored " << sum.restored << "\n";
+            << ", directories with a copy " << sum.resumed << ", restored " << sum.restored
+            << ", wiped " << sum.wiped << ", filled " << sum.filled << "\n";
   if (last - first < 100) return;
   // A run in which nothing happens proves nothing.
   for (const int count : {sum.announced, sum.taken_over, sum.withdrawn, sum.views, sum.kept,
-                          sum.resumed, sum.restored}) {
+                          sum.resumed, sum.restored, sum.wiped, sum.filled}) {
     EXPECT_GT(count, 0);
   }
 }

@@ -12,6 +12,7 @@
 #include "conclave/registry/entries.h"
 
 #include "tests/recipes_sim/registry_process.h"
+#include "tests/recipes_sim/store_faults.h"
 #include "tests/support/registry_lines.h"
 
 namespace conclave::sim {
@@ -28,7 +29,10 @@ class Simulation {
       : world_(seed),
         server_(world_),
         checker_(server_, [this](const std::string& what) { note(what); }),
-        setting_{server_, checker_} {
+        setting_{server_, checker_},
+        is_harsh_(seed % 2 == 1),
+        ends_full_(seed % 4 == 1) {
+    if (is_harsh_) checker_.keep_min = 3;
     server_.on_change = [this](const std::vector<Event>& events) { checker_.changed(events); };
     checker_.on_expired = [this](const KeyValue& kv) { check_expired(kv); };
     weather_ = draw_weather(world_);
@@ -46,6 +50,7 @@ class Simulation {
     heal();
     advance(kHealing);
     check_end();
+    if (ends_full_) restart_full();
     return {violations_, checker_.tally};
   }
 
@@ -90,7 +95,7 @@ class Simulation {
   }
 
   void fault() {
-    switch (world_.random().below(12)) {
+    switch (world_.random().below(is_harsh_ ? 15 : 12)) {
       case 0:
       case 1:
         return any_of(announcers_).strike();
@@ -112,8 +117,63 @@ class Simulation {
       case 10:
         return end_all_leases();
       case 11:
+      case 12:
         return back_up_or_restore();
+      case 13:
+        return wipe();
+      case 14:
+        return fill(world_.between(100ms, 8s));
     }
+  }
+
+  void wipe() {
+    if (!restores_) return;
+    backup_.reset();
+    wipe_store(server_, keeps_id_);
+    checker_.restored();
+    ++checker_.tally.wiped;
+  }
+
+  void fill(Duration length) {
+    fill_store(server_, length);
+    checker_.was_full = true;
+    ++checker_.tally.filled;
+  }
+
+  // The store restarts while it is full, so that all sessions are lost and none can be opened. Then
+  // the health check of one instance fails.
+  void restart_full() {
+    std::vector<std::pair<AnnouncingProcess*, std::size_t>> serving;
+    const auto stored = [this](const AnnouncingProcess& process, std::size_t offer) {
+      const Instance& wanted = process.offers()[offer].wanted;
+      return server_.store().find(registry::instance_key(wanted.service, wanted.id));
+    };
+    for (const auto& process : announcers_) {
+      for (std::size_t i = 0; i < process->offers().size() && !process->executor().crashed(); ++i) {
+        const auto& [wanted, registration] = process->offers()[i];
+        const auto standing = registration->standing();
+        if (standing.state == RegistrationState::registered && !standing.decided &&
+            wanted.status == InstanceStatus::up && wanted.weight > 0) {
+          serving.emplace_back(process.get(), i);
+        }
+      }
+    }
+    if (serving.empty()) return;
+    const Instant full_until = world_.now() + 20s;
+    fill(20s);
+    restart_store(server_, 7s);
+    advance(world_.between(0s, 12s));
+    const auto [failing, offer] = serving.back();
+    serving.pop_back();
+    failing->set_status(offer, InstanceStatus::down);
+    advance(full_until - 1s - world_.now());
+    if (const KeyValue* kv = stored(*failing, offer))
+      checker_.fail(kv->key + " still gets requests");
+    for (const auto& [process, i] : serving) {
+      if (stored(*process, i) == nullptr) checker_.fail("a full store has lost a living instance");
+    }
+    advance(15s);
+    check_end();
   }
 
   // An operator sets or removes an override of an instance's status.
@@ -169,7 +229,7 @@ class Simulation {
       backup_ = server_.store();
       return;
     }
-    server_.restore(*std::exchange(backup_, std::nullopt), keeps_id_);
+    restore_store(server_, *std::exchange(backup_, std::nullopt), keeps_id_);
     checker_.restored();
   }
 
@@ -264,6 +324,8 @@ class Simulation {
   ModelServer server_;
   RegistryChecker checker_;
   RegistrySetting setting_;
+  const bool is_harsh_;  // the store is also wiped and filled, and directories have their defaults
+  const bool ends_full_;
   Weather weather_;
   bool restores_ = false;
   bool keeps_id_ = false;  // a restored store has the id of the former one

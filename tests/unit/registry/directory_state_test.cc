@@ -154,6 +154,36 @@ TEST(DirectoryState, WhileTheStoreIsInDoubtNoneHasDied) {
   EXPECT_EQ(story.available(), "(a) c d") << "that one has died";
 }
 
+TEST(DirectoryState, ARestoreTakesNobodyOut) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+  story.says("a", InstanceStatus::starting);
+  story.says("b");
+  const std::vector<KeyValue> backup = story.state().sorted_keys();
+  for (const char* id : {"a", "c"}) story.says(id);
+  story.state().doubt_until(story.now() + 5s);
+  story.state().load(story.now(), 3, backup);
+  EXPECT_EQ(story.available(), "(a) b (c)") << "the backup has a as starting, and has not c";
+  story.says("c");
+  EXPECT_EQ(story.available(), "(a) b c");
+  story.pass(60s);
+  EXPECT_EQ(story.available(), "b c");
+  EXPECT_EQ(story.state().view()->service("web")->find("a")->instance.status,
+            InstanceStatus::starting);
+}
+
+TEST(DirectoryState, ThousandsVanishAndReturnOrExpire) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 24h});
+  const auto count = [&] { return story.state().view()->service("web")->available().size(); };
+  for (int i = 0; i < 3000; ++i) story.says("h" + std::to_string(i));
+  for (int i = 0; i < 3000; ++i) story.vanishes("h" + std::to_string(i));
+  EXPECT_EQ(count(), 3000U);
+  for (int i = 0; i < 3000; i += 2) story.says("h" + std::to_string(i));
+  EXPECT_EQ(count(), 3000U);
+  story.pass(24h);
+  EXPECT_EQ(count(), 1500U);
+  EXPECT_EQ(story.state().next_expiry(), Instant::max());
+}
+
 TEST(DirectoryState, ASuccessorTakesThePlaceOfTheMissing) {
   Story story;
   for (const char* id : {"a", "b", "c", "d"}) story.says(id);

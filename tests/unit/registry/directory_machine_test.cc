@@ -1,0 +1,89 @@
+#include "conclave/registry/directory_machine.h"
+
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+namespace conclave::registry {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Instant kStart{1h};
+
+std::vector<KeyValue> web_keys(int count) {
+  std::vector<KeyValue> kvs;
+  kvs.reserve(static_cast<std::size_t>(count));
+  for (int i = 0; i < count; ++i) {
+    const std::string id = "h" + std::to_string(i);
+    kvs.push_back({.key = instance_key("web", id), .value = "address=" + id + ":80"});
+  }
+  return kvs;
+}
+
+DirectoryConfig defaults() {
+  return {.publish_interval = 10ms, .keep = {.percent = 50, .min = 3, .keep_for = 60s}};
+}
+
+// Answers all reads of the machine with `kvs`, and returns its last view.
+std::shared_ptr<const DirectoryView> serve(DirectoryMachine& machine, Instant now,
+                                           std::uint64_t cluster_id,
+                                           const std::vector<KeyValue>& kvs) {
+  std::shared_ptr<const DirectoryView> view;
+  for (auto actions = machine.take_actions(); !actions.empty(); actions = machine.take_actions()) {
+    for (const DirectoryAction& action : actions) {
+      if (const auto* published = std::get_if<Published>(&action)) view = published->view;
+      const auto* send = std::get_if<SendGet>(&action);
+      if (send == nullptr) continue;
+      machine.on_cluster(now, cluster_id);
+      machine.on_get(now, send->request,
+                     GetResult{.revision = 900, .kvs = kvs, .count = std::ssize(kvs)});
+    }
+  }
+  return view;
+}
+
+TEST(DirectoryMachine, ACopyOutlastsAnEmptyStoreIfThatMayBeAFault) {
+  struct Case {
+    const char* what;
+    bool is_recent;
+    std::uint64_t cluster_id;
+    Duration answers_after;
+    std::size_t shown;
+  };
+  for (const Case& each :
+       {Case{"they have left meanwhile", true, 1, 0s, 0}, Case{"another cluster", true, 2, 0s, 2},
+        Case{"a copy of long ago", false, 2, 0s, 0},
+        Case{"it was served through an outage", false, 2, 10min, 2}}) {
+    DirectoryMachine machine(defaults(),
+                             DirectoryCopy{.cluster_id = 1, .revision = 50, .kvs = web_keys(2)},
+                             each.is_recent);
+    machine.start(kStart);
+    const auto view = serve(machine, kStart + each.answers_after, each.cluster_id, {});
+    ASSERT_TRUE(machine.live()) << each.what;
+    EXPECT_EQ(view->service("web")->available().size(), each.shown) << each.what;
+  }
+}
+
+TEST(DirectoryMachine, ALargeRangeIsCountedLessOften) {
+  DirectoryMachine machine(defaults());
+  machine.start(kStart);
+  serve(machine, kStart, 1, web_keys(20'000));
+  std::string counted;
+  for (int i = 0; i < 5; ++i) {
+    const Instant now = machine.timer();
+    machine.on_timer(now);
+    const SendTxn probe = std::get<SendTxn>(machine.take_actions().at(0));
+    const bool counts = !std::get<Get>(probe.txn.success.at(0)).range_end.empty();
+    counted += counts ? "x" : "-";
+    TxnResult answer;
+    answer.results.emplace_back(GetResult{.kvs = {}, .count = counts ? 20'000 : 0});
+    machine.on_txn(now, probe.request, answer);
+    EXPECT_EQ(machine.heard_at(), now);
+  }
+  EXPECT_EQ(counted, "x-x-x");
+}
+
+}  // namespace
+}  // namespace conclave::registry
