@@ -1,4 +1,4 @@
 conclave_room(shards
-  SOURCES assignment.cc shard_member.cc shards_core.cc shards_machine.cc
+  SOURCES assignment.cc shard_member.cc shards_core.cc shards_machine.cc share.cc
   DEPENDS base store machine session
   PUBLIC_HEADERS shard_member.h)

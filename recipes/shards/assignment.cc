@@ -10,10 +10,14 @@
 namespace conclave::shards {
 namespace {
 
-// Do not change this hash: members that run different versions must compute the same ranks.
-std::uint64_t rank_of(std::string_view name, std::uint64_t shard) {
+// Do not change these two: members that run different versions must compute the same ranks.
+std::uint64_t hash_of(std::string_view name) {
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return hash;
+}
+
+std::uint64_t rank_of(std::uint64_t hash, std::uint64_t shard) {
   hash += shard * 0x9e3779b97f4a7c15;
   hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9;
   hash = (hash ^ (hash >> 27)) * 0x94d049bb133111eb;
@@ -30,6 +34,8 @@ std::size_t shards_max(std::size_t members, std::size_t shards) {
 std::vector<std::size_t> assign(const std::vector<std::string>& names, std::size_t shards) {
   if (names.empty()) return {};
   const std::size_t most = shards_max(names.size(), shards);
+  std::vector<std::uint64_t> hashes(names.size());
+  std::ranges::transform(names, hashes.begin(), hash_of);
   std::vector<std::size_t> load(names.size());
   std::vector<std::size_t> owners;
   owners.reserve(shards);
@@ -38,7 +44,7 @@ std::vector<std::size_t> assign(const std::vector<std::string>& names, std::size
     std::uint64_t best_rank = 0;
     for (std::size_t i = 0; i < names.size(); ++i) {
       if (load[i] >= most) continue;
-      const std::uint64_t rank = rank_of(names[i], shard);
+      const std::uint64_t rank = rank_of(hashes[i], shard);
       if (best == names.size() || rank > best_rank) {
         best = i;
         best_rank = rank;

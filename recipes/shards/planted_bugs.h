@@ -18,6 +18,12 @@ struct PlantedBugs {
   bool take_after_leaving = false;
   // One member may get any number of shards.
   bool ignore_balance = false;
+  // A restarted member counts beside its dead predecessor.
+  bool join_beside_predecessor = false;
+  // When a member goes, the others move shards among themselves at once.
+  bool expect_nobody_back = false;
+  // A member gives a shard back although a full store lets nobody take it.
+  bool hand_over_when_full = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -23,10 +23,13 @@ struct ShardOptions {
   // The number of shards into which the work is divided. It must be the same for all members, and
   // should be several times their number. 1 to 4096.
   std::int64_t shards = 64;
-  // Names this member, the same after a restart, so that it gets the same shards again.
+  // Names this member, the same after a restart, so that it gets the same shards again. Give each
+  // member a name of its own: one that joins under a name in use is taken for a restart, and the
+  // other is asked for its shards before it gets a share again.
   std::string name{};
   // A new member gets shards only after this delay. So a member in a crash loop moves no shards,
-  // and when several start together the first does not get them all.
+  // and when several start together the first does not get them all. A member that has gone is
+  // expected back for three times as long; meanwhile the others take its shards and keep their own.
   std::chrono::milliseconds join_delay{3000};
 };
 

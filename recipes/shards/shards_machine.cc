@@ -8,7 +8,6 @@
 #include "conclave/base/bytes.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
-#include "conclave/shards/assignment.h"
 #include "conclave/shards/planted_bugs.h"
 
 namespace conclave::shards {
@@ -20,6 +19,11 @@ constexpr std::string_view kShards = "shard/";
 constexpr std::size_t kChangesMax = 40;
 // The machine retries a transaction that had no effect if the mirror is unchanged for this long.
 constexpr Duration kPatience = std::chrono::milliseconds(500);
+// It reads the keys again if the mirror does not show a transaction's effect for this long: the
+// store may have gone back to a backup before the watch saw that revision.
+constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
+// A member that has gone is expected back for so many join delays: two to restart, one to count.
+constexpr int kAbsenceInJoinDelays = 3;
 
 machine::MirrorOptions whole(const std::string& prefix) {
   machine::MirrorOptions options;
@@ -35,7 +39,8 @@ ShardsMachine::ShardsMachine(ShardsConfig config)
       prefix_("+shards/" + session::encode_part(config_.group) + "/"),
       id_(session::hex16(static_cast<std::uint64_t>(config_.lease)) + "-" + hex(config_.nonce)),
       member_key_(prefix_ + std::string(kMembers) + id_),
-      mirror_(whole(prefix_)) {}
+      mirror_(whole(prefix_)),
+      share_(id_, config_.shards, kAbsenceInJoinDelays * config_.join_delay) {}
 
 std::string ShardsMachine::shard_key(std::int64_t shard) const {
   return prefix_ + std::string(kShards) + std::to_string(shard);
@@ -72,24 +77,34 @@ void ShardsMachine::on_watch(Instant now, const WatchNotice& notice) {
 }
 
 void ShardsMachine::on_timer(Instant now) {
+  if (now >= reload_at_) {
+    reload_at_ = Instant::max();
+    mirror_.reload(now);
+  }
+  share_.on_timer(now);
   mirror_.on_timer(now);
   follow_mirror(now);
 }
 
 void ShardsMachine::follow_mirror(Instant now) {
   machine::follow(mirror_, actions_, [&](auto& change) { take(now, change); });
+  if (!out_) decide(now);
   act(now);
 }
 
 void ShardsMachine::take(Instant, const machine::Loaded& loaded) {
   loaded_ = true;
   members_.clear();
+  members_with_other_number_ = 0;
+  members_changed_ = true;
   owners_.clear();
+  for (const auto& [number, mine] : mine_) shards_changed_.insert(number);
   for (const KeyValue& kv : loaded.kvs) learn(kv.key, &kv);
-  // The store was restored from a backup.
-  if (loaded.revision < revision_) done_at_ = 0;
+  // After a restore the revision of the last transaction means nothing. Without one, acting before
+  // the mirror shows its effect costs a transaction whose conditions do not hold.
+  done_at_ = 0;
+  reload_at_ = Instant::max();
   revision_ = loaded.revision;
-  decide();
 }
 
 void ShardsMachine::take(Instant, const machine::Advanced& advanced) {
@@ -97,7 +112,7 @@ void ShardsMachine::take(Instant, const machine::Advanced& advanced) {
     learn(event.kv.key, event.type == Event::Type::put ? &event.kv : nullptr);
   }
   revision_ = advanced.revision;
-  decide();
+  if (revision_ >= done_at_) reload_at_ = Instant::max();
 }
 
 void ShardsMachine::take(Instant, const machine::MirrorFailed& failed) {
@@ -111,22 +126,35 @@ void ShardsMachine::take(Instant, const machine::MirrorFailed& failed) {
 // but is not free either: a newer version of this library may have written it.
 void ShardsMachine::learn(const std::string& key, const KeyValue* kv) {
   const std::string_view name = std::string_view(key).substr(prefix_.size());
-  const auto fields = kv == nullptr ? std::nullopt : session::Fields::decode(kv->value);
   if (name.starts_with(kMembers)) {
-    const std::string id(name.substr(kMembers.size()));
-    members_.erase(id);
-    if (!fields) return;
-    members_[id] = {fields->text("name"), fields->number("shards").value_or(0),
-                    fields->has("ready"), kv->create_revision, kv->mod_revision};
-  } else if (name.starts_with(kShards)) {
-    const std::string_view digits = name.substr(kShards.size());
-    std::int64_t shard = -1;
-    std::from_chars(digits.data(), digits.data() + digits.size(), shard);
-    owners_.erase(shard);
-    if (kv == nullptr) return;
-    owners_[shard] = {fields ? fields->text("member") : "", kv->create_revision,
-                      kv->lease == 0 ? kv->mod_revision : 0};
+    return learn_member(std::string(name.substr(kMembers.size())), kv);
   }
+  if (!name.starts_with(kShards)) return;
+  const std::string_view digits = name.substr(kShards.size());
+  std::int64_t shard = -1;
+  std::from_chars(digits.data(), digits.data() + digits.size(), shard);
+  if (std::to_string(shard) != digits) return;
+  shards_changed_.insert(shard);
+  owners_.erase(shard);
+  if (kv == nullptr) return;
+  const auto fields = session::Fields::decode(kv->value);
+  owners_[shard] = {fields ? fields->text("member") : "", kv->create_revision,
+                    kv->lease == 0 ? kv->mod_revision : 0};
+}
+
+void ShardsMachine::learn_member(const std::string& id, const KeyValue* kv) {
+  const auto count = [this](const Member& member, int change) {
+    if (member.ready) members_changed_ = true;
+    if (member.shards != config_.shards) members_with_other_number_ += change;
+  };
+  if (const auto old = members_.extract(id)) count(old.mapped(), -1);
+  const auto fields = kv == nullptr ? std::nullopt : session::Fields::decode(kv->value);
+  if (!fields) return;
+  const Member& member =
+      members_[id] = {fields->text("name"), fields->number("shards").value_or(0),
+                      fields->has("ready"), kv->create_revision, kv->mod_revision};
+  count(member, 1);
+  if (id == id_ && member.ready) has_counted_ = true;
 }
 
 const ShardsMachine::Member* ShardsMachine::me() const {
@@ -134,43 +162,31 @@ const ShardsMachine::Member* ShardsMachine::me() const {
   return found == members_.end() ? nullptr : &found->second;
 }
 
-bool ShardsMachine::should_be_mine(std::int64_t shard) const {
-  const auto found = wanted_.find(shard);
-  return found != wanted_.end() && found->second == id_;
-}
-
-// Computes who should have each shard, and which shards this member has.
-void ShardsMachine::decide() {
-  // By name, so that a member has the same shards after a restart.
-  std::map<std::string, std::string> ready;
-  for (const auto& [id, member] : members_) {
-    if (member.ready) ready[member.name + "/" + id] = id;
+// Works out which shards this member should have, and which it has.
+void ShardsMachine::decide(Instant now) {
+  if (std::exchange(members_changed_, false)) {
+    std::map<std::string, std::string> names;
+    for (const auto& [id, member] : members_) {
+      if (member.ready) names.emplace_hint(names.end(), id, member.name);
+    }
+    share_.set_members(now, names);
   }
-  std::vector<std::string> names;
-  std::vector<std::string> ids;
-  std::string last;
-  for (const auto& [name, id] : ready) {
-    // If several members have one name, all but the first are ranked by name and id.
-    const bool again = !ids.empty() && members_.at(id).name == last;
-    last = members_.at(id).name;
-    names.push_back(again ? name : last);
-    ids.push_back(id);
+  for (const std::int64_t number : std::exchange(shards_changed_, {})) {
+    const auto owner = owners_.find(number);
+    if (owner == owners_.end() || owner->second.member != id_) {
+      mine_.erase(number);
+    } else if (Mine& mine = mine_[number]; mine.create_revision != owner->second.create_revision) {
+      // If the shard should belong to another member by now, give it back before the user hears of
+      // it.
+      mine = {owner->second.create_revision, leaving_ || !share_.keeps(number)};
+    }
   }
-  wanted_.clear();
-  std::int64_t shard = 0;
-  for (const std::size_t owner : assign(names, static_cast<std::size_t>(config_.shards))) {
-    wanted_[shard++] = ids[owner];
-  }
-  std::erase_if(mine_, [this](const auto& one) {
-    const auto owner = owners_.find(one.first);
-    return owner == owners_.end() || owner->second.member != id_ ||
-           owner->second.create_revision != one.second.create_revision;
-  });
-  for (const auto& [number, owner] : owners_) {
-    if (owner.member != id_ || mine_.contains(number)) continue;
-    // If the shard should belong to another member by now, give it back before the user hears of
-    // it.
-    mine_[number] = {owner.create_revision, leaving_ || !should_be_mine(number)};
+  for (auto& [number, mine] : mine_) {
+    if (share_.keeps(number)) {
+      mine.asked_for = false;
+    } else if (CONCLAVE_PLANTED(hand_over_when_full)) {
+      mine.asked_for = true;
+    }
   }
   report();
 }
@@ -179,7 +195,7 @@ void ShardsMachine::report() {
   std::vector<OwnedShard> shards;
   for (const auto& [number, mine] : mine_) {
     if (mine.given_back) continue;
-    shards.push_back({number, Fence{mine.create_revision}, !should_be_mine(number)});
+    shards.push_back({number, Fence{mine.create_revision}, mine.asked_for});
   }
   if (shards == reported_) return;
   reported_ = shards;
@@ -189,6 +205,7 @@ void ShardsMachine::report() {
 // Members that divide the work into different numbers of shards cannot share it. The oldest member
 // decides.
 bool ShardsMachine::has_other_number() const {
+  if (members_with_other_number_ == 0) return false;
   const Member* own = me();
   return std::ranges::any_of(members_, [&](const auto& one) {
     return one.second.shards != config_.shards &&
@@ -213,7 +230,9 @@ void ShardsMachine::act(Instant now) {
     depart(txn);
   } else {
     enter(now, txn);
-    take_and_give(txn);
+    give(txn);
+    take_free(txn);
+    if (txn.success.empty()) probe_for_room(txn);
   }
   if (txn.success.empty()) return;
   asking_ = true;
@@ -235,35 +254,52 @@ void ShardsMachine::enter(Instant now, Txn& txn) {
     if (now < ready_at_ && !CONCLAVE_PLANTED(join_undamped)) return;
     fields.set("ready", 1);
     change.compares.push_back(modified_at(member_key_, own->mod_revision));
+    if (!has_counted_ && !CONCLAVE_PLANTED(join_beside_predecessor)) replace_predecessor(change);
   }
   change.success.emplace_back(
       Put{.key = member_key_, .value = fields.encode(), .lease = config_.lease});
   txn.success.emplace_back(std::move(change));
 }
 
-void ShardsMachine::take_and_give(Txn& txn) {
+// The member that counts under this one's name is most likely its dead predecessor, whose lease has
+// not expired yet. If both counted, all shares would change twice. So its key goes in the same
+// revision; its shards stay its own until the lease ends. If it does live, it enters again, and
+// then both count: each member replaces another only before it first counts.
+void ShardsMachine::replace_predecessor(Txn& change) const {
+  const auto is_namesake = [this](const auto& one) {
+    return one.second.ready && one.second.name == config_.name;
+  };
+  if (std::ranges::count_if(members_, is_namesake) != 1) return;
+  const std::string& id = std::ranges::find_if(members_, is_namesake)->first;
+  change.success.emplace_back(Delete{.key = prefix_ + std::string(kMembers) + id});
+}
+
+void ShardsMachine::give(Txn& txn) const {
+  for (const auto& [shard, mine] : mine_) {
+    if (txn.success.size() == kChangesMax) return;
+    const bool early = CONCLAVE_PLANTED(hand_over_early) && !share_.keeps(shard);
+    if (!mine.given_back && !early) continue;
+    Txn change;
+    change.compares.push_back(created_at(shard_key(shard), mine.create_revision));
+    change.success.emplace_back(Delete{.key = shard_key(shard)});
+    txn.success.emplace_back(std::move(change));
+  }
+}
+
+void ShardsMachine::take_free(Txn& txn) const {
   const Member* own = me();
+  if (own == nullptr) return;
   session::Fields fields;
   fields.set("member", id_);
-  for (std::int64_t shard = 0; shard < config_.shards; ++shard) {
+  for (const std::int64_t shard : share_.assigned()) {
     if (txn.success.size() == kChangesMax) return;
-    const auto mine = mine_.find(shard);
     Txn change;
-    if (mine != mine_.end()) {
-      const bool early = CONCLAVE_PLANTED(hand_over_early) && !should_be_mine(shard);
-      if (!mine->second.given_back && !early) continue;
-      change.compares.push_back(created_at(shard_key(shard), mine->second.create_revision));
+    if (const auto owner = owners_.find(shard); owner != owners_.end()) {
+      if (owner->second.stray_revision == 0 || mine_.contains(shard)) continue;
+      // Remove the key first: then the new one gets a fence that no owner had before.
+      change.compares.push_back(modified_at(shard_key(shard), owner->second.stray_revision));
       change.success.emplace_back(Delete{.key = shard_key(shard)});
     } else {
-      if (own == nullptr || leaving_ || !should_be_mine(shard)) continue;
-      if (const auto owner = owners_.find(shard); owner != owners_.end()) {
-        if (owner->second.stray_revision == 0) continue;
-        // Remove the key first: then the new one gets a fence that no owner had before.
-        change.compares.push_back(modified_at(shard_key(shard), owner->second.stray_revision));
-        change.success.emplace_back(Delete{.key = shard_key(shard)});
-        txn.success.emplace_back(std::move(change));
-        continue;
-      }
       if (!CONCLAVE_PLANTED(take_without_look)) change.compares.push_back(absent(shard_key(shard)));
       // Once this member has left, the request does nothing, however late it comes.
       if (!CONCLAVE_PLANTED(take_after_leaving)) {
@@ -276,6 +312,18 @@ void ShardsMachine::take_and_give(Txn& txn) {
   }
 }
 
+// A full store would let this member give a shard back, and let nobody take it. So the user is
+// asked for a shard only after the store has accepted a put whose condition never holds.
+void ShardsMachine::probe_for_room(Txn& txn) {
+  probing_ = std::ranges::any_of(
+      mine_, [this](const auto& one) { return !one.second.asked_for && !share_.keeps(one.first); });
+  if (!probing_) return;
+  Txn change;
+  change.compares.push_back(modified_at(member_key_, -1));
+  change.success.emplace_back(Put{.key = member_key_, .lease = config_.lease});
+  txn.success.emplace_back(std::move(change));
+}
+
 void ShardsMachine::depart(Txn& txn) {
   const Member* own = me();
   if (own != nullptr) {
@@ -284,7 +332,7 @@ void ShardsMachine::depart(Txn& txn) {
     change.success.emplace_back(Delete{.key = member_key_});
     txn.success.emplace_back(std::move(change));
   }
-  take_and_give(txn);
+  give(txn);
   if (!txn.success.empty()) return;
   out_ = true;
   actions_.emplace_back(OutOfGroup{});
@@ -293,7 +341,11 @@ void ShardsMachine::depart(Txn& txn) {
 void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_ || !asking_) return;
   asking_ = false;
-  if (answer) {
+  if (std::exchange(probing_, false) && answer) {
+    backoff_.reset();
+    for (auto& [number, mine] : mine_) mine.asked_for = !share_.keeps(number);
+    report();
+  } else if (answer) {
     backoff_.reset();
     const bool changed = std::ranges::any_of(answer->results, [](const OpResult& result) {
       return std::get<TxnResult>(result).succeeded;
@@ -301,6 +353,7 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
     // If no condition held, the mirror was behind the store: decide again after its next change.
     done_at_ = changed ? answer->revision : revision_ + 1;
     wait_until_ = changed ? Instant::max() : now + kPatience;
+    if (changed && revision_ < done_at_) reload_at_ = now + kConfirmationTimeout;
   } else {
     done_at_ = std::numeric_limits<std::int64_t>::max();
     wait_until_ = now + backoff_.next();
@@ -310,11 +363,12 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
 
 Instant ShardsMachine::timer() const {
   if (out_) return Instant::max();
-  if (asking_) return mirror_.timer();
-  if (revision_ < done_at_) return std::min(mirror_.timer(), wait_until_);
+  const Instant next = std::min({mirror_.timer(), share_.timer(), reload_at_});
+  if (asking_) return next;
+  if (revision_ < done_at_) return std::min(next, wait_until_);
   const Member* own = me();
   const bool joining = own != nullptr && !own->ready && !leaving_;
-  return joining ? std::min(mirror_.timer(), ready_at_) : mirror_.timer();
+  return joining ? std::min(next, ready_at_) : next;
 }
 
 std::vector<ShardsAction> ShardsMachine::take_actions() {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "conclave/base/result.h"
 #include "conclave/machine/mirror.h"
 #include "conclave/shards/shard_member.h"
+#include "conclave/shards/share.h"
 #include "conclave/store/store.h"
 
 namespace conclave::shards {
@@ -49,6 +51,9 @@ using ShardsAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Owned
 // fence. The machine mirrors the keys, computes the desired assignment, and reconciles the two. It
 // takes a shard that has no owner, and gives one back when the user has stopped working on it.
 // Every write is conditional, so a delayed write has no effect.
+//
+// The work for a change follows what has changed and this member's own share: the assignment is
+// computed only when the members that count have changed.
 class ShardsMachine {
  public:
   explicit ShardsMachine(ShardsConfig config);
@@ -88,6 +93,7 @@ class ShardsMachine {
   struct Mine {
     std::int64_t create_revision = 0;
     bool given_back = false;
+    bool asked_for = false;  // the user is told that another member should have it
   };
 
   void follow_mirror(Instant now);
@@ -95,15 +101,18 @@ class ShardsMachine {
   void take(Instant now, const machine::Advanced& advanced);
   void take(Instant now, const machine::MirrorFailed& failed);
   void learn(const std::string& key, const KeyValue* kv);
-  void decide();
+  void learn_member(const std::string& id, const KeyValue* kv);
+  void decide(Instant now);
   bool has_other_number() const;
   void report();
 
   void act(Instant now);
   void enter(Instant now, Txn& txn);
-  void take_and_give(Txn& txn);
+  void replace_predecessor(Txn& change) const;
+  void give(Txn& txn) const;
+  void take_free(Txn& txn) const;
+  void probe_for_room(Txn& txn);
   void depart(Txn& txn);
-  bool should_be_mine(std::int64_t shard) const;
   const Member* me() const;
 
   const ShardsConfig config_;
@@ -117,17 +126,24 @@ class ShardsMachine {
   std::int64_t revision_ = 0;                   // the revision of the maps below
   std::map<std::string, Member> members_;       // by id
   std::map<std::int64_t, Owner> owners_;        // by shard
-  std::map<std::int64_t, std::string> wanted_;  // the ids of those who should have the shards
+  std::int64_t members_with_other_number_ = 0;
+  Share share_;
+  // What decide() has yet to look at.
+  bool members_changed_ = false;
+  std::set<std::int64_t> shards_changed_;
   std::map<std::int64_t, Mine> mine_;
   std::vector<OwnedShard> reported_;
 
   Instant ready_at_ = Instant::max();
+  bool has_counted_ = false;  // this member has been ready
   bool asking_ = false;
+  bool probing_ = false;  // the transaction under way only tests whether the store takes puts
   std::uint64_t request_ = 0;
   // The machine waits for the mirror to reach this revision, which includes the last transaction,
   // before it acts again.
   std::int64_t done_at_ = 0;
   Instant wait_until_ = Instant::min();
+  Instant reload_at_ = Instant::max();
   machine::Backoff backoff_;
   std::vector<ShardsAction> actions_;
 };

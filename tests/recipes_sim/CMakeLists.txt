@@ -75,7 +75,7 @@ target_compile_definitions(registry_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)
 set(shards ${CMAKE_SOURCE_DIR}/recipes/shards)
 conclave_test(shards_bugs_test
   SOURCES shards_bugs_test.cc
-          ${shards}/assignment.cc ${shards}/shards_core.cc ${shards}/shards_machine.cc
+          ${shards}/assignment.cc ${shards}/shards_core.cc ${shards}/shards_machine.cc ${shards}/share.cc
   LINKS shards_simulation
   LABELS sim
   TIMEOUT 300)

@@ -52,5 +52,17 @@ TEST(ShardsBugs, IgnoreBalance) {
   EXPECT_NE(first_finding({.ignore_balance = true}), 0U);
 }
 
+TEST(ShardsBugs, JoinBesidePredecessor) {
+  EXPECT_NE(first_finding({.join_beside_predecessor = true}), 0U);
+}
+
+TEST(ShardsBugs, ExpectNobodyBack) {
+  EXPECT_NE(first_finding({.expect_nobody_back = true}), 0U);
+}
+
+TEST(ShardsBugs, HandOverWhenFull) {
+  EXPECT_NE(first_finding({.hand_over_when_full = true}), 0U);
+}
+
 }  // namespace
 }  // namespace conclave::sim

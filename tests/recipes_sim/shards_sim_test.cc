@@ -24,12 +24,14 @@ TEST(ShardsSimulation, HoldsUnderFaults) {
     sum.handed_over += outcome.tally.handed_over;
     sum.left += outcome.tally.left;
     sum.sessions_lost += outcome.tally.sessions_lost;
+    sum.restored += outcome.tally.restored;
   }
   std::cout << "gained " << sum.gained << ", handed over " << sum.handed_over << ", left "
-            << sum.left << ", sessions lost " << sum.sessions_lost << "\n";
+            << sum.left << ", sessions lost " << sum.sessions_lost << ", restored " << sum.restored
+            << "\n";
   if (last - first < 100) return;
   // A run in which nothing happens proves nothing.
-  for (const int count : {sum.gained, sum.handed_over, sum.left, sum.sessions_lost}) {
+  for (const int count : {sum.gained, sum.handed_over, sum.left, sum.sessions_lost, sum.restored}) {
     EXPECT_GT(count, 0);
   }
 }

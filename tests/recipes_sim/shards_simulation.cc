@@ -1,5 +1,6 @@
 #include "tests/recipes_sim/shards_simulation.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -8,6 +9,7 @@
 #include "conclave/shards/shards_core.h"
 
 #include "tests/recipes_sim/recipe_process.h"
+#include "tests/recipes_sim/store_faults.h"
 
 namespace conclave::sim {
 namespace {
@@ -23,6 +25,7 @@ struct Setting {
   ModelServer& server;
   std::function<void(const std::string&)> fail;
   bool ending = false;
+  bool may_leave = true;
   ShardsTally tally{};
   std::map<std::int64_t, std::int64_t> fences{};  // the highest, by shard
 };
@@ -40,13 +43,22 @@ class SharingProcess final : public RecipeProcess {
   }
   const std::string& name() const { return name_; }
   // Whether the process would write to the shard now. A paused process counts while its session is
-  // valid, because it checks only the session when it resumes.
+  // valid, because it checks only the session when it resumes. One that joined before a restore
+  // does not count: the store has forgotten what it has.
   bool works_on(std::int64_t shard) const {
-    return !executor_.crashed() && session_ && session_->valid() && works_.contains(shard);
+    return !executor_.crashed() && session_ && session_->valid() && works_.contains(shard) &&
+           is_of_this_store();
   }
   std::size_t shards() const { return works_.size(); }
+  const std::map<std::int64_t, std::int64_t>& works() const { return works_; }
+  // Leaves in good order, and joins again.
+  void restart() {
+    executor_.post([this] { leave(); });
+  }
 
  private:
+  bool is_of_this_store() const { return joined_store_ == setting_.server.identity().incarnation; }
+
   void act() {
     executor_.run_at(executor_.now() + world_.between(0ms, 200ms), [this] { act(); });
     if (!has_session()) {
@@ -55,13 +67,14 @@ class SharingProcess final : public RecipeProcess {
       return;
     }
     if (!member_) return join();
-    if (!setting_.ending && world_.chance(1, 60)) return leave();
+    if (!setting_.ending && setting_.may_leave && world_.chance(1, 60)) return leave();
     follow(member_->shards());
   }
 
   void join() {
     if (!setting_.ending && world_.chance(2, 3)) return;
     joined_at_ = executor_.now();
+    joined_store_ = setting_.server.identity().incarnation;
     member_ = std::make_shared<shards::ShardsCore>(
         session_, shards::ShardsConfig{.group = "group",
                                        .name = name_,
@@ -98,6 +111,7 @@ class SharingProcess final : public RecipeProcess {
     if (executor_.now() < joined_at_ + kJoinDelay) {
       setting_.fail(name_ + " has a shard as soon as it has come");
     }
+    if (!is_of_this_store()) return;
     std::int64_t& highest = setting_.fences[shard.number];
     if (shard.fence.revision <= highest) {
       setting_.fail(name_ + " has shard " + std::to_string(shard.number) + " under an old fence");
@@ -108,6 +122,7 @@ class SharingProcess final : public RecipeProcess {
   Setting& setting_;
   const std::string name_;
   Instant joined_at_{};
+  std::uint64_t joined_store_ = 0;
   std::shared_ptr<shards::ShardsCore> member_;
   std::vector<std::shared_ptr<shards::ShardsCore>> former_;
   std::map<std::int64_t, std::int64_t> works_;  // fences, by shard
@@ -119,9 +134,14 @@ class Simulation {
       : world_(seed),
         server_(world_),
         setting_{server_, [this](const std::string& what) { note(what); }},
-        weather_(draw_weather(world_)) {
+        weather_(draw_weather(world_)),
+        is_harsh_(world_.chance(1, 2)),
+        keeps_id_(is_harsh_ && world_.chance(1, 2)) {
+    // A restore that nobody notices brings back members that have left, for as long as their
+    // sessions live.
+    setting_.may_leave = !keeps_id_;
     const std::uint64_t count = 2 + world_.random().below(3);
-    for (std::uint64_t i = 1; i <= count; ++i) add("host-" + std::to_string(i));
+    for (std::uint64_t i = 1; i <= count; ++i) add("host-" + std::to_string(seed * 10 + i));
   }
 
   ShardsOutcome run() {
@@ -131,6 +151,7 @@ class Simulation {
     for (const auto& process : processes_) process->heal();
     advance(kHealing);
     if (violations_.empty()) check_end();
+    if (violations_.empty() && !has_namesakes_) lose_one();
     return {violations_, setting_.tally};
   }
 
@@ -175,7 +196,7 @@ class Simulation {
 
   void fault() {
     SharingProcess& process = *processes_[world_.random().below(processes_.size())];
-    switch (world_.random().below(7)) {
+    switch (world_.random().below(is_harsh_ ? 12 : 7)) {
       case 0:
       case 1:
         return process.strike();
@@ -185,11 +206,61 @@ class Simulation {
         return server_.store().compact(server_.store().revision());
       case 4:
         return put_stray(world_.random().below(kShards));
+      case 7:
+      case 8:
+        return back_up_or_restore();
+      case 9:
+        wipe_store(server_, keeps_id_);
+        return restored();
+      case 10:
+        return fill_store(server_, world_.between(100ms, 8s));
+      case 11:
+        if (std::exchange(has_namesakes_, true)) return;
+        return add(process.name());
       default:
         if (process.executor().crashed()) return;
         process.executor().crash();
         return add(process.name());
     }
+  }
+
+  void back_up_or_restore() {
+    if (!backup_) {
+      backup_ = server_.store();
+      return;
+    }
+    restore_store(server_, *std::exchange(backup_, std::nullopt), keeps_id_);
+    restored();
+  }
+
+  // The model's restore keeps the revisions of the backup, so fences fall.
+  void restored() {
+    setting_.fences.clear();
+    ++setting_.tally.restored;
+  }
+
+  void lose_one() {
+    std::vector<std::pair<SharingProcess*, std::map<std::int64_t, std::int64_t>>> others;
+    for (const auto& process : processes_) {
+      if (!process->executor().crashed()) others.emplace_back(process.get(), process->works());
+    }
+    SharingProcess& one = *others.back().first;
+    others.pop_back();
+    const std::uint64_t how = world_.random().below(3);
+    if (how == 0) {
+      one.restart();
+    } else {
+      one.executor().crash();
+      how == 1 ? add(one.name()) : fill_store(server_, 13s);
+    }
+    advance(12s);
+    for (const auto& [process, before] : others) {
+      if (!std::ranges::includes(process->works(), before)) {
+        note(process->name() + " has lost a shard because of " + one.name());
+      }
+    }
+    advance(8s);
+    if (violations_.empty()) check_end();
   }
 
   // A user writes to the key of a shard that has no owner.
@@ -226,6 +297,10 @@ class Simulation {
   ModelServer server_;
   Setting setting_;
   Weather weather_;
+  const bool is_harsh_;  // the store is also restored, wiped and filled, and a name is used twice
+  const bool keeps_id_;  // a restored store has the id of the former one
+  bool has_namesakes_ = false;
+  std::optional<ModelStore> backup_;
   std::vector<std::unique_ptr<SharingProcess>> processes_;
 };
 

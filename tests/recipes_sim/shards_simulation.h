@@ -11,6 +11,7 @@ struct ShardsTally {
   int handed_over = 0;  // given back because another member should have them
   int left = 0;         // members, in good order
   int sessions_lost = 0;
+  int restored = 0;  // or wiped
 };
 struct ShardsOutcome {
   std::vector<std::string> violations;
@@ -19,6 +20,8 @@ struct ShardsOutcome {
 
 // A whole run: processes come, go, die, pause and lose their connections, and share shards all the
 // while. No two may work on one shard at a time, and afterwards every shard must have its owner.
+// At last, on a calm day, one member restarts, or dies while the store is full: the others must
+// keep their shards.
 ShardsOutcome run_shards_simulation(std::uint64_t seed);
 
 }  // namespace conclave::sim
