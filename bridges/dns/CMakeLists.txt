@@ -1,4 +1,4 @@
 conclave_room(dns
-  SOURCES server.cc zone.cc
+  SOURCES server.cc service_records.cc zone.cc
   DEPENDS base registry
   LIBRARIES PkgConfig::LDNS)

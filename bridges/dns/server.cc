@@ -52,6 +52,10 @@ Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   const int on = 1;
   if (type == SOCK_STREAM) {
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+  } else if (address->ai_family == AF_INET6) {
+    ::setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof(on));
+  } else {
+    ::setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof(on));
   }
   if (::bind(fd, address->ai_addr, address->ai_addrlen) != 0 ||
       (type == SOCK_STREAM && ::listen(fd, SOMAXCONN) != 0)) {
@@ -60,15 +64,36 @@ Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   return socket;
 }
 
-// Takes the first whole message away; false: there is none yet.
-bool take_message(std::string& received, std::string& message) {
-  if (received.size() < 2) return false;
+// The length of the first message with its prefix; 0: it has not come whole.
+std::size_t whole_message(const std::string& received) {
+  if (received.size() < 2) return 0;
   const std::size_t size =
-      static_cast<unsigned char>(received[0]) * 256U + static_cast<unsigned char>(received[1]);
-  if (received.size() < size + 2) return false;
-  message = received.substr(2, size);
-  received.erase(0, size + 2);
-  return true;
+      2 + static_cast<unsigned char>(received[0]) * 256U + static_cast<unsigned char>(received[1]);
+  return received.size() < size ? 0 : size;
+}
+
+std::string address_of(const sockaddr_storage& peer) {
+  if (peer.ss_family != AF_INET6) {
+    const in_addr& address = reinterpret_cast<const sockaddr_in&>(peer).sin_addr;
+    return {reinterpret_cast<const char*>(&address), sizeof(address)};
+  }
+  const in6_addr& address = reinterpret_cast<const sockaddr_in6&>(peer).sin6_addr;
+  const std::string bytes(reinterpret_cast<const char*>(&address), sizeof(address));
+  return bytes.substr(IN6_IS_ADDR_V4MAPPED(&address) ? 12 : 0);
+}
+
+// A client drops a reply that comes from another address than it has asked. The system tells that
+// address with the query, in the form in which sendmsg() takes the source. The interface is left to
+// the routes, since the way back may be another one.
+void forget_interface(msghdr& message) {
+  cmsghdr* const header = CMSG_FIRSTHDR(&message);
+  if (header == nullptr) return;
+  if (header->cmsg_level == IPPROTO_IP) {
+    reinterpret_cast<in_pktinfo*>(CMSG_DATA(header))->ipi_ifindex = 0;
+    return;
+  }
+  auto* const info = reinterpret_cast<in6_pktinfo*>(CMSG_DATA(header));
+  if (!IN6_IS_ADDR_LINKLOCAL(&info->ipi6_addr)) info->ipi6_ifindex = 0;
 }
 
 }  // namespace
@@ -91,7 +116,7 @@ void DnsServer::serve(const Answer& answer, int stop_fd) {
     const bool accepts = BootClock::now() >= accepts_from_;
     sources.push_back({accepts ? tcp_->fd() : -1, POLLIN, 0});
     for (const Connection& connection : connections_) {
-      const bool sends = !connection.to_send.empty();
+      const bool sends = !connection.to_send.empty() || whole_message(connection.received) > 0;
       sources.push_back({connection.socket->fd(), static_cast<short>(sends ? POLLOUT : POLLIN), 0});
     }
     ::poll(sources.data(), sources.size(), connections_.empty() && accepts ? -1 : 1000);
@@ -109,24 +134,36 @@ void DnsServer::serve(const Answer& answer, int stop_fd) {
 }
 
 void DnsServer::answer_datagrams(const Answer& answer) const {
-  std::string query;
+  char query[kMessageMax];
   for (int i = 0; i < kDatagramsInARow; ++i) {
-    query.resize(kMessageMax);
     sockaddr_storage from{};
-    socklen_t from_size = sizeof(from);
-    auto* const sender = reinterpret_cast<sockaddr*>(&from);
-    const ssize_t size = ::recvfrom(udp_->fd(), query.data(), query.size(), 0, sender, &from_size);
+    iovec bytes{query, sizeof(query)};
+    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];
+    msghdr message{};
+    message.msg_name = &from;
+    message.msg_namelen = sizeof(from);
+    message.msg_iov = &bytes;
+    message.msg_iovlen = 1;
+    message.msg_control = control;
+    message.msg_controllen = sizeof(control);
+    const ssize_t size = ::recvmsg(udp_->fd(), &message, 0);
     if (size < 0) return;
-    query.resize(static_cast<std::size_t>(size));
-    const std::string reply = answer(query, /*over_udp=*/true);
+    std::string reply =
+        answer({query, static_cast<std::size_t>(size)}, /*over_udp=*/true, address_of(from));
+    if (reply.empty()) continue;
+    bytes = {reply.data(), reply.size()};
+    forget_interface(message);
     // If the reply is lost, the client asks again.
-    if (!reply.empty()) ::sendto(udp_->fd(), reply.data(), reply.size(), 0, sender, from_size);
+    ::sendmsg(udp_->fd(), &message, 0);
   }
 }
 
 void DnsServer::accept_connections() {
   for (int i = 0; i < kAcceptsInARow; ++i) {
-    const int fd = ::accept4(tcp_->fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    sockaddr_storage from{};
+    socklen_t from_size = sizeof(from);
+    const int fd = ::accept4(tcp_->fd(), reinterpret_cast<sockaddr*>(&from), &from_size,
+                             SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0) {
       // The connection stays in the queue, so poll() would return at once, again and again.
       if (errno == EMFILE || errno == ENFILE) accepts_from_ = BootClock::now() + kDescriptorPause;
@@ -136,25 +173,30 @@ void DnsServer::accept_connections() {
     if (connections_.size() == kConnectionsMax) {
       connections_.erase(std::ranges::min_element(connections_, {}, &Connection::idle_since));
     }
-    connections_.push_back(
-        {.socket = std::make_unique<Socket>(fd), .idle_since = BootClock::now()});
+    connections_.push_back({.socket = std::make_unique<Socket>(fd),
+                            .client = address_of(from),
+                            .idle_since = BootClock::now()});
   }
 }
 
+// Answers one query at a time, so that a client that sends many and reads nothing holds one reply.
 bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
   if (connection.to_send.empty()) {
-    char bytes[4096];
-    const Socket::Received received = connection.socket->receive(bytes);
-    if (received.is_end) return false;
-    connection.received.append(bytes, received.bytes);
-    for (std::string message; take_message(connection.received, message);) {
-      const std::string reply = answer(message, /*over_udp=*/false);
-      if (reply.empty()) return false;
-      connection.to_send += static_cast<char>(reply.size() / 256);
-      connection.to_send += static_cast<char>(reply.size() % 256);
-      connection.to_send += reply;
+    if (whole_message(connection.received) == 0) {
+      char bytes[4096];
+      const Socket::Received received = connection.socket->receive(bytes);
+      if (received.is_end) return false;
+      connection.received.append(bytes, received.bytes);
     }
-    if (connection.to_send.empty()) return true;
+    const std::size_t size = whole_message(connection.received);
+    if (size == 0) return true;
+    const std::string reply = answer(std::string_view(connection.received).substr(2, size - 2),
+                                     /*over_udp=*/false, connection.client);
+    if (reply.empty()) return false;
+    connection.received.erase(0, size);
+    connection.to_send += static_cast<char>(reply.size() / 256);
+    connection.to_send += static_cast<char>(reply.size() % 256);
+    connection.to_send += reply;
   }
   const std::optional<std::size_t> sent = connection.socket->send(connection.to_send);
   if (!sent) return false;

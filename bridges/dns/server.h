@@ -17,8 +17,9 @@ namespace conclave::dns {
 // Receives DNS queries and sends replies over UDP and TCP, on one thread.
 class DnsServer {
  public:
-  // Returns the reply to a message; empty: there is none.
-  using Answer = std::function<std::string(std::string_view query, bool over_udp)>;
+  // Returns the reply to a message; empty: there is none. `client`: the bytes of its IP address.
+  using Answer =
+      std::function<std::string(std::string_view query, bool over_udp, std::string_view client)>;
 
   // Opens the same port for UDP and TCP; with port 0 the system chooses it. Errors: io: the address
   // is not numeric, is in use, or does not belong to this machine.
@@ -32,6 +33,7 @@ class DnsServer {
   // Over TCP, each message is preceded by its length in two bytes.
   struct Connection {
     std::unique_ptr<Socket> socket;
+    std::string client{};
     std::string received{};
     std::string to_send{};
     Instant idle_since{};

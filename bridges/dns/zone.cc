@@ -3,11 +3,8 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>
-#include <optional>
-#include <set>
 #include <utility>
 
-#include <arpa/inet.h>
 #include <ldns/ldns.h>
 
 #include "conclave/registry/other_forms.h"
@@ -17,14 +14,15 @@ namespace {
 
 constexpr std::size_t kHeaderBytes = 12;
 constexpr std::size_t kLabelMax = 63;
-// Without EDNS a client takes 512 bytes. Up to 1232 pass every network unfragmented.
-constexpr std::size_t kUdpBytesMin = 512;
-constexpr std::size_t kUdpBytesMax = 1232;
+// Without EDNS a client takes 512 bytes. No datagram of IPv4 is longer than 65,507.
+constexpr std::int64_t kUdpBytesMin = 512;
+constexpr std::int64_t kUdpBytesMax = 65'507;
 constexpr std::size_t kTcpBytesMax = 65'535;
-// The smallest size of a record: a pointer to its name, type, class, TTL and length.
-constexpr std::size_t kRecordBytesMin = 12;
+// In an answer, the name is a pointer to that of the question.
+constexpr std::size_t kPointerBytes = 2;
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
+using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
 
 std::string small_letters(std::string text) {
   for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
@@ -64,20 +62,6 @@ ldns_rdf* number_data(std::uint16_t number) {
   return ldns_native2rdf_int16(LDNS_RDF_TYPE_INT16, number);
 }
 
-// nullptr: the host has no address of that type.
-ldns_rdf* address_data(const std::string& host, ldns_rr_type type) {
-  unsigned char bytes[16];
-  const bool v4 = type == LDNS_RR_TYPE_A;
-  if (::inet_pton(v4 ? AF_INET : AF_INET6, host.c_str(), bytes) != 1) return nullptr;
-  return ldns_rdf_new_frm_data(v4 ? LDNS_RDF_TYPE_A : LDNS_RDF_TYPE_AAAA, v4 ? 4 : 16, bytes);
-}
-
-bool is_number(const std::string& host) {
-  unsigned char bytes[16];
-  return ::inet_pton(AF_INET, host.c_str(), bytes) == 1 ||
-         ::inet_pton(AF_INET6, host.c_str(), bytes) == 1;
-}
-
 // The reply to a malformed message: its id and an error code.
 std::string format_error(std::string_view query) {
   std::string reply(kHeaderBytes, '\0');
@@ -94,18 +78,22 @@ std::string format_error(std::string_view query) {
 // packet.
 class DnsZone::Reply {
  public:
-  Reply(const DnsZone& zone, const ldns_pkt& query)
-      : zone_(zone), packet_(ldns_pkt_new(), ldns_pkt_free) {
+  Reply(DnsZone& zone, const ldns_pkt& query, std::size_t size_max)
+      : zone_(zone), packet_(ldns_pkt_new(), ldns_pkt_free), size_max_(size_max) {
     ldns_pkt_set_id(packet_.get(), ldns_pkt_id(&query));
     ldns_pkt_set_qr(packet_.get(), true);
     ldns_pkt_set_opcode(packet_.get(), ldns_pkt_get_opcode(&query));
     ldns_pkt_set_rd(packet_.get(), ldns_pkt_rd(&query));
-    if (ldns_pkt_edns(&query)) ldns_pkt_set_edns_udp_size(packet_.get(), kUdpBytesMax);
+    if (ldns_pkt_edns(&query)) {
+      ldns_pkt_set_edns_udp_size(packet_.get(),
+                                 static_cast<std::uint16_t>(zone.options_.udp_bytes_max));
+    }
     const ldns_rr_list* questions = ldns_pkt_question(&query);
     for (std::size_t i = 0; i < ldns_rr_list_rr_count(questions); ++i) {
       ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_QUESTION,
                        ldns_rr_clone(ldns_rr_list_rr(questions, i)));
     }
+    size_ = encode_packet().size();
   }
 
   void refuse(ldns_pkt_rcode code) { ldns_pkt_set_rcode(packet_.get(), code); }
@@ -113,87 +101,101 @@ class DnsZone::Reply {
   void refuse_version() { ldns_pkt_set_edns_extended_rcode(packet_.get(), 1); }
   void speak_for_the_zone() { ldns_pkt_set_aa(packet_.get(), true); }
 
-  void add(ldns_pkt_section section, const ldns_rdf& owner, ldns_rr_type type,
-           std::initializer_list<ldns_rdf*> data) {
-    ldns_rr* record = ldns_rr_new();
-    ldns_rr_set_owner(record, ldns_rdf_clone(&owner));
-    ldns_rr_set_type(record, type);
-    ldns_rr_set_class(record, LDNS_RR_CLASS_IN);
-    ldns_rr_set_ttl(record, zone_.options_.ttl_seconds);
-    for (ldns_rdf* one : data) ldns_rr_push_rdf(record, one);
-    // Two instances may have the same address.
-    if (!added_.insert(text_of(section, *record)).second) return ldns_rr_free(record);
-    ldns_pkt_push_rr(packet_.get(), section, record);
-  }
-
-  void add_address(ldns_pkt_section section, const ldns_rdf& owner, ldns_rr_type type,
-                   const Instance& instance) {
-    ldns_rdf* data = address_data(parse_host_port(instance.address)->host, type);
-    if (data != nullptr) add(section, owner, type, {data});
-  }
-
-  void add_service(const ldns_rdf& owner, const Instance& instance) {
-    const Result<HostPort> at = parse_host_port(instance.address);
-    const bool has_name = !is_number(at->host);
-    const std::string target = has_name
-                                   ? at->host
-                                   : registry::instance_label(instance.id) + "." +
-                                         label_of(instance.service) + "." + zone_.options_.domain;
-    ldns_rdf* const name = name_data(target);
-    if (name == nullptr) return;
-    const bool far = !zone_.options_.zone.empty() && instance.zone != zone_.options_.zone;
-    if (!has_name) {
-      for (const ldns_rr_type type : {LDNS_RR_TYPE_A, LDNS_RR_TYPE_AAAA}) {
-        add_address(LDNS_SECTION_ADDITIONAL, *name, type, instance);
-      }
-    }
-    add(LDNS_SECTION_ANSWER, owner, LDNS_RR_TYPE_SRV,
-        {number_data(far ? 1 : 0), number_data(static_cast<std::uint16_t>(instance.weight)),
-         number_data(at->port), name});
-  }
-
   // Adds the SOA record, which tells clients how long they may cache a negative response.
   void add_authority(ldns_pkt_section section) {
     const std::string& domain = zone_.options_.domain;
-    ldns_rdf* const owner = name_data(domain);
     const auto period = [](std::uint32_t seconds) {
       return ldns_native2rdf_int32(LDNS_RDF_TYPE_PERIOD, seconds);
     };
     const auto revision = zone_.view_ ? zone_.view_->revision() : 0;
-    add(section, *owner, LDNS_RR_TYPE_SOA,
-        {name_data("ns." + domain), name_data("hostmaster." + domain),
-         ldns_native2rdf_int32(LDNS_RDF_TYPE_INT32, static_cast<std::uint32_t>(revision)),
-         period(3600), period(600), period(86'400), period(zone_.options_.ttl_seconds)});
-    ldns_rdf_deep_free(owner);
+    WireRecord record =
+        make(name_data(domain), LDNS_RR_TYPE_SOA,
+             {name_data("ns." + domain), name_data("hostmaster." + domain),
+              ldns_native2rdf_int32(LDNS_RDF_TYPE_INT32, static_cast<std::uint32_t>(revision)),
+              period(3600), period(600), period(86'400), period(zone_.options_.ttl_seconds)});
+    ldns_pkt_push_rr(packet_.get(), section, record.release());
   }
 
-  void add_records(const ldns_rdf& owner, ldns_rr_type type,
-                   const std::vector<InstancePointer>& instances) {
-    const bool any = type == LDNS_RR_TYPE_ANY;
-    for (const InstancePointer& known : instances) {
-      for (const ldns_rr_type one : {LDNS_RR_TYPE_A, LDNS_RR_TYPE_AAAA}) {
-        if (type == one || any) add_address(LDNS_SECTION_ANSWER, owner, one, known->instance);
+  // There must be a question.
+  bool asks_for(Record::Type type) const {
+    const ldns_rr_type asked = ldns_rr_get_type(&question());
+    if (asked == LDNS_RR_TYPE_ANY) return true;
+    if (type == Record::Type::srv) return asked == LDNS_RR_TYPE_SRV;
+    return asked == (type == Record::Type::a ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA);
+  }
+
+  // False: there is no room for it, and the reply is truncated. `service`: its label.
+  bool add_answer(const Record& record, std::string_view service) {
+    const ldns_rdf* const owner = ldns_rr_owner(&question());
+    WireRecord answer(nullptr, ldns_rr_free);
+    if (record.type != Record::Type::srv) {
+      answer = make_address(owner, record.address);
+    } else {
+      std::string target = record.target;
+      if (!record.address.empty()) {
+        target.append(".").append(service).append(".").append(zone_.options_.domain);
       }
-      if (type == LDNS_RR_TYPE_SRV || any) add_service(owner, known->instance);
+      ldns_rdf* const name = name_data(target);
+      if (name == nullptr) return true;
+      answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_SRV,
+                    {number_data(record.is_far ? 1 : 0), number_data(record.weight),
+                     number_data(record.port), name});
+      if (!record.address.empty()) add_additional(make_address(name, record.address));
     }
-    if (ldns_pkt_ancount(packet_.get()) == 0) add_authority(LDNS_SECTION_AUTHORITY);
+    // Instances in different zones may have the same address.
+    if (!added_.insert(text_of(*answer)).second) return true;
+    size_ += ldns_rr_uncompressed_size(answer.get()) - ldns_rdf_size(owner) + kPointerBytes;
+    if (size_ > size_max_) {
+      ldns_pkt_set_tc(packet_.get(), true);
+      return false;
+    }
+    answers_.push_back(std::move(answer));
+    return true;
   }
+  bool has_answers() const { return !answers_.empty(); }
 
-  // Encodes the reply. If it is too long, leaves out the least important records first.
-  std::string encode(std::size_t size_max) {
-    std::string bytes = encode();
-    if (bytes.size() <= size_max) return bytes;
-    ldns_rr_list_deep_free(ldns_pkt_additional(packet_.get()));
-    ldns_pkt_set_additional(packet_.get(), ldns_rr_list_new());
-    ldns_pkt_set_arcount(packet_.get(), 0);
-    bytes = encode();
-    if (bytes.size() <= size_max) return bytes;
-    ldns_pkt_set_tc(packet_.get(), true);
-    return encode_some_answers(size_max);
+  // The addresses of SRV targets are left out unless there is room for all of them.
+  std::string encode() {
+    // Shuffles the answers, since clients use the first one.
+    for (std::size_t i = answers_.size(); i > 0; --i) {
+      std::swap(answers_[i - 1], answers_[zone_.random_.below(i)]);
+      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ANSWER, answers_[i - 1].release());
+    }
+    std::string bytes = encode_packet();
+    if (additional_.empty() || ldns_pkt_tc(packet_.get())) return bytes;
+    for (WireRecord& record : additional_) {
+      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ADDITIONAL, record.release());
+    }
+    std::string whole = encode_packet();
+    return whole.size() <= size_max_ ? std::move(whole) : std::move(bytes);
   }
 
  private:
-  std::string encode() const {
+  const ldns_rr& question() const { return *ldns_rr_list_rr(ldns_pkt_question(packet_.get()), 0); }
+
+  // The record takes `owner` and `data`.
+  WireRecord make(ldns_rdf* owner, ldns_rr_type type, std::initializer_list<ldns_rdf*> data) const {
+    WireRecord record(ldns_rr_new(), ldns_rr_free);
+    ldns_rr_set_owner(record.get(), owner);
+    ldns_rr_set_type(record.get(), type);
+    ldns_rr_set_class(record.get(), LDNS_RR_CLASS_IN);
+    ldns_rr_set_ttl(record.get(), zone_.options_.ttl_seconds);
+    for (ldns_rdf* one : data) ldns_rr_push_rdf(record.get(), one);
+    return record;
+  }
+
+  WireRecord make_address(const ldns_rdf* owner, const std::string& bytes) const {
+    const bool v4 = bytes.size() == 4;
+    return make(ldns_rdf_clone(owner), v4 ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA,
+                {ldns_rdf_new_frm_data(v4 ? LDNS_RDF_TYPE_A : LDNS_RDF_TYPE_AAAA, bytes.size(),
+                                       bytes.data())});
+  }
+
+  void add_additional(WireRecord record) {
+    if (added_.insert("+" + text_of(*record)).second) additional_.push_back(std::move(record));
+  }
+
+  std::string encode_packet() const {
     std::uint8_t* bytes = nullptr;
     std::size_t size = 0;
     if (ldns_pkt2wire(&bytes, packet_.get(), &size) != LDNS_STATUS_OK) return {};
@@ -202,43 +204,23 @@ class DnsZone::Reply {
     return text;
   }
 
-  // Encodes the reply with only the first answers, as many as fit.
-  std::string encode_some_answers(std::size_t size_max) {
-    ldns_rr_list* const answers = ldns_pkt_answer(packet_.get());
-    std::vector<ldns_rr*> rest;  // in reverse order
-    const auto keep = [&](std::size_t count) {
-      while (ldns_rr_list_rr_count(answers) > count) rest.push_back(ldns_rr_list_pop_rr(answers));
-      for (; ldns_rr_list_rr_count(answers) < count; rest.pop_back()) {
-        ldns_rr_list_push_rr(answers, rest.back());
-      }
-      ldns_pkt_set_ancount(packet_.get(), static_cast<std::uint16_t>(count));
-      return encode();
-    };
-    std::size_t fits = 0;
-    std::size_t too_many = std::min(ldns_rr_list_rr_count(answers), size_max / kRecordBytesMin + 1);
-    while (fits + 1 < too_many) {
-      const std::size_t middle = (fits + too_many) / 2;
-      (keep(middle).size() <= size_max ? fits : too_many) = middle;
-    }
-    std::string bytes = keep(fits);
-    for (ldns_rr* record : rest) ldns_rr_free(record);
-    return bytes;
-  }
-
   // Equal for equal records.
-  static std::string text_of(ldns_pkt_section section, const ldns_rr& record) {
-    std::string text{static_cast<char>(section)};
+  static std::string text_of(const ldns_rr& record) {
+    std::string text = std::to_string(ldns_rr_get_type(&record)) + " ";
     const auto add = [&text](const ldns_rdf* data) {
       text.append(reinterpret_cast<const char*>(ldns_rdf_data(data)), ldns_rdf_size(data));
     };
     add(ldns_rr_owner(&record));
-    text += std::to_string(ldns_rr_get_type(&record));
     for (std::size_t i = 0; i < ldns_rr_rd_count(&record); ++i) add(ldns_rr_rdf(&record, i));
     return text;
   }
 
-  const DnsZone& zone_;
+  DnsZone& zone_;
   Packet packet_;
+  std::size_t size_max_;
+  std::size_t size_ = 0;  // of the packet with answers_
+  std::vector<WireRecord> answers_;
+  std::vector<WireRecord> additional_;
   std::set<std::string> added_;
 };
 
@@ -252,6 +234,9 @@ Result<void> DnsOptions::check() const {
   if (!good || domain.size() > 200) {
     return wrong("--domain must be a name such as example.internal, not \"" + domain + "\"");
   }
+  if (udp_bytes_max < kUdpBytesMin || udp_bytes_max > kUdpBytesMax) {
+    return wrong("--max-udp-size must be from 512 to 65507, not " + std::to_string(udp_bytes_max));
+  }
   return {};
 }
 
@@ -260,40 +245,59 @@ DnsZone::DnsZone(DnsOptions options, std::uint64_t seed)
 
 void DnsZone::show(const std::shared_ptr<const DirectoryView>& view) {
   if (view == view_) return;
-  view_ = view;
-  services_.clear();
+  static const DirectoryView::Services none;
+  const DirectoryView::Services& before = view_ ? view_->services() : none;
   for (const auto& [name, service] : view->services()) {
-    // "my_app" and "my-app" have one label, but must not get each other's requests.
-    const std::string label = label_of(name);
-    Names& names = services_[label];
-    const auto rank = [&label](const std::string& each) { return std::pair(each != label, each); };
-    if (!names.service.empty() && rank(names.service) < rank(name)) continue;
-    names = {name, {}, {}};
-    for (const InstancePointer& known : service->available()) {
-      names.all.push_back(known);
-      names.by_id[registry::instance_label(known->instance.id)].push_back(known);
-    }
+    if (before.contains(name)) continue;
+    const auto at =
+        services_.try_emplace(label_of(name), Service{{}, ServiceRecords(options_.zone)});
+    at.first->second.names.insert(name);
   }
+  for (const auto& [name, service] : before) {
+    if (view->services().contains(name)) continue;
+    const auto at = services_.find(label_of(name));
+    at->second.names.erase(name);
+    if (at->second.names.empty()) services_.erase(at);
+  }
+  view_ = view;
 }
 
-const std::vector<InstancePointer>* DnsZone::find(const std::vector<std::string>& relative) const {
-  static const std::vector<InstancePointer> nothing{};
-  if (relative.empty() || relative.size() > 2) return nullptr;
+const ServiceRecords* DnsZone::find(std::string_view label) {
+  const auto found = services_.find(label);
+  if (found == services_.end()) return nullptr;
+  // Services with one label must not get each other's requests.
+  auto& [names, records] = found->second;
+  records.show(view_->service(names.contains(found->first) ? found->first : *names.begin()));
+  return &records;
+}
+
+bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
+                          std::string_view client) {
+  if (relative.size() > 2) return false;
   // Some resolvers ask for one label after another, and apply "no such name" to everything below.
   // So _tcp exists, but has no records.
-  if (relative.size() == 1 && relative[0] == "_tcp") return &nothing;
+  if (relative.size() == 1 && relative[0] == "_tcp") return true;
   // The form of RFC 2782: "_web._tcp".
   const bool underlined = relative.size() == 2 && relative[0].starts_with('_');
-  if (underlined && relative[1] != "_tcp") return nullptr;
-  const auto service =
-      services_.find(underlined ? std::string_view(relative[0]).substr(1) : relative.back());
-  if (service == services_.end()) return nullptr;
-  if (relative.size() == 1 || underlined) return &service->second.all;
-  const auto instance = service->second.by_id.find(relative[0]);
-  return instance == service->second.by_id.end() ? nullptr : &instance->second;
+  if (underlined && relative[1] != "_tcp") return false;
+  const std::string service = underlined ? relative[0].substr(1) : relative.back();
+  const ServiceRecords* const records = find(service);
+  if (records == nullptr) return false;
+  const auto take = [&](const Record& record) { return reply.add_answer(record, service); };
+  if (relative.size() == 1 || underlined) {
+    for (const Record::Type type : {Record::Type::a, Record::Type::aaaa, Record::Type::srv}) {
+      if (reply.asks_for(type) && !records->offer(type, client, take)) break;
+    }
+    return true;
+  }
+  const std::vector<Record> of_instance = records->of_instance(relative[0]);
+  for (const Record& record : of_instance) {
+    if (reply.asks_for(record.type) && !take(record)) break;
+  }
+  return !of_instance.empty();
 }
 
-std::string DnsZone::answer(std::string_view query, bool over_udp) {
+std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_view client) {
   if (query.size() < kHeaderBytes || (static_cast<unsigned char>(query[2]) & 0x80) != 0) return {};
   ldns_pkt* parsed = nullptr;
   if (ldns_wire2pkt(&parsed, reinterpret_cast<const std::uint8_t*>(query.data()), query.size()) !=
@@ -304,17 +308,17 @@ std::string DnsZone::answer(std::string_view query, bool over_udp) {
   const Packet asked(parsed, ldns_pkt_free);
   std::size_t size_max = kTcpBytesMax;
   if (over_udp) {
-    size_max =
-        std::clamp<std::size_t>(ldns_pkt_edns_udp_size(asked.get()), kUdpBytesMin, kUdpBytesMax);
+    size_max = static_cast<std::size_t>(std::clamp<std::int64_t>(
+        ldns_pkt_edns_udp_size(asked.get()), kUdpBytesMin, options_.udp_bytes_max));
   }
-  Reply reply(*this, *asked);
+  Reply reply(*this, *asked, size_max);
   const auto refuse = [&](ldns_pkt_rcode code) {
     reply.refuse(code);
-    return reply.encode(size_max);
+    return reply.encode();
   };
   if (ldns_pkt_edns_version(asked.get()) != 0) {
     reply.refuse_version();
-    return reply.encode(size_max);
+    return reply.encode();
   }
   if (ldns_pkt_get_opcode(asked.get()) != LDNS_PACKET_QUERY) return refuse(LDNS_RCODE_NOTIMPL);
   if (ldns_rr_list_rr_count(ldns_pkt_question(asked.get())) != 1) {
@@ -332,18 +336,11 @@ std::string DnsZone::answer(std::string_view query, bool over_udp) {
   if (labels.empty()) {
     const bool wanted = type == LDNS_RR_TYPE_SOA || type == LDNS_RR_TYPE_ANY;
     reply.add_authority(wanted ? LDNS_SECTION_ANSWER : LDNS_SECTION_AUTHORITY);
-    return reply.encode(size_max);
+    return reply.encode();
   }
-  const std::vector<InstancePointer>* found = find(labels);
-  if (found == nullptr) reply.refuse(LDNS_RCODE_NXDOMAIN);
-  std::vector<InstancePointer> instances =
-      found != nullptr ? *found : std::vector<InstancePointer>();
-  // Shuffles the instances, since clients use the first one.
-  for (std::size_t i = instances.size(); i > 1; --i) {
-    std::swap(instances[i - 1], instances[random_.below(i)]);
-  }
-  reply.add_records(name, type, instances);
-  return reply.encode(size_max);
+  if (!add_records(reply, labels, client)) reply.refuse(LDNS_RCODE_NXDOMAIN);
+  if (!reply.has_answers()) reply.add_authority(LDNS_SECTION_AUTHORITY);
+  return reply.encode();
 }
 
 }  // namespace conclave::dns

@@ -4,12 +4,14 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
+#include "conclave/dns/service_records.h"
 #include "conclave/registry/directory_view.h"
 
 namespace conclave::dns {
@@ -19,6 +21,8 @@ struct DnsOptions {
   std::uint32_t ttl_seconds = 2;
   // Instances in this zone have priority 0 in SRV records, others 1. Empty: all have 0.
   std::string zone{};
+  // The longest reply over UDP, for a client that announces as much. The default is HAProxy's most.
+  std::int64_t udp_bytes_max = 8192;
 
   // Errors: invalid_argument, with the flag that is wrong.
   Result<void> check() const;
@@ -45,27 +49,27 @@ class DnsZone {
 
   // Returns the reply to a query, both in the form of RFC 1035. Over UDP the query says how long
   // the reply may be. A longer one contains only as many records as fit, and is marked as
-  // truncated, so that the client may ask again over TCP. The result is empty if the message gets
-  // no reply.
-  std::string answer(std::string_view query, bool over_udp);
+  // truncated, so that the client may ask again over TCP. Which these are depends on `client`, its
+  // address without the port (service_records.h). The result is empty if the message gets no reply.
+  std::string answer(std::string_view query, bool over_udp, std::string_view client = {});
 
  private:
-  struct Names {
-    std::string service;
-    std::vector<InstancePointer> all;  // instances that get requests
-    std::map<std::string, std::vector<InstancePointer>, std::less<>> by_id;
+  struct Service {
+    std::set<std::string> names;  // "my_app" and "my-app" have one label
+    ServiceRecords records;       // brought up to date when they are asked for
   };
   class Reply;
 
-  // Returns nullptr if there is no such name. `relative`: the labels before the domain, in lower
-  // case.
-  const std::vector<InstancePointer>* find(const std::vector<std::string>& relative) const;
+  // nullptr: no service has the label.
+  const ServiceRecords* find(std::string_view label);
+  // `relative`: the labels before the domain, in lower case. False: there is no such name.
+  bool add_records(Reply& reply, const std::vector<std::string>& relative, std::string_view client);
 
   DnsOptions options_;
   std::vector<std::string> domain_;  // its labels
   Random random_;
   std::shared_ptr<const DirectoryView> view_;
-  std::map<std::string, Names, std::less<>> services_;  // by label
+  std::map<std::string, Service, std::less<>> services_;  // by label
 };
 
 }  // namespace conclave::dns

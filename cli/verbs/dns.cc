@@ -20,6 +20,7 @@ Result<DnsOptions> options_of(const Arguments& arguments) {
   DnsOptions options;
   options.domain = arguments.text("domain");
   options.zone = arguments.text("zone");
+  options.udp_bytes_max = arguments.number("max-udp-size");
   const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.duration("ttl"));
   if (ttl != arguments.duration("ttl") || ttl > std::chrono::hours(24)) {
     return Error{Errc::invalid_argument, "--ttl must be in whole seconds, and 24h at most"};
@@ -71,9 +72,9 @@ int run_dns(const Invocation& invocation) {
     DirectoryReader reader(*directory);
     const StopEvent stopped(stop.token());
     server->serve(
-        [&](std::string_view query, bool over_udp) {
+        [&](std::string_view query, bool over_udp, std::string_view asker) {
           zone.show(reader.view());
-          return zone.answer(query, over_udp);
+          return zone.answer(query, over_udp, asker);
         },
         stopped.fd());
     return 0;

@@ -182,6 +182,10 @@ constexpr Flag kDnsFlags[] = {
     {.name = "zone",
      .kind = FlagKind::text,
      .help = "prefer the instances of this zone, by their priority in SRV records"},
+    {.name = "max-udp-size",
+     .kind = FlagKind::number,
+     .fallback = "8192",
+     .help = "longest answer over UDP, in bytes; 1232 if your network drops fragments"},
     kCopyFlag,
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
@@ -197,6 +201,11 @@ constexpr std::string_view kDnsDetails =
     "in SRV records. Let your resolver forward the queries for this domain; the server answers\n"
     "no others. While the store is unreachable, it keeps giving the last answers, and a line on\n"
     "stderr says how old they are.\n"
+    "\n"
+    "An answer over UDP is as long as the client allows (HAProxy: accepted_payload_size 8192).\n"
+    "If not all instances fit, it is marked as truncated, and each client address always gets\n"
+    "the same ones, those of --zone first. The weight in an SRV record is 256 times that of the\n"
+    "instance, since HAProxy divides it by 256.\n"
     "\n"
     "If several services get the same name (my-app, my_app), only one is served: the one that is\n"
     "spelled so, or else the first in byte order.";

@@ -1,6 +1,10 @@
+#include "conclave/dns/zone.h"
+
 #include <algorithm>
 #include <cstdlib>
+#include <iterator>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -8,8 +12,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <ldns/ldns.h>
-
-#include "conclave/dns/zone.h"
 
 namespace conclave::dns {
 namespace {
@@ -47,6 +49,24 @@ std::shared_ptr<const DirectoryView> some_services() {
   return std::make_shared<const DirectoryView>(9, std::move(services), std::vector<std::string>());
 }
 
+InstancePointer web_instance(int number, const std::string& zone = "", std::int64_t weight = 100) {
+  const std::string address =
+      "10.0." + std::to_string(number / 256) + "." + std::to_string(number % 256) + ":80";
+  return std::make_shared<const KnownInstance>(
+      KnownInstance{.instance = {.service = "web",
+                                 .id = "h" + std::to_string(10'000 + number),
+                                 .address = address,
+                                 .weight = weight,
+                                 .zone = zone}});
+}
+
+std::vector<InstancePointer> web_instances(int count) {
+  std::vector<InstancePointer> instances;
+  instances.reserve(static_cast<std::size_t>(count));
+  for (int i = 0; i < count; ++i) instances.push_back(web_instance(i));
+  return instances;
+}
+
 // Asks and reads with the library that other DNS programs use.
 class DnsZoneTest : public ::testing::Test {
  protected:
@@ -70,7 +90,7 @@ class DnsZoneTest : public ::testing::Test {
   // The records of the answer, sorted; or the name of the error.
   std::vector<std::string> ask(const std::string& name, ldns_rr_type type, bool over_udp = true,
                                std::uint16_t takes_bytes = 0) {
-    const std::string reply = zone_.answer(query(name, type, takes_bytes), over_udp);
+    const std::string reply = zone_.answer(query(name, type, takes_bytes), over_udp, client_);
     ldns_pkt* packet = nullptr;
     if (ldns_wire2pkt(&packet, reinterpret_cast<const std::uint8_t*>(reply.data()), reply.size()) !=
         LDNS_STATUS_OK) {
@@ -96,7 +116,20 @@ class DnsZoneTest : public ::testing::Test {
     return records;
   }
 
-  DnsZone zone_{{.domain = "example.internal", .ttl_seconds = 5, .zone = "a"}, 1};
+  // A new server, which has only the service "web".
+  void serve(const std::vector<InstancePointer>& instances, std::uint64_t seed = 1) {
+    zone_ = DnsZone({.domain = "example.internal", .zone = "a"}, seed);
+    show(instances);
+  }
+  void show(const std::vector<InstancePointer>& instances) {
+    DirectoryView::Services services;
+    if (!instances.empty()) services["web"] = std::make_shared<const ServiceView>(instances);
+    zone_.show(std::make_shared<const DirectoryView>(9, services, std::vector<std::string>()));
+  }
+
+  DnsZone zone_{
+      {.domain = "example.internal", .ttl_seconds = 5, .zone = "a", .udp_bytes_max = 1232}, 1};
+  std::string client_;
   std::size_t bytes_ = 0;
   bool truncated_ = false;
   std::size_t additional_ = 0;
@@ -106,8 +139,8 @@ TEST_F(DnsZoneTest, HasWhatGetsRequests) {
   EXPECT_THAT(ask("web-api.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
   EXPECT_THAT(ask("WEB-api.Example.internal", LDNS_RR_TYPE_AAAA), ElementsAre("AAAA 2001:db8::7"));
   const auto services =
-      ElementsAre("SRV 0 100 80 10-0-0-1-80.web-api.example.internal.",
-                  "SRV 0 100 82 c.example.org.", "SRV 1 7 81 b.web-api.example.internal.");
+      ElementsAre("SRV 0 25600 80 10-0-0-1-80.web-api.example.internal.",
+                  "SRV 0 25600 82 c.example.org.", "SRV 1 1792 81 b.web-api.example.internal.");
   EXPECT_THAT(ask("web-api.example.internal", LDNS_RR_TYPE_SRV), services);
   EXPECT_EQ(additional_, 2U) << "their addresses";
   EXPECT_THAT(ask("_web-api._tcp.example.internal", LDNS_RR_TYPE_SRV), services);
@@ -141,6 +174,64 @@ TEST_F(DnsZoneTest, WhatDoesNotFitIsTruncated) {
   EXPECT_TRUE(truncated_);
   EXPECT_EQ(ask("many.example.internal", LDNS_RR_TYPE_A, false).size(), 100U);
   EXPECT_FALSE(truncated_);
+}
+
+TEST_F(DnsZoneTest, AClientGetsAsMuchAsItAnnounces) {
+  serve(web_instances(40));
+  EXPECT_EQ(ask("_web._tcp.example.internal", LDNS_RR_TYPE_SRV, true, 8192).size(), 40U);
+  EXPECT_FALSE(truncated_);
+  EXPECT_EQ(additional_, 40U);
+  serve(web_instances(5000));
+  for (const std::uint16_t bytes : {512, 513, 1232, 4096, 8192}) {
+    for (const ldns_rr_type type : {LDNS_RR_TYPE_A, LDNS_RR_TYPE_SRV, LDNS_RR_TYPE_ANY}) {
+      ask("WEB.example.internal", type, true, bytes);
+      EXPECT_TRUE(truncated_);
+      EXPECT_LE(bytes_, bytes);
+      EXPECT_GT(bytes_, bytes - 50U);
+    }
+  }
+  EXPECT_GT(ask("web.example.internal", LDNS_RR_TYPE_A, false).size(), 4000U);
+  EXPECT_LE(bytes_, 65'535U);
+}
+
+TEST_F(DnsZoneTest, ASubsetIsStable) {
+  const auto subset = [this] { return ask("web.example.internal", LDNS_RR_TYPE_SRV); };
+  std::vector<InstancePointer> instances = web_instances(40);
+  serve(instances);
+  const std::vector<std::string> first = subset();
+  ASSERT_TRUE(truncated_);
+  EXPECT_EQ(subset(), first);
+  serve(instances, 2);
+  EXPECT_EQ(subset(), first) << "from another server";
+  for (std::size_t gone = 0; gone < instances.size(); ++gone) {
+    std::vector<InstancePointer> fewer = instances;
+    fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(gone));
+    show(fewer);
+    std::vector<std::string> dropped;
+    std::ranges::set_difference(first, subset(), std::back_inserter(dropped));
+    EXPECT_LE(dropped.size(), 1U);
+  }
+  show(instances);
+  std::set<std::string> used;
+  for (int i = 0; i < 100; ++i) {
+    client_ = {10, 1, 0, static_cast<char>(i)};
+    for (const std::string& record : subset()) used.insert(record);
+  }
+  EXPECT_EQ(used.size(), 40U) << "all clients together use all instances";
+  instances.push_back(web_instance(40, "a", 256));
+  show(instances);
+  EXPECT_EQ(subset().front(), "SRV 0 65535 80 h10040.web.example.internal.") << "of our zone";
+}
+
+TEST_F(DnsZoneTest, FollowsChanges) {
+  serve({web_instance(1), web_instance(2)});
+  EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1", "A 10.0.0.2"));
+  show({web_instance(1, "", 0), web_instance(2), web_instance(3)});
+  EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.2", "A 10.0.0.3"));
+  EXPECT_THAT(ask("h10001.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
+  EXPECT_THAT(ask("h10002.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.2"));
+  show({});
+  EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
 }
 
 TEST_F(DnsZoneTest, AHostIsThereOnce) {
@@ -186,6 +277,8 @@ TEST(DnsOptions, TakesOnlyADomain) {
   for (const char* domain : {"", ".", "a..b", "a b", "a_b"}) {
     EXPECT_FALSE(DnsOptions{.domain = domain}.check()) << domain;
   }
+  EXPECT_FALSE((DnsOptions{.domain = "a", .udp_bytes_max = 511}.check()));
+  EXPECT_FALSE((DnsOptions{.domain = "a", .udp_bytes_max = 65'508}.check()));
 }
 
 }  // namespace
