@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <memory>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -24,7 +24,7 @@ constexpr int kDatagramsInARow = 100;
 // Far below kConnectionsMax, so that the server reads a new connection before newer ones evict it.
 constexpr int kAcceptsInARow = 10;
 
-Error cannot_listen(const HostPort& at, const char* why) {
+Error cannot_listen(const HostPort& at, const std::string& why) {
   return {Errc::io,
           "cannot listen on " + at.host + " port " + std::to_string(at.port) + ": " + why};
 }
@@ -47,7 +47,7 @@ Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   if (error != 0) return cannot_listen(at, ::gai_strerror(error));
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(found, ::freeaddrinfo);
   const int fd = ::socket(address->ai_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return cannot_listen(at, std::strerror(errno));
+  if (fd < 0) return cannot_listen(at, std::generic_category().message(errno));
   auto socket = std::make_unique<Socket>(fd);
   const int on = 1;
   if (type == SOCK_STREAM) {
@@ -59,7 +59,7 @@ Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   }
   if (::bind(fd, address->ai_addr, address->ai_addrlen) != 0 ||
       (type == SOCK_STREAM && ::listen(fd, SOMAXCONN) != 0)) {
-    return cannot_listen(at, std::strerror(errno));
+    return cannot_listen(at, std::generic_category().message(errno));
   }
   return socket;
 }
