@@ -12,8 +12,8 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 
-#include "conclave/base/file.h"
 #include "conclave/client/endpoint.h"
+#include "conclave/client/tls_files.h"
 
 namespace conclave::client {
 
@@ -260,8 +260,11 @@ class GrpcChannel final : public Channel {
  public:
   using Make = std::function<std::shared_ptr<grpc::Channel>()>;
 
-  GrpcChannel(Executor& executor, grpc::CompletionQueue& queue, Duration dial_timeout, Make make)
+  // `tls` is nullptr for a channel without TLS.
+  GrpcChannel(Executor& executor, grpc::CompletionQueue& queue, Duration dial_timeout,
+              const TlsFiles* tls, Make make)
       : executor_(&executor),
+        tls_(tls),
         queue_(&queue),
         connect_timeout_(kAddressesTried * dial_timeout),
         make_(std::move(make)),
@@ -281,7 +284,12 @@ class GrpcChannel final : public Channel {
   void connect(ConnectDone done) override {
     if (!connected()) renew();
     unary(kSignOfLife, {}, {}, executor_->now() + connect_timeout_,
-          [done = std::move(done)](const CallStatus& status, std::string_view) { done(status); });
+          [tls = tls_, done = std::move(done)](CallStatus status, std::string_view) {
+            const std::string suspicion =
+                tls != nullptr && status.code != 0 ? tls->suspicion() : "";
+            if (!suspicion.empty()) status.message += "; " + suspicion;
+            done(status);
+          });
   }
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
@@ -331,6 +339,7 @@ class GrpcChannel final : public Channel {
   }
 
   Executor* executor_;
+  const TlsFiles* tls_;
   grpc::CompletionQueue* queue_;
   Duration connect_timeout_;
   Make make_;
@@ -340,13 +349,6 @@ class GrpcChannel final : public Channel {
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;
 };
-
-Result<std::string> read_tls_file(const std::string& path) {
-  if (path.empty()) return std::string();
-  Result<std::string> bytes = read_file(path);
-  if (!bytes || bytes->empty()) return Error{Errc::io, path + ": cannot be read, or is empty"};
-  return bytes;
-}
 
 std::string target_of(const Endpoint& endpoint) {
   if (!endpoint.socket_path.empty()) return "unix:" + endpoint.socket_path;
@@ -392,9 +394,23 @@ struct GrpcChannelFactory::Impl {
   Executor* executor = nullptr;
   GrpcOptions options;
   bool tls_by_default = false;
+  TlsFiles files;
   std::shared_ptr<grpc::ChannelCredentials> tls;
   grpc::CompletionQueue queue;
   std::thread thread;
+
+  explicit Impl(TlsFiles read) : files(std::move(read)) {}
+
+  // For a new connection: made of the files as they are now.
+  const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
+    if (files.refresh() || !tls) {
+      const TlsTexts& texts = files.texts();
+      tls = grpc::SslCredentials({.pem_root_certs = texts.authorities,
+                                  .pem_private_key = texts.key,
+                                  .pem_cert_chain = texts.certificate});
+    }
+    return tls;
+  }
 
   void run() {
     void* tag = nullptr;
@@ -415,23 +431,12 @@ GrpcChannelFactory::~GrpcChannelFactory() {
 Result<std::unique_ptr<GrpcChannelFactory>> GrpcChannelFactory::create(Executor& executor,
                                                                        const GrpcOptions& options) {
   const TlsOptions& tls = options.tls;
-  if (tls.cert_file.empty() != tls.key_file.empty()) {
-    return Error{Errc::invalid_argument,
-                 "a client certificate and its key are given both or not at all"};
-  }
-  grpc::SslCredentialsOptions files;
-  for (const auto& [path, into] : {std::pair(&tls.ca_file, &files.pem_root_certs),
-                                   std::pair(&tls.cert_file, &files.pem_cert_chain),
-                                   std::pair(&tls.key_file, &files.pem_private_key)}) {
-    Result<std::string> bytes = read_tls_file(*path);
-    if (!bytes) return std::move(bytes).error();
-    *into = *std::move(bytes);
-  }
-  auto impl = std::make_unique<Impl>();
+  Result<TlsFiles> files = TlsFiles::read(tls);
+  if (!files) return files.error();
+  auto impl = std::make_unique<Impl>(*std::move(files));
   impl->executor = &executor;
   impl->options = options;
   impl->tls_by_default = !tls.ca_file.empty() || !tls.cert_file.empty();
-  impl->tls = grpc::SslCredentials(files);
   return std::unique_ptr<GrpcChannelFactory>(new GrpcChannelFactory(std::move(impl)));
 }
 
@@ -441,11 +446,13 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
   const bool tls = parsed->scheme == Endpoint::Scheme::https ||
                    (parsed->scheme == Endpoint::Scheme::none && impl_->tls_by_default);
   const grpc::ChannelArguments arguments = arguments_for(*parsed, tls, impl_->options);
-  const auto credentials = tls ? impl_->tls : grpc::InsecureChannelCredentials();
+  // Once the files were usable, the client goes on with what it has read of them.
+  if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
-      *impl_->executor, impl_->queue, impl_->options.dial_timeout,
-      [target = target_of(*parsed), credentials, arguments] {
-        return grpc::CreateCustomChannel(target, credentials, arguments);
+      *impl_->executor, impl_->queue, impl_->options.dial_timeout, tls ? &impl_->files : nullptr,
+      [impl = impl_.get(), target = target_of(*parsed), tls, arguments] {
+        return grpc::CreateCustomChannel(
+            target, tls ? impl->tls_credentials() : grpc::InsecureChannelCredentials(), arguments);
       }));
 }
 

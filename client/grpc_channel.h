@@ -34,6 +34,7 @@ class GrpcChannelFactory final : public ChannelFactory {
   GrpcChannelFactory(const GrpcChannelFactory&) = delete;
   GrpcChannelFactory& operator=(const GrpcChannelFactory&) = delete;
 
+  // Errors: also io, for an endpoint with TLS: the file that it names cannot be used.
   Result<std::unique_ptr<Channel>> open(const std::string& endpoint) override;
 
  private:

@@ -4,11 +4,11 @@
 include(CMakeFindDependencyMacro)
 find_dependency(Threads)
 find_dependency(Protobuf)
+find_dependency(OpenSSL)
 find_dependency(gRPC CONFIG)
 include(${CMAKE_CURRENT_LIST_DIR}/ConclaveClient.cmake)
 
 if("embedded" IN_LIST Conclave_FIND_COMPONENTS AND EXISTS ${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
-  find_dependency(OpenSSL)
   find_dependency(ZLIB)
   find_dependency(PkgConfig)
   pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libxcrypt)

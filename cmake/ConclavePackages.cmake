@@ -11,12 +11,12 @@ endif()
 
 find_package(Threads REQUIRED)
 find_package(Protobuf REQUIRED)
+find_package(OpenSSL REQUIRED)
 find_package(gRPC CONFIG REQUIRED)
 # Threads::Threads already has the flags for threads; re2 would add them to every compiler call again.
 set_property(TARGET re2::re2 PROPERTY INTERFACE_COMPILE_OPTIONS)
 
 if(CONCLAVE_SERVER)
-  find_package(OpenSSL REQUIRED)
   find_package(Boost REQUIRED COMPONENTS program_options)
   find_package(nlohmann_json REQUIRED)
   find_package(spdlog REQUIRED)

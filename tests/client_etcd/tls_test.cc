@@ -75,5 +75,16 @@ TEST_F(Tls, BothSidesProveWhoTheyAre) {
   EXPECT_NE(error_with(), Errc{});
 }
 
+TEST_F(Tls, ARenewedCertificateNeedsNoRestart) {
+  make_certificate("renewed", "stranger");
+  ClientOptions options = client().options();
+  options.tls.cert_file = file("renewed.pem");
+  options.tls.key_file = file("renewed.key");
+  Client other = unwrap(Client::connect(options));
+  EXPECT_FALSE(other.get("k", {.timeout = std::chrono::milliseconds(500)}));
+  make_certificate("renewed", "ca");
+  EXPECT_TRUE(test::wait_until([&] { return static_cast<bool>(other.get("k")); }));
+}
+
 }  // namespace
 }  // namespace conclave

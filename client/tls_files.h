@@ -1,0 +1,50 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "conclave/base/result.h"
+#include "conclave/client/tls_options.h"
+
+namespace conclave::client {
+
+// The contents of a client's TLS files; empty for a file that is not named.
+struct TlsTexts {
+  std::string authorities{};
+  std::string certificate{};
+  std::string key{};
+
+  friend bool operator==(const TlsTexts&, const TlsTexts&) = default;
+};
+
+// Reads and checks a client's TLS files. gRPC would take unusable ones, and then fail each call as
+// if the store were away.
+//
+// Not thread-safe. Blocks while it reads the files.
+class TlsFiles {
+ public:
+  // Errors: io: the file that it names cannot be read. invalid_argument: of certificate and key
+  // only one is given.
+  static Result<TlsFiles> read(TlsOptions options);
+
+  // Why the files cannot be used as they were last read; it is io, and names the file.
+  const std::optional<Error>& problem() const { return problem_; }
+  // Reads the files again, except pipes. While they cannot be used, as between the renewal of a
+  // certificate and that of its key, texts() stays as it is. Returns whether it has changed.
+  bool refresh();
+  const TlsTexts& texts() const { return texts_; }
+  // What may be the reason if a connection fails: an unusable file, an expired certificate. Empty
+  // if nothing is known.
+  std::string suspicion() const;
+
+ private:
+  explicit TlsFiles(TlsOptions options) : options_(std::move(options)) {}
+
+  TlsOptions options_;
+  TlsTexts read_;   // last
+  TlsTexts texts_;  // the last usable ones
+  std::optional<Error> problem_;
+};
+
+}  // namespace conclave::client

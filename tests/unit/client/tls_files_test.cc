@@ -1,0 +1,74 @@
+#include "conclave/client/tls_files.h"
+
+#include <algorithm>
+#include <fstream>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "conclave/client/client.h"
+
+#include "tests/support/certificate.h"
+#include "tests/support/fresh_directory.h"
+
+namespace conclave::client {
+namespace {
+
+class TlsFilesTest : public testing::Test {
+ protected:
+  TlsOptions save(const std::string& authorities, const std::string& certificate,
+                  const std::string& key) const {
+    const TlsOptions files{.ca_file = directory_.path() + "/ca",
+                           .cert_file = directory_.path() + "/cert",
+                           .key_file = directory_.path() + "/key"};
+    std::ofstream(files.ca_file) << authorities;
+    std::ofstream(files.cert_file) << certificate;
+    std::ofstream(files.key_file) << key;
+    return files;
+  }
+  static std::string refusal(const TlsOptions& files, const char* endpoint = "127.0.0.1:1") {
+    const auto client = Client::connect({.endpoints = {endpoint}, .tls = files});
+    return client ? "none" : client.error().message;
+  }
+
+  test::FreshDirectory directory_;
+};
+
+TEST_F(TlsFilesTest, AnUnusableFileIsNamed) {
+  using testing::HasSubstr;
+  const std::string good = test::kCertificate;
+  const std::string key = test::kPrivateKey;
+  const std::string locked =
+      "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
+  EXPECT_THAT(refusal(save("\x30\x82\x01", good, key)), HasSubstr("/ca is not in PEM form"));
+  EXPECT_THAT(refusal(save(good.substr(0, 200), good, key)), HasSubstr("/ca has a damaged"));
+  EXPECT_THAT(refusal(save(good, key, good)), HasSubstr("/cert has no certificate"));
+  EXPECT_THAT(refusal(save(good, good, good)), HasSubstr("/key has no private key"));
+  EXPECT_THAT(refusal(save(good, good, locked)), HasSubstr("/key is encrypted"));
+  EXPECT_THAT(refusal(save(good, good, test::kRenewedPrivateKey)),
+              HasSubstr("/key is not the key"));
+  EXPECT_THAT(refusal(save(good, "", key)), HasSubstr("/cert is empty"));
+  EXPECT_EQ(refusal(save("x", "x", "x"), "http://127.0.0.1:1"), "none") << "they are not used";
+  std::string with_cr = good;
+  std::ranges::replace(with_cr, '\n', '\r');
+  EXPECT_EQ(refusal(save("\uFEFF" + with_cr, key + good, good + key)), "none");
+}
+
+TEST_F(TlsFilesTest, ARenewalCountsOnceItIsWhole) {
+  const std::string old = test::kCertificate;
+  TlsFiles files = TlsFiles::read(save(old, old, test::kPrivateKey)).value();
+  EXPECT_FALSE(files.refresh());
+  EXPECT_FALSE(files.problem());
+  save(old, test::kRenewedCertificate, test::kPrivateKey);
+  EXPECT_FALSE(files.refresh());
+  EXPECT_EQ(files.texts().certificate, old);
+  EXPECT_THAT(files.suspicion(), testing::HasSubstr("/key is not the key"));
+  save(old, test::kRenewedCertificate, test::kRenewedPrivateKey);
+  EXPECT_TRUE(files.refresh());
+  EXPECT_EQ(files.texts().certificate, test::kRenewedCertificate);
+  EXPECT_FALSE(files.problem());
+}
+
+}  // namespace
+}  // namespace conclave::client
