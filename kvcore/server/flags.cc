@@ -134,7 +134,7 @@ bool read_tls(FlagReader& values, const TlsFlags& names, bool is_used, tls::File
   for (const char* name :
        {names.certificate, names.private_key, names.trusted_ca, names.require_certificate,
         names.revoked, names.allowed_names, names.allowed_hosts, names.makes_own}) {
-    if (!is_used && values.given(name)) {
+    if (!is_used && values.given(name) && parse_bool(values.text(name)) != false) {
       values.note_flag(name, std::string("is of no use: no URL in --") + names.urls + " is https");
     }
   }

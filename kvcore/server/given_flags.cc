@@ -172,9 +172,12 @@ void note_ignored(const std::string& path, const std::vector<Argument>& argument
 }
 
 Result<void> take_file(const std::string& path, Gatherer& gatherer) {
-  auto flags = read_config_file(path);
-  if (!flags) return flags.error();
-  for (auto& [name, text] : *flags) {
+  auto file = read_config_file(path);
+  if (!file) return file.error();
+  for (const std::string& key : file->unknown_keys) {
+    gatherer.note("ignored: " + unknown(path + ": " + key, "", ""));
+  }
+  for (auto& [name, text] : file->flags) {
     const std::string origin = path + ": " + name;
     if (!is_known(name)) return invalid_flag(unknown(origin, name, ""));
     if (Result<void> taken = gatherer.take(name, std::move(text), origin); !taken) return taken;

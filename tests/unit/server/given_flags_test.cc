@@ -137,6 +137,45 @@ peer-transport-security:
   EXPECT_TRUE(given.notices.empty()) << given.notices[0];
 }
 
+TEST_F(ConfigFile, IsReadHoweverItWasSaved) {
+  using namespace std::string_literals;
+  for (const std::string& saved :
+       {"# etcd\rname: \u00e4\r"s, "\uFEFFname: \u00e4\r\n"s, "---\nName: \u00e4\n...\n"s,
+        "{\"name\": \"\u00e4\"}"s, "\xff\xfe#\0\r\0n\0a\0m\0e\0:\0 \0\xe4\0"s,
+        "x-all: &all {name: \u00e4}\nx-b: &b {name: b}\n<<: [*all, *b]\n"s}) {
+    EXPECT_EQ(text(gather({"--config-file", write(saved)}), "name"), "\u00e4") << saved;
+  }
+}
+
+TEST_F(ConfigFile, HasTheValuesOfEtcdsYaml) {
+  const auto value = [this](const std::string& key, const std::string& written) {
+    return text(gather({"--config-file", write(key + ": " + written + "\n")}), key);
+  };
+  EXPECT_EQ(value("pre-vote", "Yes"), "true");
+  EXPECT_EQ(value("pre-vote", "off"), "false");
+  EXPECT_EQ(value("proxy", "off"), "off");
+  EXPECT_EQ(value("name", "010"), "010");
+  EXPECT_EQ(value("log-level", "INFO"), "info");
+  for (const char* number : {"8_000", "8e3", "8000.0", "+8000", "0x1F40", "017500"}) {
+    EXPECT_EQ(value("max-txn-ops", number), "8000") << number;
+  }
+  EXPECT_EQ(value("max-txn-ops", "1.5"), "1.5") << "to be refused";
+  EXPECT_EQ(value("grpc-keepalive-timeout", "2e10"), "20000000000ns");
+  EXPECT_EQ(value("quota-backend-bytes", "-1"), std::to_string(std::int64_t{1} << 46));
+  EXPECT_EQ(value("self-signed-cert-validity", "0"), "not given");
+}
+
+TEST_F(ConfigFile, AKeyThatEtcdIgnoresIsLogged) {
+  const std::string path = write("name: a\nlog-output: default\ndiscovery-config: {client: {}}\n");
+  EXPECT_EQ(gather({"--config-file", path}).notices,
+            std::vector<std::string>{"ignored: " + path +
+                                     ": log-output is no flag of conclaved or etcd"});
+  EXPECT_EQ(refusal("etcd:\n  name: a\n").find(": etcd is no flag"), 0U);
+  EXPECT_EQ(refusal("discovery-config: {client: {endpoints: [a]}}\n").find(": discovery-endp"), 0U);
+  EXPECT_EQ(refusal("&a\n<<: *a\n"), ":1: is nested too deeply");
+  EXPECT_EQ(gather_flags({"--config-file", directory_.path()}, {}).error().code, Errc::io);
+}
+
 TEST_F(ConfigFile, CountsAlone) {
   const std::string path = write("name: a\n");
   const GivenFlags given = gather({"--data-dir=/d", "--name=b"},
