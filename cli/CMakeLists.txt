@@ -1,6 +1,6 @@
 conclave_room(cli
-  SOURCES args/account_requests.cc args/help.cc args/member_requests.cc args/numbers.cc args/parse.cc args/requests.cc
-          args/run_access.cc args/secrets.cc args/semaphore_flags.cc args/txn_script.cc
+  SOURCES args/account_requests.cc args/help.cc args/input_rules.cc args/member_requests.cc args/numbers.cc args/parse.cc args/requests.cc
+          args/run_access.cc args/secrets.cc args/semaphore_flags.cc args/txn_script.cc args/unread_variables.cc
           exit_status.cc signals.cc
           format/account_text.cc format/endpoint_rows.cc format/fields.cc format/json.cc format/json_text.cc
           format/member_text.cc format/printer.cc format/simple.cc format/table.cc format/text.cc

@@ -8,6 +8,7 @@
 #include "conclave/base/program_start.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
+#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
 
@@ -32,7 +33,7 @@ int main(int argc, char** argv) {
   using namespace conclave::cli;  // NOLINT: the command's own main
   conclave::serve_as_first_process();
   const std::vector<std::string> words(argv + 1, argv + argc);
-  const auto arguments = parse_arguments(words, all_verbs(), variable);
+  auto arguments = parse_arguments(words, all_verbs(), variable);
   if (!arguments) return fail(arguments.error());
   if (arguments->help || words.empty()) {
     const std::string text = arguments->verb != nullptr  ? help_text(*arguments->verb)
@@ -45,5 +46,9 @@ int main(int argc, char** argv) {
     return fail({conclave::Errc::invalid_argument, "no command is named; see conclave --help"});
   }
   hide_passwords(*arguments, {argv + 1, static_cast<std::size_t>(argc - 1)});
+  if (auto read = arguments->read_password_files(read_password_file); !read) {
+    return fail(read.error());
+  }
+  explain_failures_with(unread_variables(*arguments, variable));
   return run_verb({*arguments, command_line(argc, argv)});
 }

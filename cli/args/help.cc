@@ -32,6 +32,9 @@ constexpr Flag kGlobal[] = {
     {.name = "key", .kind = FlagKind::text, .help = "PEM file: the client's key"},
     {.name = "user", .kind = FlagKind::text, .help = "NAME or NAME:PASSWORD"},
     {.name = "password", .kind = FlagKind::text, .help = "password of --user"},
+    {.name = "password-file",
+     .kind = FlagKind::text,
+     .help = "file whose first line is the password of --user; - is standard input"},
 };
 
 std::string flag_lines(std::span<const Flag> flags) {
@@ -86,6 +89,8 @@ std::string help_text(std::span<const Verb> verbs) {
   text += verb_lines(verbs, {});
   text += "\nFlags of every command (each also as CONCLAVE_<NAME>, as in CONCLAVE_ENDPOINTS):\n";
   text += flag_lines(global_flags());
+  text +=
+      "\nA TIME is written as 500ms, 10s, 1h30m, 7d or \"12 min\"; a number alone is seconds.\n";
   text += "\nExit status:\n" + exit_status_help(true);
   text +=
       "\nExamples:\n"

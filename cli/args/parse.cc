@@ -8,6 +8,8 @@
 #include <boost/program_options.hpp>
 
 #include "conclave/base/text.h"
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/format/text.h"
 
 namespace conclave::cli {
 namespace {
@@ -19,25 +21,31 @@ constexpr const char* kOperand = " operand";
 
 constexpr Flag kHelp{.name = "help", .letter = 'h', .help = "print this and exit"};
 
-std::string quoted(std::string_view text) {
-  return '"' + std::string(text) + '"';
+// A boolean may be spelled as Go's flags allow.
+std::optional<bool> parse_boolean(std::string_view text) {
+  for (const std::string_view yes : {"true", "True", "TRUE", "t", "T", "1"}) {
+    if (text == yes) return true;
+  }
+  for (const std::string_view no : {"false", "False", "FALSE", "f", "F", "0"}) {
+    if (text == no) return false;
+  }
+  return std::nullopt;
 }
 
-// Returns what is wrong with the value; nullopt if it is valid. A boolean may be spelled as Go's
-// flags allow.
+// Returns what is wrong with the value; nullopt if it is valid.
 std::optional<std::string> value_error(const Flag& flag, const std::string& text) {
   switch (flag.kind) {
     case FlagKind::boolean:
-      if (text == "true" || text == "false" || text == "1" || text == "0") return std::nullopt;
-      return "takes true or false, not " + quoted(text);
+      if (parse_boolean(text).has_value()) return std::nullopt;
+      return "takes true or false, not " + go_quoted(text);
     case FlagKind::text:
       return std::nullopt;
     case FlagKind::number:
       if (parse_number(text)) return std::nullopt;
-      return "takes a whole number, not " + quoted(text);
+      return "takes a whole number, not " + go_quoted(text);
     case FlagKind::duration:
       if (parse_duration(text)) return std::nullopt;
-      return "takes a time as 500ms, 5s, 10m or 1h, not " + quoted(text);
+      return "takes a time as 500ms, 5s, 10m, 1h30m or 7d, not " + go_quoted(text);
   }
   return std::nullopt;
 }
@@ -94,11 +102,17 @@ class Parser {
     if (arguments_.help) return std::move(arguments_);
     if (auto read = read_environment(); !read) return read.error();
     if (auto checked = check_operands(); !checked) return checked.error();
+    if (auto checked = check_names(); !checked) return checked.error();
+    if (auto chosen = choose_password(); !chosen) return chosen.error();
     return std::move(arguments_);
   }
 
  private:
-  Error wrong(const std::string& what) const {
+  Error wrong(std::string what) const {
+    // A terminal would write the rest of the message over its beginning.
+    for (auto at = what.find('\r'); at != std::string::npos; at = what.find('\r', at)) {
+      what.replace(at, 1, "\\r");
+    }
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
     return {Errc::invalid_argument, what + "; see conclave" + verb + " --help"};
@@ -150,7 +164,7 @@ class Parser {
       words_ = {"--help"};
       return {};
     }
-    const std::string found = second < words_.size() ? quoted(words_[second]) : "nothing";
+    const std::string found = second < words_.size() ? go_quoted(words_[second]) : "nothing";
     return wrong("conclave " + words_[first] + " takes one of " + known + ", not " + found);
   }
 
@@ -171,7 +185,7 @@ class Parser {
       if (is_flag(name) && !is_known) return wrong("unknown flag " + name);
       if (takes_next_word(words_[i])) ++i;
     }
-    return wrong("unknown command " + quoted(words_[at]));
+    return wrong("unknown command " + go_quoted(words_[at]));
   }
 
   // `conclave --version` runs the verb `version`.
@@ -256,24 +270,84 @@ class Parser {
     }
     if (option.string_key == kOperand) return wrong("unknown flag \"" + option.string_key + "\"");
     const Flag& flag = flag_of(option.string_key);
-    const std::string text = option.value.empty() ? "true" : option.value.front();
-    if (const auto bad = value_error(flag, text)) {
-      return wrong("--" + std::string(flag.name) + " " + *bad);
-    }
+    return set(flag, option.value.empty() ? "true" : option.value.front(),
+               "--" + std::string(flag.name));
+  }
+
+  // `origin`: the flag or the variable.
+  Result<void> set(const Flag& flag, const std::string& given, const std::string& origin) {
+    const InputKind kind = kind_of_flag(flag);
+    const auto text = as_meant(kind == InputKind::name ? InputKind::verbatim : kind, given, origin);
+    if (!text) return wrong(text.error().message);
+    if (const auto bad = value_error(flag, *text)) return wrong(origin + " " + *bad);
     Arguments::Value& value = arguments_.values_[std::string(flag.name)];
-    value = {.text = flag.is_list && value.given ? value.text + "," + text : text, .given = true};
+    value = {.text = flag.is_list && value.given ? value.text + "," + *text : *text,
+             .given = true,
+             .origin = origin};
+    return {};
+  }
+
+  // Comes after all flags are known, since some of them let any name pass.
+  Result<void> check_names() {
+    const Verb* const verb = arguments_.verb;
+    if (verb == nullptr) return {};
+    const bool any_name =
+        only_shows_or_removes(*verb) || std::ranges::any_of(flags_, [this](const Flag& flag) {
+          return only_shows_or_removes(flag) &&
+                 (flag.kind == FlagKind::boolean ? arguments_.is_set(flag.name)
+                                                 : arguments_.has(flag.name));
+        });
+    for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
+      const InputKind kind = kind_of_operand(*verb, i);
+      if (kind == InputKind::name && any_name) continue;
+      auto text = as_meant(kind, arguments_.operands[i], subject_of_operand(*verb, i));
+      if (!text) return wrong(text.error().message);
+      arguments_.operands[i] = *std::move(text);
+    }
+    for (const Flag& flag : flags_) {
+      if (kind_of_flag(flag) != InputKind::name || any_name) continue;
+      const Arguments::Value& value = arguments_.value(flag.name);
+      const auto text = as_meant(InputKind::name, value.text, value.origin);
+      if (!text) return wrong(text.error().message);
+    }
+    return {};
+  }
+
+  // Leaves one source of the password. One on the command line goes before one in the environment.
+  Result<void> choose_password() {
+    Arguments::Value& file = arguments_.values_["password-file"];
+    Arguments::Value& password = arguments_.values_["password"];
+    const Arguments::Value& user = arguments_.values_["user"];
+    if (!file.given) return {};
+    const auto is_flag_value = [](const Arguments::Value& value) { return is_flag(value.origin); };
+    if (user.text.empty()) {
+      if (is_flag_value(file)) return wrong("--password-file needs --user");
+      file = {};
+      return {};
+    }
+    const std::size_t colon = user.text.find(':');
+    for (const Arguments::Value* const other : {&std::as_const(password), &user}) {
+      if (other == &user ? colon == std::string::npos : !other->given) continue;
+      if (is_flag_value(*other) == is_flag_value(file)) {
+        return wrong(file.origin + " and " + other->origin + " both give a password");
+      }
+      if (is_flag_value(*other)) {
+        file = {};
+        return {};
+      }
+    }
+    arguments_.values_["user"].text = user.text.substr(0, colon);
+    password = {};
     return {};
   }
 
   Result<void> read_environment() {
     for (const Flag& flag : global_flags()) {
-      Arguments::Value& value = arguments_.values_[std::string(flag.name)];
-      if (value.given) continue;
+      if (arguments_.has(flag.name)) continue;
       const std::string variable = variable_of(flag.name);
       const auto text = environment_(variable);
-      if (!text || text->empty()) continue;
-      if (const auto bad = value_error(flag, *text)) return wrong(variable + " " + *bad);
-      value = {.text = *text, .given = true};
+      if (!text || text->empty() || *text == "\r") continue;
+      if (auto taken = set(flag, *text, variable); !taken) return taken;
     }
     return {};
   }
@@ -282,7 +356,7 @@ class Parser {
     const Verb* verb = arguments_.verb;
     std::vector<std::string>& operands = arguments_.operands;
     if (verb == nullptr) {
-      return operands.empty() ? Result<void>() : wrong("unknown command " + quoted(operands[0]));
+      return operands.empty() ? Result<void>() : wrong("unknown command " + go_quoted(operands[0]));
     }
     if (verb->takes_command) {
       if (operands.size() > verb->operands_max) {
@@ -302,7 +376,7 @@ class Parser {
       return wrong("too few arguments: " + usage);
     }
     if (operands.size() > verb->operands_max) {
-      return wrong("unexpected argument " + quoted(operands[verb->operands_max]) + ": " + usage);
+      return wrong("unexpected argument " + go_quoted(operands[verb->operands_max]) + ": " + usage);
     }
     return {};
   }
@@ -326,8 +400,7 @@ bool Arguments::has(std::string_view flag) const {
   return value(flag).given;
 }
 bool Arguments::is_set(std::string_view flag) const {
-  const std::string& text = value(flag).text;
-  return text == "true" || text == "1";
+  return parse_boolean(value(flag).text).value_or(false);
 }
 std::string Arguments::text(std::string_view flag) const {
   return value(flag).text;
@@ -361,6 +434,30 @@ Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view fla
     values[pair.substr(0, equals)] = pair.substr(equals + 1);
   }
   return values;
+}
+
+Result<void> Arguments::read_password_files(const FileReader& read) {
+  for (const std::string prefix : {"", "dest-"}) {
+    const auto file = values_.find(prefix + "password-file");
+    if (file == values_.end() || !file->second.given) continue;
+    const Value& named = file->second;
+    const Result<std::string> bytes = read(named.text);
+    if (!bytes) return Error{Errc::io, named.origin + ": " + bytes.error().message};
+    const std::string password = password_in(*bytes);
+    if (password.empty()) {
+      return Error{Errc::io, named.origin + ": the first line of " + named.text + " is empty"};
+    }
+    if (prefix.empty()) {
+      values_["password"] = {.text = password, .given = true, .origin = named.origin};
+      continue;
+    }
+    std::string& login = values_["dest-user"].text;
+    if (login.empty() || login.find(':') != std::string::npos) {
+      return Error{Errc::invalid_argument, named.origin + " needs --dest-user with a NAME alone"};
+    }
+    login += ":" + password;
+  }
+  return {};
 }
 
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,

@@ -15,7 +15,7 @@
 
 namespace conclave::cli {
 
-// A parsed command line. Every value is valid for the kind of its flag.
+// A parsed command line. Every value is valid for the kind of its flag, and follows input_rules.h.
 class Arguments {
  public:
   // `flag` must be one of the verb's or the global flags; anything else is a programming error and
@@ -30,6 +30,12 @@ class Arguments {
   // A list of NAME=VALUE. Errors: invalid_argument, naming the flag.
   Result<std::map<std::string, std::string>> pairs(std::string_view flag) const;
 
+  // Reads the files of --password-file and --dest-password-file; their passwords then stand in
+  // --password and --dest-user. To be called once, since a file may be a pipe. Errors: io, naming
+  // flag and file; invalid_argument.
+  using FileReader = std::function<Result<std::string>(const std::string& path)>;
+  Result<void> read_password_files(const FileReader& read);
+
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
   std::string group{};  // for `conclave lease --help`: "lease"
@@ -41,6 +47,7 @@ class Arguments {
   struct Value {
     std::string text;
     bool given = false;
+    std::string origin{};  // the flag or the variable that gave it
   };
   const Value& value(std::string_view flag) const;
 
@@ -58,7 +65,8 @@ std::string variable_of(std::string_view flag);
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,
                                   const Environment& environment);
 
-// "500ms", "5s", "1m30s", "2h", or a number of seconds.
+// "500ms", "1m30s", "7d", "3 min 40 s", "2 weeks", or a number of seconds. A day has 24 hours. More
+// than a hundred years count as a hundred.
 std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
 std::optional<std::int64_t> parse_number(std::string_view text);
 // A lease as etcdctl writes it: hexadecimal.

@@ -1,7 +1,11 @@
 #include "conclave/cli/args/secrets.h"
 
+#include <cerrno>
+#include <cstdio>
 #include <cstring>
+#include <memory>
 #include <string_view>
+#include <system_error>
 #include <utility>
 
 namespace conclave::cli {
@@ -32,10 +36,29 @@ void hide_passwords(const Arguments& arguments, std::span<char* const> words) {
       value = equals + 1;
     }
     if (flag == "--password" || flag == "--new-user-password") hide(value);
-    if (flag == "--user" || (adds_user && word == arguments.operands.at(0))) {
+    // The operand may have lost a line end.
+    const bool is_new_user =
+        adds_user && value == word && std::string_view(word).starts_with(arguments.operands.at(0));
+    if (flag == "--user" || flag == "--dest-user" || is_new_user) {
       hide_after_colon(value);
     }
   }
+}
+
+Result<std::string> read_password_file(const std::string& path) {
+  constexpr std::size_t kBytesMax = 65'536;
+  const auto failure = [&path](const std::string& why) {
+    return Error{Errc::io, "cannot read " + path + ": " + why};
+  };
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
+      path == "-" ? nullptr : std::fopen(path.c_str(), "rbe"), std::fclose);
+  std::FILE* const file = path == "-" ? stdin : opened.get();
+  if (file == nullptr) return failure(std::generic_category().message(errno));
+  std::string bytes(kBytesMax + 1, '\0');
+  bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file));
+  if (std::ferror(file) != 0) return failure(std::generic_category().message(errno));
+  if (bytes.size() > kBytesMax) return failure("it is too long for a password");
+  return bytes;
 }
 
 }  // namespace conclave::cli

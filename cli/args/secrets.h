@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string>
 
 #include "conclave/cli/args/parse.h"
 
@@ -10,5 +11,8 @@ namespace conclave::cli {
 // see these in the list of processes. `arguments` must have been parsed before; they keep the
 // passwords.
 void hide_passwords(const Arguments& arguments, std::span<char* const> words);
+
+// The bytes of a file of 64 KiB at most; "-" is standard input. Errors: io, with the path.
+Result<std::string> read_password_file(const std::string& path);
 
 }  // namespace conclave::cli

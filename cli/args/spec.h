@@ -12,7 +12,7 @@ enum class FlagKind : std::uint8_t {
   boolean,   // --prefix, --prefix=false
   text,      // --label TEXT
   number,    // --limit 10
-  duration,  // --timeout 5s, 500ms, 1m30s; a number alone is seconds
+  duration,  // --timeout 5s, 500ms, 1m30s, 7d; a number alone is seconds
 };
 
 struct Flag {

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "conclave/cli/args/account_requests.h"
+#include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/verbs/verb_table.h"
 
@@ -54,7 +55,7 @@ Result<std::string> new_password(const Arguments& arguments, const std::string& 
   if (!arguments.is_set("interactive")) {
     std::string line;
     std::getline(std::cin, line);
-    if (!line.empty()) return line;
+    if (std::string password = password_in(line); !password.empty()) return password;
     return Error{Errc::invalid_argument, "there is no password on standard input"};
   }
   const auto typed = [](const std::string& question) {

@@ -1,5 +1,6 @@
 #include "conclave/cli/verbs/context.h"
 
+#include <atomic>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -9,12 +10,36 @@
 
 #include <unistd.h>
 
+#include "conclave/base/file.h"
 #include "conclave/cli/exit_status.h"
 
 namespace conclave::cli {
+namespace {
+
+UnreadVariables& unread() {
+  static UnreadVariables variables;
+  return variables;
+}
+
+bool can_be_read_again(const std::string& path) {
+  const Result<FilePlace> place = find_place(path);
+  return path != "-" && place && !place->in_place;
+}
+
+}  // namespace
+
+void explain_failures_with(UnreadVariables variables) {
+  unread() = std::move(variables);
+}
 
 int fail(const Error& error) {
-  std::fprintf(stderr, "Error: %s\n", error.message.c_str());
+  std::string text = error.message;
+  const bool is_unreachable = status_of(error.code) == ExitStatus::unreachable;
+  const bool is_usage = error.code == Errc::invalid_argument;
+  if (!unread().sentence.empty() && !is_usage && (is_unreachable || unread().may_explain(text))) {
+    text += " (" + unread().sentence + ")";
+  }
+  std::fprintf(stderr, "Error: %s\n", text.c_str());
   return static_cast<int>(status_of(error.code));
 }
 
@@ -24,7 +49,11 @@ Error of_store(Error error) {
 }
 
 void say(const std::string& text) {
+  static std::atomic<bool> is_explained = false;
   std::fprintf(stderr, "conclave: %s\n", text.c_str());
+  if (!unread().sentence.empty() && unread().may_explain(text) && !is_explained.exchange(true)) {
+    say(unread().sentence);
+  }
 }
 
 Result<std::string> all_of_standard_input() {
@@ -82,7 +111,8 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
     options.user.resize(colon);
   } else if (!options.user.empty() && !arguments.has("password")) {
     const char* typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): one thread yet
-    if (typed == nullptr) return Error{Errc::invalid_argument, "--user needs --password"};
+    if (typed == nullptr)
+      return Error{Errc::invalid_argument, "--user needs --password or --password-file"};
     options.password = typed;
   }
   return options;
@@ -90,10 +120,20 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
 
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments) {
   std::vector<std::pair<std::string, std::string>> variables;
-  for (const char* flag : {"endpoints", "dial-timeout", "user", "password"}) {
+  for (const char* flag : {"endpoints", "dial-timeout", "user"}) {
     if (arguments.has(flag)) variables.emplace_back(variable_of(flag), arguments.text(flag));
   }
-  for (const char* flag : {"cacert", "cert", "key"}) {
+  // The password stays out of the environment if the command can read its file, too. The variable
+  // that is not used is set to nothing, in case the command would inherit it.
+  std::vector<const char*> files{"cacert", "cert", "key"};
+  if (arguments.has("password-file") && can_be_read_again(arguments.text("password-file"))) {
+    files.push_back("password-file");
+    variables.emplace_back(variable_of("password"), "");
+  } else if (arguments.has("user")) {
+    variables.emplace_back(variable_of("password"), arguments.text("password"));
+    variables.emplace_back(variable_of("password-file"), "");
+  }
+  for (const char* flag : files) {
     if (!arguments.has(flag)) continue;
     std::error_code unknown;  // on failure, the name is kept
     const auto path = std::filesystem::absolute(arguments.text(flag), unknown);

@@ -9,6 +9,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
+#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/printer.h"
 #include "conclave/client/client.h"
 #include "conclave/client/raw.h"
@@ -21,6 +22,9 @@ struct Invocation {
   std::span<char> command_line;  // the bytes of argv
 };
 
+// From now on fail() and say() mention these variables where they may be the cause. To be called
+// before any thread starts.
+void explain_failures_with(UnreadVariables variables);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
 // Marks an error as the store's answer: its "invalid argument" is a refusal (exit status 1), not a

@@ -53,6 +53,13 @@ TEST_F(AccountsTest, ARecipeSaysWhichRightIsMissing) {
   EXPECT_THAT(as("ann:wrong", {"get", "a"}).output, HasSubstr("invalid user ID or password"));
 }
 
+TEST_F(AccountsTest, APasswordComesFromAFile) {
+  std::ofstream(file("password")) << "secret\r\n";
+  EXPECT_EQ(as("ann", {"--password-file", file("password"), "get", name_ + "/a"}).status, 0);
+  EXPECT_THAT(as("ann", {"--password-file", file("absent"), "get", "a"}).output,
+              HasSubstr("--password-file: cannot read " + file("absent")));
+}
+
 TEST_F(AccountsTest, NoProcessListShowsThePassword) {
   // Between the two stands the guardian.
   const Words show{"sh", "-c",

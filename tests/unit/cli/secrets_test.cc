@@ -26,6 +26,8 @@ TEST(Secrets, NoPasswordIsSeen) {
             "--user=ann --password ****** get a");
   EXPECT_EQ(seen({"--password=secret", "get", "a"}), "--password=****** get a");
   EXPECT_EQ(seen({"user", "add", "ann:secret"}), "user add ann:******");
+  EXPECT_EQ(seen({"user", "add", "ann:secret\r"}), "user add ann:*******");
+  EXPECT_EQ(seen({"mirror", "a", "--dest-user", "bo:secret"}), "mirror a --dest-user bo:******");
   EXPECT_EQ(seen({"user", "add", "ann", "--new-user-password", "-x"}),
             "user add ann --new-user-password **");
   EXPECT_EQ(seen({"--hex", "--password", "secret", "get", "--prefix", "--user", "ann:secret", "a"}),

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "conclave/base/result.h"
+#include "conclave/cli/args/spec.h"
+
+namespace conclave::cli {
+
+// The rules for the words of a command line, the same for all verbs. Words come from files and web
+// pages, and bring along characters that nobody sees. These are taken off where that cannot change
+// what is meant. A name is refused instead: another program may be using it as it is.
+enum class InputKind : std::uint8_t {
+  verbatim,   // keys, values, labels
+  name,       // no control or invisible characters, no blanks around it
+  login,      // NAME or NAME:PASSWORD
+  line,       // a password, a path, a shell line: a byte order mark and one line end are taken off
+  word,       // an address, a number, a time, a choice: all blanks around it are taken off
+  addresses,  // the same, and line ends separate as commas do
+  prefix,     // of keys: any bytes, but no byte order mark before and no CR after them
+  seconds,    // a time, which becomes its number of seconds
+};
+
+// The kind follows from the flag's name, and from the operand's word in Verb::operands. So a new
+// verb that uses the usual ones has the rules, too.
+InputKind kind_of_flag(const Flag& flag);
+InputKind kind_of_operand(const Verb& verb, std::size_t index);
+// For messages: "the name", "the service".
+std::string subject_of_operand(const Verb& verb, std::size_t index);
+
+// Whether this verb, or this flag, only shows or removes what is stored. Then any name passes, so
+// that what was stored under a wrong one can be cleared away.
+bool only_shows_or_removes(const Verb& verb);
+bool only_shows_or_removes(const Flag& flag);
+
+// The text as it is meant. Errors: invalid_argument; the message begins with `subject`, and never
+// has a password.
+Result<std::string> as_meant(InputKind kind, std::string_view text, const std::string& subject);
+
+// The first line of a password file, in any form of saved_text(). Empty: there is none.
+std::string password_in(std::string_view bytes);
+
+}  // namespace conclave::cli

@@ -1,0 +1,36 @@
+#include "conclave/cli/args/unread_variables.h"
+
+#include <algorithm>
+
+#include "conclave/base/text.h"
+
+namespace conclave::cli {
+
+bool UnreadVariables::may_explain(std::string_view message) const {
+  const auto is_there = [message](std::string_view part) {
+    return message.find(part) != std::string_view::npos;
+  };
+  return is_there("the store") || is_there("user name is empty") ||
+         std::ranges::any_of(endpoints, is_there);
+}
+
+UnreadVariables unread_variables(const Arguments& arguments, const Environment& environment) {
+  std::string theirs;
+  std::string ours;
+  int count = 0;
+  for (const std::string_view flag : {"endpoints", "cacert", "cert", "key", "user"}) {
+    const std::string own = variable_of(flag);
+    const std::string other = "ETCDCTL" + own.substr(own.find('_'));
+    const std::string text(trimmed(environment(other).value_or("")));
+    const bool is_replaced = flag != "endpoints" && arguments.has(flag);
+    if (text.empty() || is_replaced || text == arguments.text(flag)) continue;
+    const std::string_view comma = count++ == 0 ? "" : ", ";
+    theirs.append(comma).append(other);
+    ours.append(comma).append(own);
+  }
+  if (count == 0) return {};
+  return {theirs + (count == 1 ? " is" : " are") + " set but ignored: conclave reads " + ours,
+          arguments.list("endpoints")};
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,190 @@
+#include "conclave/cli/args/input_rules.h"
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "conclave/cli/args/parse.h"
+#include "conclave/cli/args/unread_variables.h"
+#include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/queue_text.h"
+#include "conclave/cli/verbs/verb_table.h"
+
+namespace conclave::cli {
+namespace {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::Not;
+using namespace std::chrono_literals;
+using namespace std::string_literals;
+
+class InputRulesTest : public testing::Test {
+ protected:
+  using Line = std::vector<std::string>;
+
+  Result<Arguments> parse(const Line& words) const {
+    Result<Arguments> arguments = parse_arguments(words, all_verbs(), environment());
+    if (!arguments) return arguments;
+    const auto read = arguments->read_password_files([this](const std::string& path) {
+      return path == "f" ? Result<std::string>(file_) : Error{Errc::io, "cannot read " + path};
+    });
+    if (!read) return read.error();
+    return arguments;
+  }
+  std::string complaint(const Line& words) const {
+    const auto arguments = parse(words);
+    return arguments ? "none" : arguments.error().message;
+  }
+  // As the client gets them.
+  std::string login(Line words) const {
+    words.emplace_back("services");
+    const auto arguments = parse(words);
+    if (!arguments) return arguments.error().message;
+    const ClientOptions options = client_options(*arguments).value();
+    return options.user + " " + options.password;
+  }
+  Environment environment() const {
+    return [this](const std::string& name) {
+      const auto found = variables_.find(name);
+      return found == variables_.end() ? std::nullopt : std::optional(found->second);
+    };
+  }
+
+  std::map<std::string, std::string> variables_;
+  std::string file_ = "secret\n";
+};
+
+TEST_F(InputRulesTest, NoVerbTakesANameWithWhatNobodySees) {
+  for (const std::string name :
+       {"a\r", "a\n", "a ", " a", "a\tb", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
+    for (const Line& words : {Line{"lock", name},
+                              {"elect", name, "v"},
+                              {"semaphore", name},
+                              {"semaphore", "s", "--id", name},
+                              {"semaphore", "s", "--zone", name},
+                              {"once", name, "--every", "1h"},
+                              {"register", name, "h:1"},
+                              {"discover", name},
+                              {"override", "web", name},
+                              {"member", "add", name},
+                              {"role", "add", name},
+                              {"user", "add", name + ":secret"},
+                              {"get", "k", "--user", name + ":secret"}}) {
+      EXPECT_THAT(complaint(words), HasSubstr(" must not ")) << words[0] << go_quoted(name);
+      EXPECT_THAT(complaint(words), Not(HasSubstr("secret")));
+      EXPECT_EQ(printable(complaint(words)), complaint(words));
+    }
+  }
+  EXPECT_THAT(complaint({"lock", "deploy\r"}), HasSubstr("Windows line ends"));
+  EXPECT_THAT(complaint({"mirror", "config/\r", "--to", "d/"}), HasSubstr("the prefix must not"));
+  for (const char* name : {"my lock", "a/b", "gr\u00f6\u00dfe", "\u65e5\u672c"}) {
+    EXPECT_THAT(parse({"lock", name})->operands, ElementsAre(name));
+  }
+}
+
+TEST_F(InputRulesTest, WhatIsStoredUnderAWrongNameCanBeClearedAway) {
+  for (const Line& words : {Line{"lock", "a\r", "--list"},
+                            {"lock", "a\r", "--break", "4"},
+                            {"semaphore", "a\r", "--release", "b "},
+                            {"user", "delete", "a\r"}}) {
+    EXPECT_THAT(parse(words).value().operands, ElementsAre("a\r"));
+  }
+}
+
+TEST_F(InputRulesTest, KeysValuesAndCommandsStayAsTheyAre) {
+  EXPECT_THAT(parse({"put", " k\r", "v\r\n"})->operands, ElementsAre(" k\r", "v\r\n"));
+  EXPECT_THAT(parse({"elect", "e", "v\r", "--", "x\r"})->command, Contains("x\r"));
+}
+
+TEST_F(InputRulesTest, AddressesNumbersAndPathsLoseTheirLineEnds) {
+  variables_ = {{"CONCLAVE_ENDPOINTS", "\uFEFFa:1\r\nb:2, c:3\r"},
+                {"CONCLAVE_DIAL_TIMEOUT", "3s\r"},
+                {"CONCLAVE_HEX", "True\r"},
+                {"CONCLAVE_CERT", "\r"},
+                {"CONCLAVE_CACERT", "my ca.pem\r"}};
+  const Arguments arguments = parse({"register", "web", " h:80\r", "--weight", "5\r"}).value();
+  EXPECT_THAT(arguments.list("endpoints"), ElementsAre("a:1", "b:2", "c:3"));
+  EXPECT_EQ(arguments.duration("dial-timeout"), 3s);
+  EXPECT_TRUE(arguments.is_set("hex"));
+  EXPECT_FALSE(arguments.has("cert"));
+  EXPECT_EQ(arguments.text("cacert"), "my ca.pem");
+  EXPECT_EQ(arguments.operands[1], "h:80");
+  EXPECT_EQ(arguments.number("weight"), 5);
+  EXPECT_EQ(parse({"lease", "grant", "2 min"})->operands[0], "120");
+  EXPECT_EQ(parse({"member", "remove", "8e\r"})->operands[0], "8e");
+}
+
+TEST_F(InputRulesTest, APasswordIsTheSameFromEverySource) {
+  for (const std::string& saved : {" p:\u00e4 "s, " p:\u00e4 \n"s, " p:\u00e4 \r\nnote\r\n"s,
+                                   "\uFEFF p:\u00e4 \r"s, "\xff\xfe \0p\0:\0\xe4\0 \0\r\0\n\0"s}) {
+    file_ = saved;
+    EXPECT_EQ(login({"--user", "ann", "--password-file", "f"}), "ann  p:\u00e4 ");
+  }
+  EXPECT_EQ(login({"--user", "ann:secret\r"}), "ann secret");
+  EXPECT_EQ(login({"--user", "ann", "--password", "secret\r\n"}), "ann secret");
+  EXPECT_EQ(parse({"user", "add", "ann:secret\r"})->operands[0], "ann:secret");
+  file_ = "secret";
+  EXPECT_EQ(
+      parse({"mirror", "p", "--dest-user", "bo", "--dest-password-file", "f"})->text("dest-user"),
+      "bo:secret");
+}
+
+TEST_F(InputRulesTest, APasswordHasOneSource) {
+  EXPECT_THAT(login({"--password-file", "f"}), HasSubstr("needs --user"));
+  EXPECT_THAT(login({"--user", "ann:a", "--password-file", "f"}), HasSubstr("both give"));
+  EXPECT_THAT(login({"--user=ann", "--password=a", "--password-file=f"}), HasSubstr("both give"));
+  EXPECT_EQ(login({"--user", "ann", "--password-file", "g"}), "--password-file: cannot read g");
+  variables_ = {{"CONCLAVE_USER", "ann:old"}, {"CONCLAVE_PASSWORD", "older"}};
+  EXPECT_EQ(login({"--password-file", "f"}), "ann secret");
+  variables_ = {{"CONCLAVE_PASSWORD_FILE", "g"}};
+  EXPECT_EQ(login({}), " ");
+  EXPECT_EQ(login({"--user", "root:r"}), "root r");
+  file_ = "\nsecret\n";
+  EXPECT_THAT(login({"--user=ann", "--password-file=f"}), HasSubstr("first line of f is empty"));
+}
+
+TEST_F(InputRulesTest, ACommandGetsThePasswordFileAndNotThePassword) {
+  using Variable = std::pair<std::string, std::string>;
+  const auto variables =
+      connection_variables(parse({"services", "--user=ann", "--password-file=f"}).value());
+  EXPECT_THAT(variables, Contains(Variable("CONCLAVE_PASSWORD", "")));
+  EXPECT_THAT(variables,
+              Contains(testing::Pair("CONCLAVE_PASSWORD_FILE", testing::EndsWith("/f"))));
+}
+
+TEST_F(InputRulesTest, EtcdctlsVariablesAreNamedIfTheyDiffer) {
+  const auto sentence = [this](const Line& words) {
+    return unread_variables(parse(words).value(), environment()).sentence;
+  };
+  EXPECT_EQ(sentence({"services"}), "");
+  variables_ = {{"ETCDCTL_ENDPOINTS", "h:1"}};
+  EXPECT_EQ(sentence({"services"}),
+            "ETCDCTL_ENDPOINTS is set but ignored: conclave reads CONCLAVE_ENDPOINTS");
+  EXPECT_EQ(sentence({"services", "--endpoints", "h:1"}), "");
+}
+
+TEST(Durations, WhatTheCommandPrintsItReads) {
+  for (const Duration time : std::initializer_list<Duration>{0s, 10s, 12min, 5h, 72h}) {
+    const auto time_ms = std::chrono::duration_cast<std::chrono::milliseconds>(time);
+    EXPECT_EQ(parse_duration(age_text(time_ms)), time_ms);
+    EXPECT_EQ(parse_duration(go_duration(time)), time_ms);
+  }
+  EXPECT_EQ(parse_duration("3 min 40 s"), 220s);
+  EXPECT_EQ(parse_duration("2 h 0 min"), 2h);
+  EXPECT_EQ(parse_duration("250 ms"), 250ms);
+  EXPECT_EQ(parse_duration(go_duration(20us)), 1ms) << "0 would mean no limit";
+  EXPECT_EQ(parse_duration("1D12h"), 36h);
+  EXPECT_EQ(parse_duration("2 weeks"), 14 * 24h);
+  EXPECT_EQ(parse_duration("99999999d"), 100 * 365 * 24h);
+  for (const char* wrong : {"1M", "1 month", "1y", "1 2", "1h 30", "1,5h", "1:30", "inf", "d"}) {
+    EXPECT_FALSE(parse_duration(wrong)) << wrong;
+  }
+}
+
+}  // namespace
+}  // namespace conclave::cli
