@@ -7,18 +7,6 @@
 namespace conclave::sim {
 namespace {
 
-Error no_space() {
-  return {Errc::resource_exhausted, "etcdserver: mvcc: database space exceeded"};
-}
-
-bool has_put(const Txn& txn) {
-  const auto puts = [](const Op& op) {
-    const Txn* nested = std::get_if<Txn>(&op);
-    return nested != nullptr ? has_put(*nested) : std::holds_alternative<Put>(op);
-  };
-  return std::ranges::any_of(txn.success, puts) || std::ranges::any_of(txn.failure, puts);
-}
-
 std::int64_t number_of(const KeyValue& kv, SortTarget target) {
   switch (target) {
     case SortTarget::version:
@@ -58,6 +46,18 @@ bool compare_one(const KeyValue& kv, const Compare& compare) {
       return compare_numbers(kv.value.compare(compare.value), compare.relation, 0);
   }
   return false;
+}
+
+bool has_put(const Txn& txn) {
+  const auto puts = [](const Op& op) {
+    const Txn* nested = std::get_if<Txn>(&op);
+    return nested != nullptr ? has_put(*nested) : std::holds_alternative<Put>(op);
+  };
+  return std::ranges::any_of(txn.success, puts) || std::ranges::any_of(txn.failure, puts);
+}
+
+Error no_space() {
+  return {Errc::resource_exhausted, "etcdserver: mvcc: database space exceeded"};
 }
 
 }  // namespace
@@ -149,7 +149,7 @@ Result<TxnResult> ModelStore::branch(const Txn& txn) {
 }
 
 Result<TxnResult> ModelStore::txn(const Txn& txn) {
-  if (is_full_ && has_put(txn)) return no_space();
+  if (full_ && has_put(txn)) return no_space();
   Result<TxnResult> result = branch(txn);
   commit();
   if (result) result->revision = revision_;
@@ -203,7 +203,7 @@ void ModelStore::compact(std::int64_t revision) {
 }
 
 Result<Grant> ModelStore::grant(Duration ttl, LeaseId id, Instant now) {
-  if (is_full_) return no_space();
+  if (full_) return no_space();
   if (expiries_.contains(id)) return Error{Errc::refused, "lease already exists"};
   expiries_[id] = now + ttl;
   ttls_[id] = ttl;

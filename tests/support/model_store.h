@@ -29,9 +29,8 @@ class ModelStore {
   Result<GetResult> get(const Get& get) const;
   Result<TxnResult> txn(const Txn& txn);
   void compact(std::int64_t revision);
-
-  // As under the alarm NOSPACE: grants, and transactions with a put in any branch, are refused.
-  void set_full(bool is_full) { is_full_ = is_full; }
+  // A full store (NOSPACE) refuses leases, and transactions with a put in any branch.
+  void set_full(bool full) { full_ = full; }
 
   Result<Grant> grant(Duration ttl, LeaseId id, Instant now);
   Result<Duration> renew(LeaseId id, Instant now);
@@ -55,7 +54,7 @@ class ModelStore {
   std::int64_t erase(const std::string& key, const std::string& range_end);
   void commit();
 
-  bool is_full_ = false;
+  bool full_ = false;
   std::int64_t revision_ = 1;
   std::int64_t compact_revision_ = 0;
   std::map<std::string, KeyValue> keys_;
