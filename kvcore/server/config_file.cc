@@ -36,6 +36,7 @@ constexpr Section kSections[] = {{"client-transport-security", ""},
                                  {"socket-options", "socket-"},
                                  {"discovery-config", "discovery-"}};
 
+constexpr std::string_view kKeyCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.";
 // etcd ignores these keys. They resemble flags, but are no typing errors.
 constexpr std::string_view kRetired[] = {"log-output", "ca-file", "peer-ca-file"};
 
@@ -149,7 +150,9 @@ class Reader {
     const std::string_view current = current_name(name);
     const bool is_known = find_flag(current) != nullptr || find_idle_flag(current) != nullptr;
     const bool is_etcds = std::ranges::count(kRetired, name) > 0 || name.starts_with("discovery-");
-    if (!is_known && (is_etcds || !nearest_flag(name))) {
+    // Other characters come with text from a web page, and may hide a flag.
+    const bool is_plain = name.find_first_not_of(kKeyCharacters) == std::string::npos;
+    if (!is_known && is_plain && (is_etcds || !nearest_flag(name))) {
       file_.unknown_keys.push_back(name);
       return {};
     }
