@@ -73,7 +73,7 @@ class Client {
  public:
   // Does not connect yet, so only the first call tells whether a server can be reached. Errors:
   // invalid_argument: the endpoint or option that it names is malformed, or this is a forked child;
-  // io: the TLS file that it names cannot be read.
+  // io: the TLS file that it names cannot be read or used.
   static Result<Client> connect(ClientOptions options = {});
 
   Client(Client&& other) noexcept;

@@ -286,7 +286,7 @@ class GrpcChannel final : public Channel {
     unary(kSignOfLife, {}, {}, executor_->now() + connect_timeout_,
           [tls = tls_, done = std::move(done)](CallStatus status, std::string_view) {
             const std::string suspicion =
-                tls != nullptr && status.code != 0 ? tls->suspicion() : "";
+                tls != nullptr && status.code != 0 ? tls->suspicion(status.message) : "";
             if (!suspicion.empty()) status.message += "; " + suspicion;
             done(status);
           });

@@ -120,8 +120,12 @@ bool TlsFiles::refresh() {
   return true;
 }
 
-std::string TlsFiles::suspicion() const {
+std::string TlsFiles::suspicion(std::string_view failure) const {
   if (problem_) return problem_->message;
+  if (failure.ends_with("certificate verify failed")) {
+    return "the store's certificate has expired, or is from no authority in " +
+           (options_.ca_file.empty() ? "this system's list" : options_.ca_file);
+  }
   if (options_.cert_file.empty()) return {};
   const auto certificate = first_certificate(texts_.certificate);
   if (!certificate) return {};

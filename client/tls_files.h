@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "conclave/base/result.h"
@@ -34,9 +35,9 @@ class TlsFiles {
   // certificate and that of its key, texts() stays as it is. Returns whether it has changed.
   bool refresh();
   const TlsTexts& texts() const { return texts_; }
-  // What may be the reason if a connection fails: an unusable file, an expired certificate. Empty
+  // What may be the reason for gRPC's `failure`: an unusable file, an expired certificate. Empty
   // if nothing is known.
-  std::string suspicion() const;
+  std::string suspicion(std::string_view failure) const;
 
  private:
   explicit TlsFiles(TlsOptions options) : options_(std::move(options)) {}

@@ -63,11 +63,12 @@ TEST_F(TlsFilesTest, ARenewalCountsOnceItIsWhole) {
   save(old, test::kRenewedCertificate, test::kPrivateKey);
   EXPECT_FALSE(files.refresh());
   EXPECT_EQ(files.texts().certificate, old);
-  EXPECT_THAT(files.suspicion(), testing::HasSubstr("/key is not the key"));
+  EXPECT_THAT(files.suspicion(""), testing::HasSubstr("/key is not the key"));
   save(old, test::kRenewedCertificate, test::kRenewedPrivateKey);
   EXPECT_TRUE(files.refresh());
   EXPECT_EQ(files.texts().certificate, test::kRenewedCertificate);
   EXPECT_FALSE(files.problem());
+  EXPECT_THAT(files.suspicion("certificate verify failed"), testing::EndsWith("/ca"));
 }
 
 }  // namespace
