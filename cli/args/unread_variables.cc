@@ -11,7 +11,7 @@ bool UnreadVariables::may_explain(std::string_view message) const {
     return message.find(part) != std::string_view::npos;
   };
   return is_there("the store") || is_there("user name is empty") ||
-         std::ranges::any_of(endpoints, is_there);
+         message == "unhealthy cluster" || std::ranges::any_of(endpoints, is_there);
 }
 
 UnreadVariables unread_variables(const Arguments& arguments, const Environment& environment) {

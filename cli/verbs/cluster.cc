@@ -112,7 +112,7 @@ int run_endpoint_health(const Invocation& invocation) {
       },
       [&](const Printer& printer) { return printer.endpoint_health(all); });
   if (std::any_of(all.begin(), all.end(), [](const auto& health) { return !health.healthy; })) {
-    std::fputs("Error: unhealthy cluster\n", stderr);
+    static_cast<void>(fail({Errc::refused, "unhealthy cluster"}));
   }
   return status;
 }

@@ -162,11 +162,15 @@ class Announcement {
     const Instant now = BootClock::now();
     if (state == RegistrationState::pending) {
       if (!pending_since_) pending_since_ = now;
-      if (told_pending_ || now < *pending_since_ + 2s) return;
-      told_pending_ = true;
-      if (const auto why = registration_->wait({}, now); !why) tell(why.error().message);
+      if (now < *pending_since_ + 2s) return;
+      const auto why = registration_->wait({}, now);
+      // An outage may end in a full store, which somebody has to mend.
+      const bool is_full = !why && why.error().message.ends_with("database space exceeded");
+      const bool is_news = is_full && !std::exchange(told_full_, true);
+      if ((!std::exchange(told_pending_, true) || is_news) && !why) tell(why.error().message);
       return;
     }
+    told_full_ = false;
     pending_since_.reset();
     if (state == told_ && !told_pending_) return;
     told_ = state;
@@ -194,6 +198,7 @@ class Announcement {
   RegistrationState told_ = RegistrationState::pending;
   std::optional<Instant> pending_since_;
   bool told_pending_ = false;
+  bool told_full_ = false;
 };
 
 }  // namespace
