@@ -83,9 +83,8 @@ Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
     std::error_code unknown;
     if (path->empty() || (!text->empty() && std::filesystem::is_other(*path, unknown))) continue;
     const Result<std::string> bytes = read_file(*path);
-    if (!bytes) return Error{Errc::io, bytes.error().message};
-    *text = saved_text(*bytes);
-    if (text->empty()) return unusable(*path, "is empty");
+    *text = bytes ? saved_text(*bytes) : "";
+    if (text->empty()) return Error{Errc::io, *path + ": cannot be read, or is empty"};
   }
   return texts;
 }

@@ -48,7 +48,7 @@ TEST_F(TlsFilesTest, AnUnusableFileIsNamed) {
   EXPECT_THAT(refusal(save(good, good, locked)), HasSubstr("/key is encrypted"));
   EXPECT_THAT(refusal(save(good, good, test::kRenewedPrivateKey)),
               HasSubstr("/key is not the key"));
-  EXPECT_THAT(refusal(save(good, "", key)), HasSubstr("/cert is empty"));
+  EXPECT_THAT(refusal(save(good, "", key)), HasSubstr("/cert: cannot be read, or is empty"));
   EXPECT_EQ(refusal(save("x", "x", "x"), "http://127.0.0.1:1"), "none") << "they are not used";
   std::string with_cr = good;
   std::ranges::replace(with_cr, '\n', '\r');
