@@ -54,6 +54,7 @@ if(CONCLAVE_SERVER)
     kvcore/proxy
     kvcore/transport
     kvcore/server
+    bridges/dns
     embedded
     runner
     bridges/mirror

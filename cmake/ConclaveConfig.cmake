@@ -1,10 +1,11 @@
 # find_package(Conclave) for programs that use an install gives Conclave::lock, Conclave::election, Conclave::semaphore,
 # Conclave::once, Conclave::registry, Conclave::shards, Conclave::session and Conclave::client. There is also
-# Conclave::embedded, a server inside the program, if its packages are installed: LMDB, OpenSSL, libnghttp2, libcrypt and
+# Conclave::embedded, a server inside the program, if its packages are installed: LMDB, libnghttp2, libcrypt and
 # zlib. COMPONENTS embedded makes the lack of one an error.
 include(CMakeFindDependencyMacro)
 find_dependency(Threads)
 find_dependency(Protobuf)
+find_dependency(OpenSSL)
 find_dependency(gRPC CONFIG)
 include(${CMAKE_CURRENT_LIST_DIR}/ConclaveClient.cmake)
 
@@ -13,10 +14,9 @@ if(EXISTS ${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
   if(Conclave_FIND_REQUIRED AND Conclave_FIND_REQUIRED_embedded)
     set(conclave_server_packages REQUIRED)
   endif()
-  find_package(OpenSSL ${conclave_server_packages})
   find_package(ZLIB ${conclave_server_packages})
   find_package(PkgConfig ${conclave_server_packages})
-  if(OpenSSL_FOUND AND ZLIB_FOUND AND PkgConfig_FOUND)
+  if(ZLIB_FOUND AND PkgConfig_FOUND)
     pkg_check_modules(CRYPT ${conclave_server_packages} IMPORTED_TARGET libxcrypt)
     pkg_check_modules(LMDB ${conclave_server_packages} IMPORTED_TARGET lmdb)
     pkg_check_modules(NGHTTP2 ${conclave_server_packages} IMPORTED_TARGET libnghttp2)

@@ -2,20 +2,25 @@
 #include <string>
 #include <utility>
 
-#include "conclave/cli/dns/server.h"
-#include "conclave/cli/dns/zone.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/followed_directory.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/dns/server.h"
+#include "conclave/dns/zone.h"
 
 namespace conclave::cli {
 namespace {
+
+using dns::DnsOptions;
+using dns::DnsServer;
+using dns::DnsZone;
 
 Result<DnsOptions> options_of(const Arguments& arguments) {
   DnsOptions options;
   options.domain = arguments.text("domain");
   options.zone = arguments.text("zone");
+  options.udp_bytes_max = arguments.number("max-udp-size");
   const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.duration("ttl"));
   if (ttl != arguments.duration("ttl") || ttl > std::chrono::hours(24)) {
     return Error{Errc::invalid_argument, "--ttl must be in whole seconds, and 24h at most"};
@@ -65,12 +70,13 @@ int run_dns(const Invocation& invocation) {
     }
     DnsZone zone(*dns_options, std::random_device()());
     DirectoryReader reader(*directory);
+    const StopEvent stopped(stop.token());
     server->serve(
-        [&](std::string_view query, bool over_udp) {
+        [&](std::string_view query, bool over_udp, std::string_view asker) {
           zone.show(reader.view());
-          return zone.answer(query, over_udp);
+          return zone.answer(query, over_udp, asker);
         },
-        stop.token());
+        stopped.fd());
     return 0;
   }();
   if (const auto signal = stop.finish()) die_by(*signal);

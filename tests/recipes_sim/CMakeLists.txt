@@ -67,7 +67,7 @@ conclave_test(registry_bugs_test
           ${registry}/directory_copy.cc ${registry}/directory_core.cc ${registry}/directory_machine.cc
           ${registry}/directory_state.cc ${registry}/directory_view.cc ${registry}/entries.cc ${registry}/instance.cc
           ${registry}/other_forms.cc ${registry}/registration_core.cc ${registry}/registration_machine.cc
-          ${registry}/registry_core.cc
+          ${registry}/missing_instances.cc ${registry}/registry_core.cc
   LINKS registry_simulation
   LABELS sim
   TIMEOUT 300)
@@ -76,7 +76,7 @@ target_compile_definitions(registry_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)
 set(shards ${CMAKE_SOURCE_DIR}/recipes/shards)
 conclave_test(shards_bugs_test
   SOURCES shards_bugs_test.cc
-          ${shards}/assignment.cc ${shards}/shards_core.cc ${shards}/shards_machine.cc
+          ${shards}/assignment.cc ${shards}/shards_core.cc ${shards}/shards_machine.cc ${shards}/share.cc
   LINKS shards_simulation
   LABELS sim
   TIMEOUT 300)

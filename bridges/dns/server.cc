@@ -1,0 +1,207 @@
+#include "conclave/dns/server.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <memory>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+namespace conclave::dns {
+namespace {
+
+constexpr std::size_t kConnectionsMax = 200;
+constexpr auto kIdleMax = std::chrono::seconds(10);
+constexpr auto kDescriptorPause = std::chrono::seconds(1);
+constexpr std::size_t kMessageMax = 65'535;
+// How many datagrams are answered before TCP connections get their turn.
+constexpr int kDatagramsInARow = 100;
+// Far below kConnectionsMax, so that the server reads a new connection before newer ones evict it.
+constexpr int kAcceptsInARow = 10;
+
+Error cannot_listen(const HostPort& at, const std::string& why) {
+  return {Errc::io,
+          "cannot listen on " + at.host + " port " + std::to_string(at.port) + ": " + why};
+}
+
+std::uint16_t port_of(const Socket& socket) {
+  sockaddr_storage address{};
+  socklen_t size = sizeof(address);
+  ::getsockname(socket.fd(), reinterpret_cast<sockaddr*>(&address), &size);
+  const bool v6 = address.ss_family == AF_INET6;
+  return ntohs(v6 ? reinterpret_cast<const sockaddr_in6&>(address).sin6_port
+                  : reinterpret_cast<const sockaddr_in&>(address).sin_port);
+}
+
+Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST | AI_PASSIVE;
+  hints.ai_socktype = type;
+  addrinfo* found = nullptr;
+  const int error = ::getaddrinfo(at.host.c_str(), std::to_string(at.port).c_str(), &hints, &found);
+  if (error != 0) return cannot_listen(at, ::gai_strerror(error));
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(found, ::freeaddrinfo);
+  const int fd = ::socket(address->ai_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0) return cannot_listen(at, std::generic_category().message(errno));
+  auto socket = std::make_unique<Socket>(fd);
+  const int on = 1;
+  if (type == SOCK_STREAM) {
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+  } else if (address->ai_family == AF_INET6) {
+    ::setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof(on));
+  } else {
+    ::setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof(on));
+  }
+  if (::bind(fd, address->ai_addr, address->ai_addrlen) != 0 ||
+      (type == SOCK_STREAM && ::listen(fd, SOMAXCONN) != 0)) {
+    return cannot_listen(at, std::generic_category().message(errno));
+  }
+  return socket;
+}
+
+// The length of the first message with its prefix; 0: it has not come whole.
+std::size_t whole_message(const std::string& received) {
+  if (received.size() < 2) return 0;
+  const std::size_t size =
+      2 + static_cast<unsigned char>(received[0]) * 256U + static_cast<unsigned char>(received[1]);
+  return received.size() < size ? 0 : size;
+}
+
+std::string address_of(const sockaddr_storage& peer) {
+  if (peer.ss_family != AF_INET6) {
+    const in_addr& address = reinterpret_cast<const sockaddr_in&>(peer).sin_addr;
+    return {reinterpret_cast<const char*>(&address), sizeof(address)};
+  }
+  const in6_addr& address = reinterpret_cast<const sockaddr_in6&>(peer).sin6_addr;
+  const std::string bytes(reinterpret_cast<const char*>(&address), sizeof(address));
+  return bytes.substr(IN6_IS_ADDR_V4MAPPED(&address) ? 12 : 0);
+}
+
+// A client drops a reply that comes from another address than it has asked. The system tells that
+// address with the query, in the form in which sendmsg() takes the source. The interface is left to
+// the routes, since the way back may be another one.
+void forget_interface(msghdr& message) {
+  cmsghdr* const header = CMSG_FIRSTHDR(&message);
+  if (header == nullptr) return;
+  if (header->cmsg_level == IPPROTO_IP) {
+    reinterpret_cast<in_pktinfo*>(CMSG_DATA(header))->ipi_ifindex = 0;
+    return;
+  }
+  auto* const info = reinterpret_cast<in6_pktinfo*>(CMSG_DATA(header));
+  if (!IN6_IS_ADDR_LINKLOCAL(&info->ipi6_addr)) info->ipi6_ifindex = 0;
+}
+
+}  // namespace
+
+Result<DnsServer> DnsServer::listen(const HostPort& at) {
+  // The port that the system chooses for TCP may be in use for UDP; then try another one.
+  for (int attempt = 1;; ++attempt) {
+    auto tcp = open_socket(at, SOCK_STREAM);
+    if (!tcp) return tcp.error();
+    const std::uint16_t port = port_of(**tcp);
+    auto udp = open_socket({at.host, port}, SOCK_DGRAM);
+    if (udp) return DnsServer(std::move(*udp), std::move(*tcp), port);
+    if (at.port != 0 || attempt == 10) return udp.error();
+  }
+}
+
+void DnsServer::serve(const Answer& answer, int stop_fd) {
+  for (;;) {
+    std::vector<pollfd> sources{{stop_fd, POLLIN, 0}, {udp_->fd(), POLLIN, 0}};
+    const bool accepts = BootClock::now() >= accepts_from_;
+    sources.push_back({accepts ? tcp_->fd() : -1, POLLIN, 0});
+    for (const Connection& connection : connections_) {
+      const bool sends = !connection.to_send.empty() || whole_message(connection.received) > 0;
+      sources.push_back({connection.socket->fd(), static_cast<short>(sends ? POLLOUT : POLLIN), 0});
+    }
+    ::poll(sources.data(), sources.size(), connections_.empty() && accepts ? -1 : 1000);
+    if (sources[0].revents != 0) return;
+    if (sources[1].revents != 0) answer_datagrams(answer);
+    const Instant now = BootClock::now();
+    std::size_t i = 3;
+    std::erase_if(connections_, [&](Connection& connection) {
+      if (sources[i++].revents == 0) return now > connection.idle_since + kIdleMax;
+      connection.idle_since = now;
+      return !carry_on(connection, answer);
+    });
+    if (sources[2].revents != 0) accept_connections();
+  }
+}
+
+void DnsServer::answer_datagrams(const Answer& answer) const {
+  char query[kMessageMax];
+  for (int i = 0; i < kDatagramsInARow; ++i) {
+    sockaddr_storage from{};
+    iovec bytes{query, sizeof(query)};
+    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))];
+    msghdr message{};
+    message.msg_name = &from;
+    message.msg_namelen = sizeof(from);
+    message.msg_iov = &bytes;
+    message.msg_iovlen = 1;
+    message.msg_control = control;
+    message.msg_controllen = sizeof(control);
+    const ssize_t size = ::recvmsg(udp_->fd(), &message, 0);
+    if (size < 0) return;
+    std::string reply =
+        answer({query, static_cast<std::size_t>(size)}, /*over_udp=*/true, address_of(from));
+    if (reply.empty()) continue;
+    bytes = {reply.data(), reply.size()};
+    forget_interface(message);
+    // If the reply is lost, the client asks again.
+    ::sendmsg(udp_->fd(), &message, 0);
+  }
+}
+
+void DnsServer::accept_connections() {
+  for (int i = 0; i < kAcceptsInARow; ++i) {
+    sockaddr_storage from{};
+    socklen_t from_size = sizeof(from);
+    const int fd = ::accept4(tcp_->fd(), reinterpret_cast<sockaddr*>(&from), &from_size,
+                             SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0) {
+      // The connection stays in the queue, so poll() would return at once, again and again.
+      if (errno == EMFILE || errno == ENFILE) accepts_from_ = BootClock::now() + kDescriptorPause;
+      return;
+    }
+    // Idle clients must not keep others out (RFC 7766, section 6.2.3).
+    if (connections_.size() == kConnectionsMax) {
+      connections_.erase(std::ranges::min_element(connections_, {}, &Connection::idle_since));
+    }
+    connections_.push_back({.socket = std::make_unique<Socket>(fd),
+                            .client = address_of(from),
+                            .idle_since = BootClock::now()});
+  }
+}
+
+// Answers one query at a time, so that a client that sends many and reads nothing holds one reply.
+bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
+  if (connection.to_send.empty()) {
+    if (whole_message(connection.received) == 0) {
+      char bytes[4096];
+      const Socket::Received received = connection.socket->receive(bytes);
+      if (received.is_end) return false;
+      connection.received.append(bytes, received.bytes);
+    }
+    const std::size_t size = whole_message(connection.received);
+    if (size == 0) return true;
+    const std::string reply = answer(std::string_view(connection.received).substr(2, size - 2),
+                                     /*over_udp=*/false, connection.client);
+    if (reply.empty()) return false;
+    connection.received.erase(0, size);
+    connection.to_send += static_cast<char>(reply.size() / 256);
+    connection.to_send += static_cast<char>(reply.size() % 256);
+    connection.to_send += reply;
+  }
+  const std::optional<std::size_t> sent = connection.socket->send(connection.to_send);
+  if (!sent) return false;
+  connection.to_send.erase(0, *sent);
+  return true;
+}
+
+}  // namespace conclave::dns

@@ -1,0 +1,346 @@
+#include "conclave/dns/zone.h"
+
+#include <algorithm>
+#include <cctype>
+#include <cstdlib>
+#include <utility>
+
+#include <ldns/ldns.h>
+
+#include "conclave/registry/other_forms.h"
+
+namespace conclave::dns {
+namespace {
+
+constexpr std::size_t kHeaderBytes = 12;
+constexpr std::size_t kLabelMax = 63;
+// Without EDNS a client takes 512 bytes. No datagram of IPv4 is longer than 65,507.
+constexpr std::int64_t kUdpBytesMin = 512;
+constexpr std::int64_t kUdpBytesMax = 65'507;
+constexpr std::size_t kTcpBytesMax = 65'535;
+// In an answer, the name is a pointer to that of the question.
+constexpr std::size_t kPointerBytes = 2;
+
+using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
+using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
+
+std::string small_letters(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return text;
+}
+
+std::vector<std::string> labels_of(const std::string& domain) {
+  std::vector<std::string> labels;
+  for (std::size_t begin = 0; begin < domain.size();) {
+    const std::size_t end = std::min(domain.find('.', begin), domain.size());
+    labels.push_back(small_letters(domain.substr(begin, end - begin)));
+    begin = end + 1;
+  }
+  return labels;
+}
+
+// In a message, a name is a list of labels, each preceded by its length, and ends with 0.
+std::vector<std::string> labels_of(const ldns_rdf* name) {
+  std::vector<std::string> labels;
+  const auto* const bytes = reinterpret_cast<const char*>(ldns_rdf_data(name));
+  for (std::size_t at = 0; at < ldns_rdf_size(name) && bytes[at] != 0;) {
+    const auto length = static_cast<unsigned char>(bytes[at]);
+    labels.push_back(small_letters(std::string(bytes + at + 1, length)));
+    at += length + 1U;
+  }
+  return labels;
+}
+
+std::string label_of(std::string_view text) {
+  return registry::dns_label(text).substr(0, kLabelMax);
+}
+
+ldns_rdf* name_data(const std::string& name) {
+  return ldns_dname_new_frm_str(name.c_str());
+}
+ldns_rdf* number_data(std::uint16_t number) {
+  return ldns_native2rdf_int16(LDNS_RDF_TYPE_INT16, number);
+}
+
+// The reply to a malformed message: its id and an error code.
+std::string format_error(std::string_view query) {
+  std::string reply(kHeaderBytes, '\0');
+  reply[0] = query[0];
+  reply[1] = query[1];
+  reply[2] = static_cast<char>(0x80 | (static_cast<unsigned char>(query[2]) & 0x79));
+  reply[3] = LDNS_RCODE_FORMERR;
+  return reply;
+}
+
+}  // namespace
+
+// Builds one reply. ldns does not copy what is added to a packet, and frees it together with the
+// packet.
+class DnsZone::Reply {
+ public:
+  Reply(DnsZone& zone, const ldns_pkt& query, std::size_t size_max)
+      : zone_(zone), packet_(ldns_pkt_new(), ldns_pkt_free), size_max_(size_max) {
+    ldns_pkt_set_id(packet_.get(), ldns_pkt_id(&query));
+    ldns_pkt_set_qr(packet_.get(), true);
+    ldns_pkt_set_opcode(packet_.get(), ldns_pkt_get_opcode(&query));
+    ldns_pkt_set_rd(packet_.get(), ldns_pkt_rd(&query));
+    if (ldns_pkt_edns(&query)) {
+      ldns_pkt_set_edns_udp_size(packet_.get(),
+                                 static_cast<std::uint16_t>(zone.options_.udp_bytes_max));
+    }
+    const ldns_rr_list* questions = ldns_pkt_question(&query);
+    for (std::size_t i = 0; i < ldns_rr_list_rr_count(questions); ++i) {
+      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_QUESTION,
+                       ldns_rr_clone(ldns_rr_list_rr(questions, i)));
+    }
+    size_ = encode_packet().size();
+  }
+
+  void refuse(ldns_pkt_rcode code) { ldns_pkt_set_rcode(packet_.get(), code); }
+  // The error code BADVERS is 16. The header holds its lower four bits, the EDNS record the others.
+  void refuse_version() { ldns_pkt_set_edns_extended_rcode(packet_.get(), 1); }
+  void speak_for_the_zone() { ldns_pkt_set_aa(packet_.get(), true); }
+
+  // Adds the SOA record, which tells clients how long they may cache a negative response.
+  void add_authority(ldns_pkt_section section) {
+    const std::string& domain = zone_.options_.domain;
+    const auto period = [](std::uint32_t seconds) {
+      return ldns_native2rdf_int32(LDNS_RDF_TYPE_PERIOD, seconds);
+    };
+    const auto revision = zone_.view_ ? zone_.view_->revision() : 0;
+    WireRecord record =
+        make(name_data(domain), LDNS_RR_TYPE_SOA,
+             {name_data("ns." + domain), name_data("hostmaster." + domain),
+              ldns_native2rdf_int32(LDNS_RDF_TYPE_INT32, static_cast<std::uint32_t>(revision)),
+              period(3600), period(600), period(86'400), period(zone_.options_.ttl_seconds)});
+    ldns_pkt_push_rr(packet_.get(), section, record.release());
+  }
+
+  // There must be a question.
+  bool asks_for(Record::Type type) const {
+    const ldns_rr_type asked = ldns_rr_get_type(&question());
+    if (asked == LDNS_RR_TYPE_ANY) return true;
+    if (type == Record::Type::srv) return asked == LDNS_RR_TYPE_SRV;
+    return asked == (type == Record::Type::a ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA);
+  }
+
+  // False: there is no room for it, and the reply is truncated. `service`: its label.
+  bool add_answer(const Record& record, std::string_view service) {
+    const ldns_rdf* const owner = ldns_rr_owner(&question());
+    WireRecord answer(nullptr, ldns_rr_free);
+    if (record.type != Record::Type::srv) {
+      answer = make_address(owner, record.address);
+    } else {
+      std::string target = record.target;
+      if (!record.address.empty()) {
+        target.append(".").append(service).append(".").append(zone_.options_.domain);
+      }
+      ldns_rdf* const name = name_data(target);
+      if (name == nullptr) return true;
+      answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_SRV,
+                    {number_data(record.is_far ? 1 : 0), number_data(record.weight),
+                     number_data(record.port), name});
+      if (!record.address.empty()) add_additional(make_address(name, record.address));
+    }
+    // Instances in different zones may have the same address.
+    if (!added_.insert(text_of(*answer)).second) return true;
+    size_ += ldns_rr_uncompressed_size(answer.get()) - ldns_rdf_size(owner) + kPointerBytes;
+    if (size_ > size_max_) {
+      ldns_pkt_set_tc(packet_.get(), true);
+      return false;
+    }
+    answers_.push_back(std::move(answer));
+    return true;
+  }
+  bool has_answers() const { return !answers_.empty(); }
+
+  // The addresses of SRV targets are left out unless there is room for all of them.
+  std::string encode() {
+    // Shuffles the answers, since clients use the first one.
+    for (std::size_t i = answers_.size(); i > 0; --i) {
+      std::swap(answers_[i - 1], answers_[zone_.random_.below(i)]);
+      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ANSWER, answers_[i - 1].release());
+    }
+    std::string bytes = encode_packet();
+    if (additional_.empty() || ldns_pkt_tc(packet_.get())) return bytes;
+    for (WireRecord& record : additional_) {
+      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ADDITIONAL, record.release());
+    }
+    std::string whole = encode_packet();
+    return whole.size() <= size_max_ ? std::move(whole) : std::move(bytes);
+  }
+
+ private:
+  const ldns_rr& question() const { return *ldns_rr_list_rr(ldns_pkt_question(packet_.get()), 0); }
+
+  // The record takes `owner` and `data`.
+  WireRecord make(ldns_rdf* owner, ldns_rr_type type, std::initializer_list<ldns_rdf*> data) const {
+    WireRecord record(ldns_rr_new(), ldns_rr_free);
+    ldns_rr_set_owner(record.get(), owner);
+    ldns_rr_set_type(record.get(), type);
+    ldns_rr_set_class(record.get(), LDNS_RR_CLASS_IN);
+    ldns_rr_set_ttl(record.get(), zone_.options_.ttl_seconds);
+    for (ldns_rdf* one : data) ldns_rr_push_rdf(record.get(), one);
+    return record;
+  }
+
+  WireRecord make_address(const ldns_rdf* owner, const std::string& bytes) const {
+    const bool v4 = bytes.size() == 4;
+    return make(ldns_rdf_clone(owner), v4 ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA,
+                {ldns_rdf_new_frm_data(v4 ? LDNS_RDF_TYPE_A : LDNS_RDF_TYPE_AAAA, bytes.size(),
+                                       bytes.data())});
+  }
+
+  void add_additional(WireRecord record) {
+    if (added_.insert("+" + text_of(*record)).second) additional_.push_back(std::move(record));
+  }
+
+  std::string encode_packet() const {
+    std::uint8_t* bytes = nullptr;
+    std::size_t size = 0;
+    if (ldns_pkt2wire(&bytes, packet_.get(), &size) != LDNS_STATUS_OK) return {};
+    std::string text(reinterpret_cast<const char*>(bytes), size);
+    std::free(bytes);
+    return text;
+  }
+
+  // Equal for equal records.
+  static std::string text_of(const ldns_rr& record) {
+    std::string text = std::to_string(ldns_rr_get_type(&record)) + " ";
+    const auto add = [&text](const ldns_rdf* data) {
+      text.append(reinterpret_cast<const char*>(ldns_rdf_data(data)), ldns_rdf_size(data));
+    };
+    add(ldns_rr_owner(&record));
+    for (std::size_t i = 0; i < ldns_rr_rd_count(&record); ++i) add(ldns_rr_rdf(&record, i));
+    return text;
+  }
+
+  DnsZone& zone_;
+  Packet packet_;
+  std::size_t size_max_;
+  std::size_t size_ = 0;  // of the packet with answers_
+  std::vector<WireRecord> answers_;
+  std::vector<WireRecord> additional_;
+  std::set<std::string> added_;
+};
+
+Result<void> DnsOptions::check() const {
+  const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
+  const std::vector<std::string> labels = labels_of(domain);
+  const bool good = !labels.empty() && std::ranges::all_of(labels, [](const std::string& label) {
+    return !label.empty() && label.size() <= kLabelMax && registry::dns_label(label) == label;
+  });
+  // 200 leaves room for the labels of a service and an instance.
+  if (!good || domain.size() > 200) {
+    return wrong("--domain must be a name such as example.internal, not \"" + domain + "\"");
+  }
+  if (udp_bytes_max < kUdpBytesMin || udp_bytes_max > kUdpBytesMax) {
+    return wrong("--max-udp-size must be from 512 to 65507, not " + std::to_string(udp_bytes_max));
+  }
+  return {};
+}
+
+DnsZone::DnsZone(DnsOptions options, std::uint64_t seed)
+    : options_(std::move(options)), domain_(labels_of(options_.domain)), random_(seed) {}
+
+void DnsZone::show(const std::shared_ptr<const DirectoryView>& view) {
+  if (view == view_) return;
+  static const DirectoryView::Services none;
+  const DirectoryView::Services& before = view_ ? view_->services() : none;
+  for (const auto& [name, service] : view->services()) {
+    if (before.contains(name)) continue;
+    const auto at =
+        services_.try_emplace(label_of(name), Service{{}, ServiceRecords(options_.zone)});
+    at.first->second.names.insert(name);
+  }
+  for (const auto& [name, service] : before) {
+    if (view->services().contains(name)) continue;
+    const auto at = services_.find(label_of(name));
+    at->second.names.erase(name);
+    if (at->second.names.empty()) services_.erase(at);
+  }
+  view_ = view;
+}
+
+const ServiceRecords* DnsZone::find(std::string_view label) {
+  const auto found = services_.find(label);
+  if (found == services_.end()) return nullptr;
+  // Services with one label must not get each other's requests.
+  auto& [names, records] = found->second;
+  records.show(view_->service(names.contains(found->first) ? found->first : *names.begin()));
+  return &records;
+}
+
+bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
+                          std::string_view client) {
+  if (relative.size() > 2) return false;
+  // Some resolvers ask for one label after another, and apply "no such name" to everything below.
+  // So _tcp exists, but has no records.
+  if (relative.size() == 1 && relative[0] == "_tcp") return true;
+  // The form of RFC 2782: "_web._tcp".
+  const bool underlined = relative.size() == 2 && relative[0].starts_with('_');
+  if (underlined && relative[1] != "_tcp") return false;
+  const std::string service = underlined ? relative[0].substr(1) : relative.back();
+  const ServiceRecords* const records = find(service);
+  if (records == nullptr) return false;
+  const auto take = [&](const Record& record) { return reply.add_answer(record, service); };
+  if (relative.size() == 1 || underlined) {
+    for (const Record::Type type : {Record::Type::a, Record::Type::aaaa, Record::Type::srv}) {
+      if (reply.asks_for(type) && !records->offer(type, client, take)) break;
+    }
+    return true;
+  }
+  const std::vector<Record> of_instance = records->of_instance(relative[0]);
+  for (const Record& record : of_instance) {
+    if (reply.asks_for(record.type) && !take(record)) break;
+  }
+  return !of_instance.empty();
+}
+
+std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_view client) {
+  if (query.size() < kHeaderBytes || (static_cast<unsigned char>(query[2]) & 0x80) != 0) return {};
+  ldns_pkt* parsed = nullptr;
+  if (ldns_wire2pkt(&parsed, reinterpret_cast<const std::uint8_t*>(query.data()), query.size()) !=
+          LDNS_STATUS_OK ||
+      parsed == nullptr) {
+    return format_error(query);
+  }
+  const Packet asked(parsed, ldns_pkt_free);
+  std::size_t size_max = kTcpBytesMax;
+  if (over_udp) {
+    size_max = static_cast<std::size_t>(std::clamp<std::int64_t>(
+        ldns_pkt_edns_udp_size(asked.get()), kUdpBytesMin, options_.udp_bytes_max));
+  }
+  Reply reply(*this, *asked, size_max);
+  const auto refuse = [&](ldns_pkt_rcode code) {
+    reply.refuse(code);
+    return reply.encode();
+  };
+  if (ldns_pkt_edns_version(asked.get()) != 0) {
+    reply.refuse_version();
+    return reply.encode();
+  }
+  if (ldns_pkt_get_opcode(asked.get()) != LDNS_PACKET_QUERY) return refuse(LDNS_RCODE_NOTIMPL);
+  if (ldns_rr_list_rr_count(ldns_pkt_question(asked.get())) != 1) {
+    return refuse(LDNS_RCODE_FORMERR);
+  }
+  const ldns_rr* question = ldns_rr_list_rr(ldns_pkt_question(asked.get()), 0);
+  const ldns_rdf& name = *ldns_rr_owner(question);
+  const ldns_rr_type type = ldns_rr_get_type(question);
+  std::vector<std::string> labels = labels_of(&name);
+  const bool ours = labels.size() >= domain_.size() &&
+                    std::equal(domain_.rbegin(), domain_.rend(), labels.rbegin());
+  if (!ours || ldns_rr_get_class(question) != LDNS_RR_CLASS_IN) return refuse(LDNS_RCODE_REFUSED);
+  labels.resize(labels.size() - domain_.size());
+  reply.speak_for_the_zone();
+  if (labels.empty()) {
+    const bool wanted = type == LDNS_RR_TYPE_SOA || type == LDNS_RR_TYPE_ANY;
+    reply.add_authority(wanted ? LDNS_SECTION_ANSWER : LDNS_SECTION_AUTHORITY);
+    return reply.encode();
+  }
+  if (!add_records(reply, labels, client)) reply.refuse(LDNS_RCODE_NXDOMAIN);
+  if (!reply.has_answers()) reply.add_authority(LDNS_SECTION_AUTHORITY);
+  return reply.encode();
+}
+
+}  // namespace conclave::dns
