@@ -30,7 +30,7 @@ std::string from_utf16(std::string_view bytes, bool is_big_endian) {
   return text;
 }
 
-std::string as_utf8(std::string_view bytes) {
+std::string decoded(std::string_view bytes) {
   if (bytes.size() < 2) return std::string(bytes);
   if (bytes.starts_with("\xfe\xff") || bytes[0] == '\0') return from_utf16(bytes, true);
   if (bytes.starts_with("\xff\xfe") || bytes[1] == '\0') return from_utf16(bytes, false);
@@ -41,7 +41,7 @@ std::string as_utf8(std::string_view bytes) {
 
 std::string saved_text(std::string_view bytes) {
   constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  const std::string utf8 = as_utf8(bytes);
+  const std::string utf8 = decoded(bytes);
   std::string text;
   text.reserve(utf8.size());
   for (std::size_t at = utf8.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0;
