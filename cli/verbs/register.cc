@@ -24,7 +24,7 @@ using namespace std::chrono_literals;
 // Limits for withdrawing the instance and then for revoking its lease. If the store does not answer
 // in time, the lease expires by itself.
 constexpr auto kWithdrawTimeout = 1s;
-constexpr auto kCloseTimeout = 400ms;
+constexpr auto kRegistryCloseTimeout = 400ms;
 
 // Unlike a command under a lock, a service keeps running while the store is unreachable.
 constexpr std::chrono::hours kNoDeadline(24 * 365 * 100);
@@ -211,7 +211,7 @@ int run_register(const Invocation& invocation) {
   if (!ttl) return fail(ttl.error());
   RegistryOptions options;
   options.session.ttl = *ttl;
-  options.session.close_timeout = kCloseTimeout;
+  options.session.close_timeout = kRegistryCloseTimeout;
   options.forms = {arguments.text("go-naming"), arguments.text("skydns")};
   if (const auto good = options.forms.check(); !good) {
     return fail(with_flag(good.error()));
