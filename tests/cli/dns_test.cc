@@ -75,7 +75,7 @@ TEST_F(DnsCommandTest, IdleConnectionsKeepNobodyOut) {
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  std::vector<cli::UniqueFd> idle;
+  std::vector<UniqueFd> idle;
   for (int i = 0; i < 500; ++i) {
     idle.emplace_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     ASSERT_EQ(::connect(idle.back().get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)),
