@@ -228,6 +228,8 @@ client::Caller::CallId Core::send(const ApiCall& call, Bearer& bearer, Answered 
 template <class ApiCall>
 void Core::pass_on(const ApiCall& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
+  // A probe makes several calls in turn, and its sender would not wait for them all.
+  if (asks_for_health && !has_store_) return done(Refusal::no_leader);
   const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
   const CallId id = keep(call.response, bearer, std::move(done));
   pending_.at(id).sent =

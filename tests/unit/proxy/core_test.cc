@@ -98,6 +98,17 @@ TEST_F(CoreTest, WithoutAStoreClientsHearSoon) {
   EXPECT_EQ(put.outcome->text(), "etcdserver: no leader") << "nothing was done";
 }
 
+TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
+  network_.disconnect("a:1");
+  network_.disconnect("b:1");
+  executor_.advance(6s);
+  Asked<api::RangeCall> probe;
+  probe.credentials.is_member = true;
+  submit(probe);
+  ASSERT_TRUE(probe.outcome && probe.outcome->is_refused());
+  EXPECT_EQ(probe.outcome->text(), "etcdserver: no leader");
+}
+
 TEST_F(CoreTest, ASlowWriteIsWaitedFor) {
   Asked<api::DefragmentCall> defragment;
   submit(defragment);
