@@ -131,8 +131,8 @@ Result<OpenedMember> Start::run() {
 // The file `member` and the log both have the identity.
 Result<void> Start::read_identity() {
   const Result<std::optional<std::string>> file = directory_.read_member();
-  if (!file) return file.error();
-  if (const std::optional<std::string>& bytes = *file) {
+  if (!file && file.error().code != Errc::corrupt) return file.error();
+  if (const std::optional<std::string> bytes = file ? *file : std::nullopt) {
     const Result<Identity> identity = decode_identity(*bytes, directory_.path() + "/member");
     if (!identity) return identity.error();
     written_ = member_.identity = *identity;
@@ -149,6 +149,9 @@ Result<void> Start::read_identity() {
     label_ = *label;
   }
   is_known_ = written_ || label_;
+  if (file) return {};
+  if (!is_known_) return file.error();
+  notify(options_, directory_.path() + "/member is damaged, and is made anew from the log");
   return {};
 }
 

@@ -1,6 +1,8 @@
 #include "conclave/server/node.h"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -60,6 +62,25 @@ Result<ClusterDescription> ask_patiently(const NodeOptions& options,
   }
 }
 
+// A start tidies the directory before it opens store and log. That would take a snapshot away from
+// a running member that is receiving it.
+Result<void> check_not_in_use(const DataDirectory& directory) {
+  for (const std::string& part : {directory.store(), directory.log()}) {
+    const auto lock = wal::PosixDisk().lock_directory(part);
+    if (!lock && lock.error().code == Errc::unavailable) return lock.error();
+  }
+  return {};
+}
+
+// A restore makes the log in the data directory, and so does a first start without the flag.
+void note_unused_wal_dir(const NodeOptions& options, const DataDirectory& directory) {
+  std::error_code error;
+  if (options.wal_dir.empty() || std::filesystem::is_symlink(directory.log(), error)) return;
+  if (!options.notice) return;
+  options.notice("--wal-dir is not used, since the log is in " + directory.log() +
+                 " already: stop the member, move that folder, and leave a link in its place");
+}
+
 transport::Options link_options(const NodeOptions& options, const Identity& identity) {
   constexpr std::uint64_t kOverheadBytes = 4 << 20;
   transport::Options result;
@@ -77,10 +98,12 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
   DataDirectory directory(options.data_dir);
   if (Result<void> made = directory.make(); !made) return made.error();
+  if (Result<void> unused = check_not_in_use(directory); !unused) return unused.error();
   Random random(options.seed != 0 ? options.seed : drawn_from_system());
   const auto ask = [&](const auto& urls) { return ask_patiently(options, urls); };
   Result<OpenedMember> found = open_member(options, directory, ask, random);
   if (!found) return found.error();
+  note_unused_wal_dir(options, directory);
   const Identity identity = found->identity;
   const bool has_others = found->replica->state().membership().all().size() != 1;
   const bool listens =

@@ -108,6 +108,13 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
   return summary;
 }
 
+// Leaves out `lost+found`, which the root of a new file system has.
+std::vector<fs::path> entries_of(const std::string& directory, std::error_code& error) {
+  std::vector<fs::path> entries(fs::directory_iterator(directory, error), {});
+  std::erase_if(entries, [](const fs::path& entry) { return entry.filename() == "lost+found"; });
+  return entries;
+}
+
 // Keeps the directory itself if it existed before: it may be a link or a mount point.
 void remove_what_was_made(const std::string& directory, bool was_there) {
   std::error_code error;
@@ -115,8 +122,7 @@ void remove_what_was_made(const std::string& directory, bool was_there) {
     fs::remove_all(directory, error);
     return;
   }
-  const std::vector<fs::path> entries(fs::directory_iterator(directory, error), {});
-  for (const fs::path& entry : entries) fs::remove_all(entry, error);
+  for (const fs::path& entry : entries_of(directory, error)) fs::remove_all(entry, error);
 }
 
 }  // namespace
@@ -134,7 +140,7 @@ Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOpti
   std::error_code error;
   const bool was_there = fs::exists(options.data_dir, error);
   if (Result<void> made = directory.make(); !made) return made.error();
-  if (!fs::is_empty(options.data_dir, error)) {
+  if (!entries_of(options.data_dir, error).empty() || error) {
     return Error{Errc::refused,
                  options.data_dir + " is not empty; choose a directory that does not exist"};
   }

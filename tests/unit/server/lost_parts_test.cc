@@ -133,6 +133,7 @@ class LostPartsTest : public testing::Test {
     return options;
   }
   fs::path at(const std::string& part) const { return work_.path() / "data" / part; }
+  static fs::path snapshot_file() { return root_->path() / "snapshot"; }
   static ClusterDescription cluster_of(const std::string& state) {
     const Result<OpenedMember> member = opened(states_.at(state).options);
     return {member->identity.cluster_id, final_state(*member).membership()};
@@ -219,7 +220,7 @@ class LostPartsTest : public testing::Test {
 
     const Result<OpenedMember> source = opened(states_.at("alone").options);
     replica::SnapshotWriter writer(source->replica->state().snapshot_state(1), source->store);
-    const fs::path file = root_->path() / "snapshot";
+    const fs::path file = snapshot_file();
     std::ofstream out(file, std::ios::binary);
     for (auto piece = writer.next(); piece && *piece; piece = writer.next())
       out << piece->value_or("");
@@ -389,6 +390,61 @@ TEST_F(LostPartsTest, ARestoreThatWasCutShortIsRefused) {
     ASSERT_FALSE(member) << part;
     EXPECT_THAT(member.error().message, HasSubstr("restore again"));
   }
+}
+
+TEST_F(LostPartsTest, ARestoreTakesANewFileSystemForEmpty) {
+  NodeOptions options;
+  options.data_dir = work_.path() / "data";
+  fs::create_directories(at("lost+found"));
+  EXPECT_FALSE(restore_snapshot(work_.path() / "no snapshot", options));
+  EXPECT_EQ(files_in(options.data_dir), std::set{at("lost+found")});
+  EXPECT_TRUE(restore_snapshot(snapshot_file(), options));
+  EXPECT_FALSE(restore_snapshot(snapshot_file(), options)) << "now it is not empty";
+  EXPECT_TRUE(opened(options));
+}
+
+TEST_F(LostPartsTest, ALogThatIsNotInItsWalDirIsReported) {
+  NodeOptions options = copy_of("alone");
+  options.listen_peer_urls.clear();
+  options.wal_dir = work_.path() / "wal";
+  std::string said;
+  options.notice = [&said](const std::string& text) { said += text; };
+  started(options);
+  EXPECT_THAT(std::exchange(said, ""), HasSubstr("--wal-dir is not used"));
+  fs::rename(at("log"), options.wal_dir);
+  fs::create_directory_symlink(options.wal_dir, at("log"));
+  started(options);
+  EXPECT_THAT(said, testing::Not(HasSubstr("--wal-dir")));
+}
+
+TEST_F(LostPartsTest, ADamagedIdentityIsTakenFromTheLog) {
+  const NodeOptions options = copy_of("founder");
+  const DataDirectory directory(options.data_dir);
+  const std::optional<std::string> identity = *directory.read_member();
+  for (const std::uintmax_t size : {0U, 10U}) {
+    fs::resize_file(at("member"), size);
+    ASSERT_TRUE(opened(options));
+    EXPECT_EQ(*directory.read_member(), identity);
+  }
+  fs::resize_file(at("member"), 0);
+  fs::remove_all(at("log"));
+  const Result<OpenedMember> member = opened(options);
+  ASSERT_FALSE(member);
+  EXPECT_THAT(member.error().message, HasSubstr("member is damaged"));
+}
+
+TEST_F(LostPartsTest, ASecondStartTakesNothingFromARunningMember) {
+  const NodeOptions options = copy_of("founder");
+  const DataDirectory directory(options.data_dir);
+  const Result<OpenedMember> running = opened(options);
+  ASSERT_TRUE(running);
+  fs::create_directory(directory.incoming());
+  ASSERT_TRUE(directory.mark_alone());
+  const std::set<fs::path> before = files_in(options.data_dir);
+  const auto second = Node::start(options, [](const Error&) {});
+  ASSERT_FALSE(second);
+  EXPECT_THAT(second.error().message, HasSubstr("in use by another process"));
+  EXPECT_EQ(files_in(options.data_dir), before);
 }
 
 TEST_F(LostPartsTest, ARepairGoesOnWithoutItsMark) {
