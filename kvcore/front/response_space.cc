@@ -22,8 +22,11 @@ void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
         is_packed_ || (bytes >= kPackedBytesMin && response_.ByteSizeLong() >= kPackedBytesMin);
     if (is_packed_) pack_ranges(response_);
   }
+  // After its first part, the response of a write may have to queue behind others of its client.
+  // If it overdrew the account meanwhile, they would wait for it, and it for them.
+  const bool may_queue = !is_complete && charge_.bytes() == 0;
   charge_.set(bytes + object_bytes());
-  if (bytes >= kShortBytes) share_.note_growth(this, charge_.bytes());
+  if (bytes >= kShortBytes && !may_queue) share_.note_growth(this, charge_.bytes());
 }
 
 void ResponseSpace::start_over() {

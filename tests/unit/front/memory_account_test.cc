@@ -83,6 +83,19 @@ TEST_F(MemoryAccountTest, AClientThatDoesNotReadWaitsAlone) {
   EXPECT_EQ(Lister(account_).grow(500 * kMiB), 500 * kMiB);
 }
 
+// The node works on the first few responses of a client. One behind them must not hold them up.
+TEST_F(MemoryAccountTest, TheFirstPartOfAResponseDoesNotOverdraw) {
+  Lister first(account_);
+  first.grow(kMiB);
+  std::deque<etcdserverpb::TxnResponse> responses;
+  std::deque<ResponseSpace> queued;
+  for (int i = 0; i < 60; ++i) {
+    queued.emplace_back(first.share, responses.emplace_back()).grew(kMiB, false);
+  }
+  EXPECT_EQ(account_->held().output(), 61 * kMiB);
+  EXPECT_EQ(first.grow(5 * kMiB), 5 * kMiB);
+}
+
 TEST_F(MemoryAccountTest, ResponsesWithSeveralRangesOrWithoutAClientAreRefused) {
   Lister repeating(account_);
   repeating.space.limit_size();
