@@ -29,7 +29,7 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
                                                                     mvcc::WalkBudget& budget) {
   was_asked_ = true;
   if (fetched_.revision == wanted.revision && gets_the_same(fetched_.spec, wanted.spec)) {
-    if (auto shared = fetched_.responses.lock()) return shared;
+    if (auto shared = share_fetched()) return shared;
   }
   if (making_ && making_->walk.revision() < store_.compact_revision()) making_.reset();
   bool is_own = making_ && making_->walk.revision() == wanted.revision &&
@@ -48,7 +48,22 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
   if (!is_own || !making_->is_done) return nullptr;
   std::shared_ptr<const Responses> responses = std::move(making_->responses);
   making_.reset();
-  fetched_ = {wanted.revision, wanted.spec, responses};
+  const Bodies& bodies = responses->bodies;
+  fetched_ = {wanted.revision,
+              wanted.spec,
+              {bodies.begin(), bodies.end()},
+              bodies.size() > 1 ? bodies : Bodies()};
+  return responses;
+}
+
+// Null if a part of the responses is freed.
+std::shared_ptr<const LongRevisions::Responses> LongRevisions::share_fetched() {
+  if (fetched_.bodies.empty()) return nullptr;
+  auto responses = std::make_shared<Responses>();
+  for (const auto& body : fetched_.bodies) {
+    if (responses->bodies.emplace_back(body.lock()) == nullptr) return nullptr;
+  }
+  fetched_.was_taken = true;
   return responses;
 }
 
@@ -71,7 +86,7 @@ void LongRevisions::advance(Making& making, mvcc::WalkBudget& budget) const {
   }
   if (!making.is_done || bytes.empty()) return;
   bytes += making.header;  // the fields of a message may come in any order
-  making.responses->bodies.push_back(std::move(bytes));
+  making.responses->bodies.push_back(std::make_shared<const std::string>(std::move(bytes)));
 }
 
 // Makes bodies of the fragments that are full. The last event always stays, since only the end of
@@ -83,9 +98,10 @@ void LongRevisions::cut_fragments(Making& making) const {
   std::size_t begin = 0;
   for (std::size_t i = 0; i + 1 < events.ends.size(); ++i) {
     if (events.ends[i + 1] - begin <= fragment_bytes_) continue;
-    std::string& body = making.responses->bodies.emplace_back(making.header);
+    std::string body = making.header;
     mark.AppendToString(&body);
     body.append(events.bytes, begin, events.ends[i] - begin);
+    making.responses->bodies.push_back(std::make_shared<const std::string>(std::move(body)));
     begin = events.ends[i];
   }
   making.body_bytes += begin;
@@ -98,6 +114,7 @@ void LongRevisions::tick(Instant now) {
   constexpr Duration kKept = std::chrono::seconds(30);
   if (std::exchange(was_asked_, false)) last_asked_ = now;
   if (now - last_asked_ > kKept) making_.reset();
+  if (!std::exchange(fetched_.was_taken, false)) fetched_.fragments.clear();
 }
 
 // Makes one step for a watcher whose next revision is long, and sends it if it is complete. Returns
@@ -121,13 +138,13 @@ std::uint64_t Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t 
     send(round, encode(watch_id, response, revision));
     remove(round.stream, watch_id);
   } else if (responses && !store_.failure()) {
-    for (const std::string& bytes : responses->bodies) {
-      std::shared_ptr<const std::string> body(responses, &bytes);
+    // The fragments are in memory anyway. In the round, the front counts them as unread bytes.
+    for (const std::shared_ptr<const std::string>& body : responses->bodies) {
       watcher.last_sent = now_;
-      if (is_full(round)) {
-        round.stream.answers.push_back({watch_id, {}, std::move(body)});
+      if (round.delivery.batch.messages.size() >= limits_.round_responses) {
+        round.stream.answers.push_back({watch_id, {}, body});
       } else {
-        send(round, {watch_id, std::move(body)});
+        send(round, {watch_id, body});
       }
     }
     hub_.pass(id);

@@ -19,8 +19,10 @@ namespace conclave::watch {
 // one, and watchers that want the same events share it.
 class LongRevisions {
  public:
+  // Each body has an owner of its own, since its memory is divided among those who hold it.
+  using Bodies = std::vector<std::shared_ptr<const std::string>>;
   struct Responses {
-    std::vector<std::string> bodies;  // one, or its fragments; none if no event is wanted
+    Bodies bodies;  // one, or its fragments; none if no event is wanted
     bool is_too_large = false;
   };
   struct Wanted {
@@ -57,9 +59,13 @@ class LongRevisions {
   struct Fetched {
     std::int64_t revision = 0;
     mvcc::WatchSpec spec;
-    std::weak_ptr<const Responses> responses;
+    std::vector<std::weak_ptr<const std::string>> bodies;
+    // The first fragment is soon sent. So all are kept until a tick passes without a taker.
+    Bodies fragments;
+    bool was_taken = true;  // since the last tick
   };
 
+  std::shared_ptr<const Responses> share_fetched();
   void advance(Making& making, mvcc::WalkBudget& budget) const;
   void cut_fragments(Making& making) const;
 

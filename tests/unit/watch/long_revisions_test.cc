@@ -94,6 +94,37 @@ TEST_F(LongRevisionsTest, AStreamThatStopsReadingHoldsUpNoOther) {
   EXPECT_EQ(read_all().back()->events_size(), kKeys);
 }
 
+// The front divides the bytes of each body by the number of its owners.
+TEST_F(LongRevisionsTest, FragmentsAreSharedAndCountInFull) {
+  Limits wide = limits();
+  wide.round_responses = 1000;
+  wide.round_bytes = wide.round_bytes_min = 2000;
+  erase("k", "l");
+  Streams streams(store_, wide);
+  WatchCreateRequest request = all_keys(1);
+  request.set_fragment(true);
+  request.set_start_revision(store_.current_revision());
+  std::vector<std::vector<api::WatchMessage>> unread;
+  for (const StreamId stream : {1, 2}) {
+    streams.open(stream);
+    streams.create(stream, request);
+    std::vector<Delivery> out;
+    for (int i = 0; i < 100 && (out.empty() || out.back().batch.messages.size() < 10); ++i) {
+      streams.acknowledge(stream);
+      streams.collect({11, 7, 3}, later(), out);
+    }
+    ASSERT_FALSE(out.empty());
+    unread.push_back(std::move(out.back().batch.messages));
+    ASSERT_GT(unread.back().size(), 100U);
+    EXPECT_FALSE(unread.back().back().decode().fragment());
+    if (stream == 1) unread[0].erase(unread[0].begin(), unread[0].end() - 1);  // the rest is sent
+  }
+  for (int i = 0; i < 2; ++i) streams.tick(later());
+  EXPECT_EQ(unread[1].back().body, unread[0].back().body);
+  EXPECT_EQ(unread[1].back().body.use_count(), 2);
+  EXPECT_EQ(unread[1][5].body.use_count(), 1);
+}
+
 TEST_F(LongRevisionsTest, ACompactionMeanwhileCancelsTheWatcher) {
   streams_.create(kStream, all_keys(1));
   read_all();
