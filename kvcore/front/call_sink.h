@@ -24,8 +24,8 @@ class CallSink final : public WatchSink, public std::enable_shared_from_this<Cal
       : mailbox_(std::move(mailbox)), credentials_(std::move(credentials)), call_(&call) {}
 
   void deliver(api::WatchBatch batch) override {
-    hand_on([self = this->shared_from_this(), batch = std::move(batch)] {
-      if (self->call_ != nullptr) self->call_->take(batch);
+    hand_on([self = this->shared_from_this(), batch = std::move(batch)]() mutable {
+      if (self->call_ != nullptr) self->call_->take(std::move(batch));
     });
   }
   void close(api::Refusal reason) override {

@@ -83,6 +83,11 @@ void Connection::evict() {
   cut(Cut::memory);
 }
 
+void Connection::recount() {
+  if (session_ != nullptr) session_->recount();
+  count_holdings();
+}
+
 void Connection::count_holdings() {
   const Session::Holdings holdings =
       session_ != nullptr ? session_->holdings() : Session::Holdings();
@@ -110,8 +115,7 @@ void Connection::look_after() {
   if (input_ended_at_ < now - kAnswerPatience) return end();
   if (is_head_overdue()) return cut(Cut::slow_head);
   rest_if_idle();
-  if (session_ != nullptr) session_->recount();
-  count_holdings();
+  recount();
   pace_.look(client_->share.held(), bytes_);
   switch (liveness_.judge(now)) {
     case Liveness::Verdict::fine:

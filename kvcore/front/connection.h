@@ -64,6 +64,8 @@ class Connection final : public Pollable,
   Holder holder() const { return {&client_->share.held(), pace_.is_slow()}; }
   // Ends the connection because of the memory that it holds.
   void evict();
+  // Counts its memory anew: the number of those who share a response with it may have changed.
+  void recount();
 
  private:
   std::shared_ptr<Exchange> open(const Fields& head) override {

@@ -39,6 +39,10 @@ void Connections::look_after() {
 }
 
 Time Connections::after_turn() {
+  // The first of many watchers that share a response was charged before the others had it.
+  if (calls_->account->is_exceeded()) {
+    for (Connection& connection : open_) connection.recount();
+  }
   const bool has_evicted = calls_->account->is_exceeded() && evict(beyond_the_account);
   if (calls_->admission.begin_turn() || has_evicted) return {};
   return calls_->admission.has_waiters() ? loop_.timers().now() + kAdmissionPause : Time::max();

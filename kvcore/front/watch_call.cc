@@ -35,10 +35,12 @@ void WatchCall::on_message(std::string_view message) {
   }
 }
 
-void WatchCall::take(const api::WatchBatch& batch) {
-  for (const api::WatchMessage& message : batch.messages) {
+void WatchCall::take(api::WatchBatch batch) {
+  for (api::WatchMessage& message : batch.messages) {
     const std::string id = message.encoded_id();
-    reply(frame_head(id.size() + message.body->size()) + id, message.body);
+    std::string head = frame_head(id.size() + message.body->size()) + id;
+    // A body is charged in equal parts to all who hold it, so the batch must not stay one of them.
+    reply(std::move(head), std::move(message.body));
     ++unacknowledged_;
   }
   if (unacknowledged_ > kUnacknowledgedMax) {

@@ -39,7 +39,7 @@ class WatchCall final : public GrpcCall {
   void on_drained() override;
   void on_over() override;
 
-  void take(const api::WatchBatch& batch);
+  void take(api::WatchBatch batch);
 
   std::unique_ptr<const api::Credentials> credentials_;  // until sink_ takes them
   std::shared_ptr<CallSink<WatchCall>> sink_;

@@ -133,6 +133,27 @@ TEST_F(ClientMemoryTest, ASenderThatStallsIsEndedWhenOthersNeedItsMemory) {
   EXPECT_NE(stalled.front().read_to_the_end().find("--max-client-memory"), std::string::npos);
 }
 
+TEST_F(ClientMemoryTest, AResponseThatWatchersShareCountsOnce) {
+  auto first = std::make_shared<const std::string>(20 << 20, 'v');
+  const std::weak_ptr<const std::string> body = first;
+  std::deque<RawClient> watchers;
+  for (std::size_t i = 0; i < 8; ++i) {
+    const RawClient& watcher = watchers.emplace_back(front_->urls().front());
+    send_and_ping(watcher, deaf_hello() + head_of(1, "/etcdserverpb.Watch/Watch").encoded());
+    const auto opened = lavish_.wait_for_watch(i);
+    ASSERT_TRUE(opened);
+    api::WatchBatch batch;
+    batch.messages.push_back({1, body.lock()});
+    ASSERT_NE(batch.messages[0].body, nullptr);
+    first.reset();
+    opened->sink->deliver(std::move(batch));
+    ASSERT_TRUE(put().ok());
+  }
+  for (const RawClient& watcher : watchers) {
+    EXPECT_NE(send_and_ping(watcher, "").find("the ping"), std::string::npos);
+  }
+}
+
 TEST_F(ClientMemoryTest, AConnectionCannotOpenStreamsWithoutEnd) {
   const RawClient greedy = client();
   send_and_ping(greedy, deaf_hello());
