@@ -56,6 +56,7 @@ Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origi
   if (!got) return got.error();
   if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
   MirrorState state = state_;
+  state.listed_at = 0;  // a target that has lost the state may use its revisions again
   stored_.reset();
   found_at_ = got->kvs.empty() ? got->revision : got->kvs.front().mod_revision;
   if (!got->kvs.empty()) {
@@ -174,6 +175,7 @@ Held ClusterTarget::held_of(const KeyValue& kv, Author author) const {
 }
 
 Result<Holdings> ClusterTarget::list(const Progress& progress) {
+  listed_at_ = stored_at_;
   Holdings copy;
   Get range = range_of(options_.prefix);
   const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {

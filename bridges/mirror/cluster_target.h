@@ -33,6 +33,7 @@ class ClusterTarget final : public MirrorTarget {
 
   Result<MirrorState> open(const MirrorOrigin& origin) override;
   Result<Holdings> list(const Progress& progress) override;
+  std::int64_t listed_at() const override { return listed_at_; }
   Result<Written> write(std::span<const Change> changes, const MirrorState& state) override;
   Result<void> check(bool counts) override;
 
@@ -71,6 +72,7 @@ class ClusterTarget final : public MirrorTarget {
   std::optional<std::string> stored_{};  // the value of the state key
   std::int64_t stored_at_ = 0;           // its revision
   std::int64_t found_at_ = 0;  // its revision before open(); later writes are those of others
+  std::int64_t listed_at_ = 0;
   MirrorState state_{};
   bool was_open_ = false;
   bool is_first_mirror_ = false;  // there was no state before this one

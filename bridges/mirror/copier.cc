@@ -18,6 +18,8 @@ constexpr std::size_t kRequestBytes = 1'500'000;
 // When so much waits in memory, the watch pauses until it is copied.
 constexpr std::size_t kBacklogBytes = 32'000'000;
 constexpr std::size_t kBytesBesides = 100;  // of a change or an event, besides key and value
+// Of MirrorState::behind: twice the puts that one revision of an etcd usually can have.
+constexpr std::size_t kBehindMax = 256;
 constexpr std::size_t kNamesTold = 5;
 
 Error doubt(const std::string& why) {
@@ -138,7 +140,7 @@ Result<History> Copier::take_stock(const Snapshot& now, const Snapshot* past) {
   attribute(copy, state_, now, past, ledger_.keys());
   Result<History> history = judge_history(state_, now, past, copy);
   if (!history && !options_.replaces) return history;
-  ledger_ = {};
+  ledger_ = Ledger(target_.listed_at());
   for (const auto& [name, held] : copy) {
     ledger_.set(name, held);
     if (listed->at(name).author != held.author) target_.settle(name, held);
@@ -356,6 +358,7 @@ Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
   if (has_deleted) state.point = known_.point();
   state.has_kept = !kept_.names.empty() || (state.has_kept && !has_deleted);
   state.is_complete = count == wishes.size() && too_large_.names.empty();
+  record_behind(wishes.subspan(count), state);
   const Result<Written> written = write(changes, state);
   if (!written) return written.error();
   if (written->outcome == Written::Outcome::done) return count;
@@ -369,8 +372,21 @@ Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
   too_large_.names.insert(name);
   if (too_large_.told.insert(name).second) too_large_.news.push_back(name);
   state.is_complete = false;
+  ledger_.record_as_behind(name, state);
   const Result<Written> without = write({}, state);
   return without ? Result<std::size_t>(count) : without.error();
+}
+
+// The state names a revision at which the source no longer has the copy's values of these keys.
+void Copier::record_behind(std::span<const Wish> rest, MirrorState& state) const {
+  state.behind.clear();
+  for (const Wish& wish : rest.first(std::min(rest.size(), kBehindMax))) {
+    if (wish.wanted) ledger_.record_as_behind(wish.name, state);
+  }
+  for (const std::string& name : too_large_.names) {
+    if (state.behind.size() >= kBehindMax) break;
+    ledger_.record_as_behind(name, state);
+  }
 }
 
 void Copier::note(const Wish& wish, Action action) {

@@ -63,6 +63,7 @@ class Copier {
   Result<void> carry_out(std::vector<Wish> wishes);
   // Returns how many of the wishes are settled.
   Result<std::size_t> write_some(std::span<const Wish> wishes);
+  void record_behind(std::span<const Wish> rest, MirrorState& state) const;
   void note(const Wish& wish, Action action);
   Result<Change> change_of(const Wish& wish);
   Result<Written> write(std::span<const Change> changes, const MirrorState& state);

@@ -116,7 +116,15 @@ void Ledger::set(const std::string& name, const std::optional<Held>& held) {
 
 void Ledger::record_in(MirrorState& state) const {
   state.own_sum = own_sum_;
-  state.others = others_.size() <= kOthersMax ? others_ : std::set<Digest>();
+  const bool names_others = others_.size() <= kOthersMax;
+  state.others = names_others ? others_ : std::set<Digest>();
+  state.listed_at = names_others ? listed_at_ : 0;
+}
+
+void Ledger::record_as_behind(const std::string& name, MirrorState& state) const {
+  const std::optional<Held> held = find(name);
+  if (!held || held->author != Author::mirror || held->is_leased) return;
+  if (held->stamp > listed_at_) state.behind.insert(share_of(name, *held));
 }
 
 }  // namespace conclave::mirror

@@ -78,13 +78,20 @@ using Holdings = std::map<std::string, Held>;
 // The keys of the copy, with what MirrorState records of them.
 class Ledger {
  public:
+  Ledger() = default;
+  // It is to get all keys that the target had at this stamp.
+  explicit Ledger(std::int64_t listed_at) : listed_at_(listed_at) {}
+
   const Holdings& keys() const { return keys_; }
   std::optional<Held> find(const std::string& name) const;
   // nullopt: the key is gone.
   void set(const std::string& name, const std::optional<Held>& held);
   void record_in(MirrorState& state) const;
+  // Adds a key whose change is still to come to MirrorState::behind, if it needs that.
+  void record_as_behind(const std::string& name, MirrorState& state) const;
 
  private:
+  std::int64_t listed_at_ = 0;
   Holdings keys_{};
   Digest own_sum_ = 0;
   std::set<Digest> others_{};

@@ -77,6 +77,8 @@ void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, co
     }
     if (state.others.contains(digest_of(name))) return false;
     if (held.author == Author::unknown && is_untouched) return true;
+    if (held.stamp != 0 && held.stamp <= state.listed_at) return true;
+    if (state.behind.contains(share_of(name, held))) return true;
     if (past != nullptr) {
       const Original* const then = past->find(name);
       return then != nullptr && then->digest == held.digest;

@@ -41,6 +41,7 @@ Result<History> judge_history(const MirrorState& state, const Snapshot& now, con
 //   is as this process has left it (`remembered`)                  as remembered
 //   is among the state's others                                    other
 //   adds up to the state's sum, together with the rest             mirror
+//   is unchanged since a mirror has listed it, or is `behind`      mirror
 //   has the value that the source had at the copy's revision       mirror
 //   is probably a mirror's, and the source cannot tell             mirror, unless the source has
 //                                                                  not changed it and it differs

@@ -51,6 +51,8 @@ std::string MirrorState::encode() const {
   set_unless_0("has_kept", has_kept ? 1 : 0);
   if (own_sum) fields.set("own_sum", hex(*own_sum));
   set_digests(fields, "others", others);
+  set_unless_0("listed_at", listed_at);
+  set_digests(fields, "behind", behind);
   set_unless_0("written_at", written_at);
   if (!writer.empty()) fields.set("writer", writer);
   set_unless_0("follows", follows ? 1 : 0);
@@ -74,6 +76,8 @@ MirrorState MirrorState::decode(std::string_view text) {
   state.has_kept = number("has_kept") != 0;
   if (fields.has("own_sum")) state.own_sum = from_hex(fields.text("own_sum"));
   state.others = digests_in(fields.text("others"));
+  state.listed_at = number("listed_at");
+  state.behind = digests_in(fields.text("behind"));
   state.written_at = number("written_at");
   state.writer = fields.text("writer");
   state.follows = number("follows") != 0;

@@ -40,6 +40,10 @@ struct MirrorState {
   // The sum over the names and values that mirrors have written, and the names of the other keys.
   std::optional<Digest> own_sum{};
   std::set<Digest> others{};
+  // If the sum does not add up, these tell own keys whose values are older than `point`: a key that
+  // is unchanged since this revision of the target, and not among `others`, is a mirror's;
+  std::int64_t listed_at = 0;
+  std::set<Digest> behind{};  // and so is a younger one whose share of the sum is here
   // Without own_sum: the target's revision at which the last mirror has written.
   std::int64_t written_at = 0;
 

@@ -48,6 +48,8 @@ class MirrorTarget {
   // has keys or files that are no copy of the same origin; it is left unchanged.
   virtual Result<MirrorState> open(const MirrorOrigin& origin) = 0;
   virtual Result<Holdings> list(const Progress& progress) = 0;
+  // list() has seen every write up to this Held::stamp; 0: the target has no stamps.
+  virtual std::int64_t listed_at() const { return 0; }
   // Makes the changes, if all keys are as expected, and stores the state.
   virtual Result<Written> write(std::span<const Change> changes, const MirrorState& state) = 0;
   // Looks whether the state is still there and, if `counts`, as many keys as there should be.

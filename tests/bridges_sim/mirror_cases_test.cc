@@ -185,6 +185,78 @@ TEST_F(MirrorCase, WhatOthersDidBetweenTwoRunsHoldsUpNoOtherKey) {
   EXPECT_EQ(rig_.copy(), (Texts{{"a", "mine"}, {"b", "1"}, {"c", "2"}, {"note", "mine"}}));
 }
 
+// The copy then has own values that the source does not have at the state's revision, and an edit
+// in one of those keys spoils the sum.
+class MirrorCaseOfHalfAWrite : public MirrorCase {
+ protected:
+  void put_all(const std::string& value) {
+    Txn txn;
+    for (const char* name : {"a", "b", "c", "d"}) {
+      txn.success.emplace_back(Put{.key = std::string("p/") + name, .value = value});
+    }
+    ASSERT_TRUE(source_.store.txn(txn));
+  }
+  // Of the next change, the target takes one key before it is away.
+  void cut_off_after(const std::string& value) {
+    target_.operations_max = 2;
+    rig_.on_write = [this, value](const Texts& before, const Texts& after) {
+      if (before != after && after.at("a") == value) target_.away_until = rig_.now() + 20s;
+    };
+  }
+  void expect_only_the_edit_to_stay() {
+    rig_.on_write = {};
+    rig_.pass(30s);
+    ASSERT_EQ(rig_.copy(), (Texts{{"a", "2"}, {"b", "1"}, {"c", "1"}, {"d", "1"}}));
+    target_.put("b", "mine");
+    EXPECT_TRUE(rig_.run(5s));
+    EXPECT_EQ(rig_.copy(), (Texts{{"a", "2"}, {"b", "mine"}, {"c", "2"}, {"d", "2"}}));
+  }
+};
+
+TEST_F(MirrorCaseOfHalfAWrite, AfterAStartLeavesTheRestToTheMirror) {
+  put_all("1");
+  ASSERT_TRUE(rig_.run_once());
+  put_all("2");
+  cut_off_after("2");
+  static_cast<void>(rig_.run(5s, true));
+  compact();
+  expect_only_the_edit_to_stay();
+}
+
+TEST_F(MirrorCaseOfHalfAWrite, OfARunningMirrorLeavesTheRestToIt) {
+  put_all("1");
+  rig_.world.after(3s, [this] {
+    cut_off_after("2");
+    put_all("2");
+  });
+  static_cast<void>(rig_.run(6s));
+  expect_only_the_edit_to_stay();
+}
+
+TEST_F(MirrorCase, AKeyStaysTheMirrorsWhileItsNewValueIsTooLarge) {
+  target_.request_bytes_max = 10'000;
+  put_abc();
+  rig_.world.after(3s, [this] {
+    for (const char* name : {"a", "b"}) source_.put(name, std::string(20'000, 'x'));
+  });
+  ASSERT_TRUE(rig_.run(6s));
+  target_.put("b", "mine");
+  source_.put("a", "2");
+  EXPECT_TRUE(rig_.run(5s));
+  EXPECT_EQ(rig_.copy(), (Texts{{"a", "2"}, {"b", "mine"}, {"c", "1"}}));
+}
+
+TEST_F(MirrorCase, KeysOfOthersInAWipedTargetAreNotTakenForOldOnes) {
+  put_abc();
+  target_.advance(20);
+  rig_.world.after(3s, [this] {
+    target_.store = {};
+    target_.put("a", "mine");
+  });
+  EXPECT_TRUE(rig_.run(10s));
+  EXPECT_EQ(rig_.copy(), (Texts{{"a", "mine"}, {"b", "1"}, {"c", "1"}}));
+}
+
 TEST_F(MirrorCase, DeletedKeysOfTheCopyComeBack) {
   put_abc();
   rig_.world.after(2s, [this] { target_.erase("b"); });
