@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -81,19 +82,23 @@ int watch_semaphore(const Arguments& arguments, const std::string& name) {
   if (!client) return fail(client.error());
   Display display(name, arguments.text("write-out") == "json");
   bool seen = false;
-  for (bool away = false;;) {
+  for (std::string told;;) {
     const auto state = Semaphore::status(*client, name);
     if (state) {
       if (const int status = display.show(*state); status != 0) return status;
       seen = true;
-      away = false;
+      told.clear();
     } else {
-      // Once the store has answered, waits for it if it becomes unreachable.
+      // Once the store has answered, waits for it if it becomes unreachable. If it was wiped or
+      // restored, pinned holders and waiters bring the semaphore back.
       const Errc code = state.error().code;
-      const bool passes = code == Errc::unavailable || code == Errc::timed_out;
+      const bool is_gone = code == Errc::not_found;
+      const bool passes = is_gone || code == Errc::unavailable || code == Errc::timed_out;
       if (!seen || !passes) return fail(of_store(state.error()));
-      if (!away) std::fprintf(stderr, "waiting for the store: %s\n", state.error().message.c_str());
-      away = true;
+      const char* const awaited = is_gone ? "the semaphore" : "the store";
+      if (std::exchange(told, awaited) != awaited) {
+        std::fprintf(stderr, "waiting for %s: %s\n", awaited, state.error().message.c_str());
+      }
     }
     std::this_thread::sleep_for(kPauseBetweenLooks);
   }

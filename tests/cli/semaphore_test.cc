@@ -258,6 +258,19 @@ TEST_F(SemaphoreTest, AWatchShowsEachChange) {
       << watch.output();
 }
 
+TEST_F(SemaphoreTest, AWatchOutlastsAStoreThatHasLostTheSemaphore) {
+  ASSERT_EQ(run_semaphore({"--limit", "2"}, {"true"}).status, 0);
+  Process& watch = semaphore({"--status", "--watch"}, {});
+  const auto shows = [&](const std::string& text) {
+    return wait_until([&] { return watch.output().find(text) != std::string::npos; });
+  };
+  ASSERT_TRUE(shows("0 of 2 held")) << watch.output();
+  ASSERT_EQ(run({"del", "--prefix", "+sem/" + name_ + "/"}).status, 0);
+  ASSERT_TRUE(shows("waiting for the semaphore")) << watch.output();
+  ASSERT_EQ(run_semaphore({"--limit", "3"}, {"true"}).status, 0);
+  EXPECT_TRUE(shows("0 of 3 held")) << watch.output();
+}
+
 TEST_F(SemaphoreTest, BadInputIsRefusedAndChangesNothing) {
   ASSERT_EQ(run_semaphore({"--limit", "2"}, {"true"}).status, 0);
   const json before = state();
