@@ -43,7 +43,9 @@ TEST(MirrorRules, TellsTheCopiedHistoryFromOthers) {
   const KeyValue a{"a", "1", 2, 3};
   const KeyValue b{"b", "1", 4, 4};
   const Snapshot copied = snapshot_of(5, {a, b});
-  MirrorState state{.point = copied.point(), .is_complete = true};
+  MirrorState state;
+  state.point = copied.point();
+  state.is_complete = true;
   const Held own{.digest = digest_of("1"), .author = Author::mirror};
   const auto judge = [&](const Snapshot& now, const Snapshot* past) -> std::optional<History> {
     const auto history =
@@ -66,8 +68,9 @@ TEST(MirrorRules, TellsTheCopiedHistoryFromOthers) {
 TEST(MirrorRules, FindsOutWhoHasWritten) {
   const Held one{.digest = digest_of("1")};
   const Held two{.digest = digest_of("2")};
-  const MirrorState state{.own_sum = share_of("a", one) + share_of("b", one),
-                          .others = {digest_of("x")}};
+  MirrorState state;
+  state.own_sum = share_of("a", one) + share_of("b", one);
+  state.others = {digest_of("x")};
   const auto own_of = [&](Holdings copy, const Snapshot* past, const Holdings& remembered = {}) {
     attribute(copy, state, {}, past, remembered);
     std::string names;

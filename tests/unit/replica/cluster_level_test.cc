@@ -80,7 +80,7 @@ TEST_F(LevelGateTest, TheLogTellsTheLevelOfAMemberThatIsAway) {
     Core core = core_with({{.term = 1, .index = 2, .payload = own.SerializeAsString()}});
     Elections elections(core);
     MemberChanges members(core, elections, {});
-    Proposals proposals(core, members);
+    Proposals proposals(core, members, [](std::uint64_t) { return true; });
     Checkpoints checkpoints(core, storage_, {});
     const LevelRise rise(core, proposals, checkpoints);
     EXPECT_EQ(!refuse_for_level(core, role_add()), is_marked);
