@@ -28,6 +28,8 @@ constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours(8760);
 // How long to try to record the end of a run while the store cannot be reached. Without the record,
 // the job is repeated.
 constexpr std::chrono::seconds kRecordFor(60);
+// For an election, and for the store to notice that a lease has expired.
+constexpr std::chrono::seconds kLeaseSlack(5);
 
 int list_jobs(const Arguments& arguments) {
   const std::string format = arguments.text("write-out");
@@ -85,7 +87,15 @@ Outcome run_if_due(const Arguments& arguments, const OnceOptions& options, std::
     // there.
     if (!tells) terms.tell = nullptr;
     if (terms.only_if_free) terms.deadline = BootClock::now();
-    return Once(session, name, options).begin(queue_options(name, terms));
+    OnceOptions asked = options;
+    // A store that returns starts all leases anew, also that of a run which the outage has ended.
+    // So only a run that outlives its lease is under way.
+    if (terms.after_outage && !asked.standby) {
+      asked.standby = true;
+      const Instant expired = BootClock::now() + ttl + kLeaseSlack;
+      terms.deadline = std::min(terms.deadline.value_or(expired), expired);
+    }
+    return Once(session, name, asked).begin(queue_options(name, terms));
   };
   StopOnSignal waiting(signals);
   TurnWait wait(arguments, "the job " + name_text(name), ttl, waiting.token());

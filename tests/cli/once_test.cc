@@ -64,6 +64,18 @@ class OnceTest : public CommandTest {
   std::string history() { return run({"once", "--list", name_}).output; }
 };
 
+TEST_F(OnceTest, WhoWaitsThroughAnOutageRepeatsARunThatDiedInIt) {
+  Process& first = ask(name_, "sleep 1000", {"--ttl", "5"});
+  ASSERT_TRUE(wait_until([&] { return runs(name_) == 1; })) << first.output();
+  server_->kill(SIGSTOP);
+  Process& second = ask(name_, "true", {"--ttl", "5", "--command-timeout", "1s"});
+  EXPECT_TRUE(says(second, "the store is away")) << second.output();
+  first.kill(SIGKILL);
+  server_->kill(SIGCONT);
+  EXPECT_EQ(status_of(second), 0) << second.output();
+  EXPECT_EQ(runs(name_), 2) << history();
+}
+
 TEST_F(OnceTest, OneOfFiveMachinesRunsTheJob) {
   EXPECT_EQ(history(), name_ + " has not run yet\n");
   expect_success(ask_on_all(name_, "sleep 0.2"));
