@@ -53,8 +53,8 @@ AdjustedView without_hosts(const std::shared_ptr<const DirectoryView>& view,
         rest.push_back(known);
         continue;
       }
-      out.notes.push_back(name + "/" + known->instance.id + " is left out: " + host +
-                          " has no address");
+      std::string& note = out.notes.emplace_back(name + "/" + known->instance.id);
+      note.append(" is left out: ").append(host).append(" has no address");
     }
     if (rest.size() == service->instances().size()) continue;
     service = std::make_shared<const ServiceView>(std::move(rest));
@@ -78,13 +78,15 @@ AdjustedView LastInstances::add_to(const std::shared_ptr<const DirectoryView>& v
       if (!shown || !shown->gets_requests()) shown = known;
     }
     std::vector<InstancePointer> instances;
+    instances.reserve(all.size());
     for (const auto& [id, known] : all) instances.push_back(known);
     services[name] = std::make_shared<const ServiceView>(std::move(instances));
     out.notes.push_back(name + " keeps its last instances: only " + std::to_string(count) +
                         " get requests, and --min is " + std::to_string(min_));
   }
   std::ranges::sort(out.notes);
-  out.view = out.notes.empty() ? view : with_services(*view, std::move(services));
+  out.view = view;
+  if (!out.notes.empty()) out.view = with_services(*view, std::move(services));
   return out;
 }
 

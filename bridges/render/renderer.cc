@@ -63,7 +63,7 @@ Result<void> Renderer::update(RenderInput input) {
   const Result<Filled> filled =
       input.view ? fill_with_services(std::move(input), *old) : template_.fill(input);
   if (!filled) return filled.error();
-  Result<void> written = write(*filled, std::move(*old));
+  Result<void> written = write(*filled, *old);
   if (written && found_) last_instances_.written(*found_);
   return written;
 }
@@ -98,7 +98,7 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
   return template_.fill(input);
 }
 
-Result<void> Renderer::write(const Filled& filled, std::optional<std::string> old) {
+Result<void> Renderer::write(const Filled& filled, const std::optional<std::string>& old) {
   Record record = Record::decode(place_.read_record());
   if (Result<void> good = check_values(filled, old, record); !good) return good;
   if (step_for(filled.text, old, record) == Step::keep) {
@@ -116,11 +116,11 @@ Result<void> Renderer::write(const Filled& filled, std::optional<std::string> ol
     return present.error();
   }
   if (*present != old) record = Record::decode(place_.read_record());
-  return replace(filled, *present, std::move(record));
+  return replace(filled, *present, record);
 }
 
 Result<void> Renderer::replace(const Filled& filled, const std::optional<std::string>& old,
-                               Record record) {
+                               const Record& record) {
   Record next = record_of(filled);
   Result<void> good;
   if (old && step_for(filled.text, old, record) == Step::save_and_replace) {

@@ -76,8 +76,9 @@ class Renderer {
  private:
   Result<void> update(RenderInput input);
   Result<Filled> fill_with_services(RenderInput input, const std::optional<std::string>& old);
-  Result<void> write(const Filled& filled, std::optional<std::string> old);
-  Result<void> replace(const Filled& filled, const std::optional<std::string>& old, Record record);
+  Result<void> write(const Filled& filled, const std::optional<std::string>& old);
+  Result<void> replace(const Filled& filled, const std::optional<std::string>& old,
+                       const Record& record);
   void put_back(const std::optional<std::string>& old, const Record& record);
   Result<void> load();
 

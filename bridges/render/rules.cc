@@ -72,10 +72,10 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
   for (const auto& [name, hole] : filled.lacked) {
     if (record.lacked.contains(name) && record.digests.contains(digest_of(*old))) continue;
     if (!record.had.contains(name) && !seems_to_have_had(*old, hole)) continue;
-    return Error{Errc::refused, "value." + name + " in line " + std::to_string(hole.template_line) +
-                                    " of the template has no key, and the file has a value there; "
-                                    "if it may be absent, ask with {{#value." +
-                                    name + "}}"};
+    std::string why = "value." + name + " in line " + std::to_string(hole.template_line);
+    why += " of the template has no key, and the file has a value there; ";
+    why += "if it may be absent, ask with {{#value." + name + "}}";
+    return Error{Errc::refused, std::move(why)};
   }
   return {};
 }

@@ -170,8 +170,8 @@ Result<std::unique_ptr<CommandPermit>> PermitWaiting::wait_pinned(const Attempt&
       // The permit is durable, so it outlives this handle.
       if (const Result<Permit> permit = wait_in_queue(attempt); !permit) return permit.error();
     }
-    auto permit = std::make_unique<runner::PinnedPermit>(attempt.client, *pins_, *std::move(run),
-                                                         what(), arguments_->is_set("quiet"));
+    auto permit = std::make_unique<runner::PinnedPermit>(
+        attempt.client, pins_.value(), *std::move(run), what(), arguments_->is_set("quiet"));
     const Result<bool> held = permit->take_up(
         terms.stop,
         std::max(terms.deadline.value_or(Instant::max()), BootClock::now() + kShortestTakeUp));

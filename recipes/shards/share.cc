@@ -17,7 +17,7 @@ void Share::set_members(Instant now, const std::map<std::string, std::string>& n
   // one name, all but the first are ranked by name and id.
   std::map<std::string, std::string> members;
   for (const auto& [id, name] : names) {
-    if (!members.emplace(name, id).second) members.emplace(name + "/" + id, id);
+    if (!members.emplace(name, id).second) members.emplace((name + "/").append(id), id);
   }
   if (members == members_) return;
   for (const auto& [name, id] : members_) {

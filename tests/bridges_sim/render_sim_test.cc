@@ -143,7 +143,7 @@ class RenderRun final : public render::Place, public render::Resolver {
     std::map<std::string, std::vector<InstancePointer>> instances;
     for (const auto& [name, port] : seen_) {
       instances[name < "k3" ? "s0" : "s1"].push_back(std::make_shared<const KnownInstance>(
-          KnownInstance{.instance = {.id = name, .address = name + ":" + port}}));
+          KnownInstance{.instance = {.id = name, .address = (name + ":").append(port)}}));
     }
     DirectoryView::Services services;
     for (auto& [name, list] : instances) {

@@ -100,7 +100,7 @@ void RunnerProcess::on_fact(const runner::PinFact& fact) {
       host_.run.reset();
       host_.checkpoint.reset();
     } else {
-      host_.run->result.reset();
+      host_.run.value().result.reset();
     }
     exit();
   } else if (std::holds_alternative<runner::PinTaken>(fact)) {

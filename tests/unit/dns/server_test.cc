@@ -38,6 +38,7 @@ class DnsServerTest : public ::testing::TestWithParam<const char*> {
   // A connected socket takes datagrams only from the address that it has asked.
   int connect_to(const char* host, int type) const {
     const int fd = ::socket(AF_INET, type | SOCK_CLOEXEC, 0);
+    CONCLAVE_CHECK(fd >= 0, "no socket can be made");
     const timeval patience{.tv_sec = 30, .tv_usec = 0};
     ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
     sockaddr_in address{};

@@ -115,6 +115,7 @@ TEST_F(ClientMemoryTest, WritesWaitWhileTheirResponsesAreNotRead) {
 
 TEST_F(ClientMemoryTest, MoreLongRequestsThanFitAreAllServed) {
   std::vector<std::future<grpc::Status>> puts;
+  puts.reserve(40);
   for (int i = 0; i < 40; ++i) {
     puts.push_back(std::async(std::launch::async,
                               [this, i] { return put(std::string(1 << 20, 'x'), i % 4 == 0); }));
@@ -146,7 +147,7 @@ TEST_F(ClientMemoryTest, AResponseThatWatchersShareCountsOnce) {
     batch.messages.push_back({1, body.lock()});
     ASSERT_NE(batch.messages[0].body, nullptr);
     first.reset();
-    opened->sink->deliver(std::move(batch));
+    opened.value().sink->deliver(std::move(batch));
     ASSERT_TRUE(put().ok());
   }
   for (const RawClient& watcher : watchers) {

@@ -166,7 +166,7 @@ TEST(WriteWalk, TheEventsOfALongRevisionAreNotHeld) {
   EXPECT_TRUE(events.events.empty());
   EXPECT_EQ(events.delete_count, 12U);
   ASSERT_TRUE(events.unheld);
-  EXPECT_EQ(events.unheld->first + events.unheld->last, numbered(3) + numbered(14));
+  EXPECT_EQ(events.unheld.value().first + events.unheld.value().last, numbered(3) + numbered(14));
   store.put("after", "v");
   const auto page = store->events_from(revision, 10, 1 << 20);
   ASSERT_EQ(page->revisions.size(), 1U);

@@ -150,7 +150,7 @@ TEST(RenderText, TheGatewaysGetWhoGetsRequests) {
   RenderInput input = two_services();
   input.values = {{"port", "8081"}};
   for (const char* name : {"nginx", "haproxy", "caddy"}) {
-    const std::string text = fill(std::string(*built_in_template(name)), input).value();
+    const std::string text = fill(std::string(built_in_template(name).value()), input).value();
     EXPECT_THAT(text, HasSubstr("[::1]:80"));
     EXPECT_THAT(text, HasSubstr("8081"));
     EXPECT_THAT(text, Not(HasSubstr("8080")));

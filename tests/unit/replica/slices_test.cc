@@ -202,8 +202,8 @@ TEST_F(SlicesTest, AListOfKeysEndsWhenTheLeaseGetsOneThatTheUserMayNotRead) {
     call<AuthUserAddRequest, AuthUserAddResponse>("options {no_password: true} name: '" + name +
                                                   "'");
     call<AuthRoleAddRequest, AuthRoleAddResponse>("name: '" + name + "'");
-    call<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>("user: '" + name + "' role: '" +
-                                                              name + "'");
+    call<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>(
+        ("user: '" + name).append("' role: '" + name + "'"));
   }
   call<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>(
       "name: 'guest' perm {key: 'k' range_end: 'l'}");
