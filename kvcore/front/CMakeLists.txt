@@ -6,4 +6,4 @@ conclave_room(front
           evictions.cc json_request.cc json_responses.cc memory_account.cc packed_ranges.cc request_cost.cc
           response_bounds.cc response_space.cc unary_call.cc web_access.cc
   DEPENDS base api tls
-  LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB nlohmann_json::nlohmann_json)
+  LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
