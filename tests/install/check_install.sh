@@ -33,13 +33,17 @@ make_project() {
 }
 
 make_project embedder embedder-install -DCMAKE_PREFIX_PATH="$work/prefix"
+cat > "$work/pkg-config-without-lmdb" << 'END'
+#!/bin/sh
+case "$*" in *lmdb*) exit 1 ;; esac
+exec pkg-config "$@"
+END
+chmod +x "$work/pkg-config-without-lmdb"
 for way in install subdirectory fetch; do
   # A project that only locks must build without the packages of a server.
-  without=()
-  [ "$way" != install ] || without=(-DPKG_CONFIG_EXECUTABLE=/bin/false)
   make_project locker "locker-$way" -DCONCLAVE_FROM=$way -DCMAKE_PREFIX_PATH="$work/prefix" \
     -DCONCLAVE_TREE="$source" -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON \
-    -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON "${without[@]}"
+    -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON -DPKG_CONFIG_EXECUTABLE="$work/pkg-config-without-lmdb"
   if objdump -p "$work/locker-$way/locker" | grep -E 'NEEDED.*(lmdb|boost|spdlog|jemalloc)'; then
     echo "a program that only locks needs what a server does" >&2
     exit 1
