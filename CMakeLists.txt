@@ -19,9 +19,9 @@ include(ConclaveBuild)
 # The rooms, in the order in which they depend on each other: a room's DEPENDS list is its permission
 # list, and tests/style/check_tree.py holds the #include lines against it.
 conclave_add_rooms(
-  kvcore/base
-  kvcore/api
-  recipes/store
+  common/base
+  common/api
+  common/store
   client
   recipes/machine
   recipes/session
@@ -51,12 +51,13 @@ if(CONCLAVE_SERVER)
     kvcore/tls
     kvcore/listener
     kvcore/front
-    kvcore/proxy
     kvcore/transport
-    kvcore/server
-    bridges/dns
+    kvcore/node
+    proxy
+    conclaved
     embedded
     runner
+    bridges/dns
     bridges/mirror
     bridges/render
     cli

@@ -14,7 +14,7 @@ conclave_room(cli
           verbs/render.cc verbs/render_source.cc verbs/rendered_file.cc verbs/registry_text.cc verbs/registry_verbs.cc
           verbs/turn_queue.cc verbs/turn_verbs.cc verbs/turn_wait.cc verbs/verb_table.cc verbs/watch.cc
           verbs/watch_handler.cc
-  DEPENDS base api client session lock election once registry semaphore runner server mirror render dns
+  DEPENDS base api client session lock election once registry semaphore runner node mirror render dns
   LIBRARIES Boost::program_options OpenSSL::Crypto)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)

@@ -1,4 +1,4 @@
 conclave_room(embedded
   SOURCES server.cc
-  DEPENDS base front server
+  DEPENDS base front node
   PUBLIC_HEADERS server.h)

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "conclave/front/front.h"
-#include "conclave/server/node.h"
+#include "conclave/node/node.h"
 
 namespace conclave {
 

@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "conclave/base/result.h"
+#include "conclave/node/sha256.h"
 #include "conclave/runner/guardian/unique_fd.h"
-#include "conclave/server/sha256.h"
 
 namespace conclave::cli {
 

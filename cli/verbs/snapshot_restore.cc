@@ -8,7 +8,7 @@
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
-#include "conclave/server/restore.h"
+#include "conclave/node/restore.h"
 
 namespace conclave::cli {
 namespace {

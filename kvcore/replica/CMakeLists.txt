@@ -9,7 +9,7 @@ add_custom_command(
           conclave/replica/snapshot.proto
   DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/proposal.proto ${CMAKE_CURRENT_SOURCE_DIR}/peer.proto
           ${CMAKE_CURRENT_SOURCE_DIR}/snapshot.proto
-          ${PROJECT_SOURCE_DIR}/kvcore/api/auth.proto ${PROJECT_SOURCE_DIR}/kvcore/api/rpc.proto ${PROJECT_SOURCE_DIR}/kvcore/api/kv.proto
+          ${PROJECT_SOURCE_DIR}/common/api/auth.proto ${PROJECT_SOURCE_DIR}/common/api/rpc.proto ${PROJECT_SOURCE_DIR}/common/api/kv.proto
   COMMENT "protoc proposal.proto peer.proto snapshot.proto")
 
 conclave_room(replica

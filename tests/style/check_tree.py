@@ -15,7 +15,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LINES_MAX = 520
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
-GRPC_ROOMS = {"kvcore/listener", "kvcore/server", "kvcore/transport", "client"}
+GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client"}
 
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
@@ -38,6 +38,8 @@ def permissions():
         named = set()
         for depends in re.findall(r"DEPENDS\s+([a-z_ \n]+?)(?=\s+[A-Z]{4,}|\))", lists.read_text()):
             named |= set(depends.split())
+        for links in re.findall(r"LINKS\s+([^)]*)\)", lists.read_text()):
+            named |= set(re.findall(r"conclave_(\w+)", links))
         direct[room] = named
     allowed = {}
     for room in direct:

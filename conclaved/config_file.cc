@@ -1,0 +1,202 @@
+#include "conclave/conclaved/config_file.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <cmath>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include <yaml-cpp/yaml.h>
+
+#include "conclave/base/file.h"
+#include "conclave/base/saved_text.h"
+#include "conclave/conclaved/flag_list.h"
+
+namespace conclave::server {
+namespace {
+
+// Aliases can make a short file stand for an endless or a huge one.
+constexpr int kDepthMax = 16;
+constexpr int kEntriesMax = 10'000;
+
+Error wrong(const std::string& path, const YAML::Mark& mark, const std::string& what) {
+  const std::string place = mark.is_null() ? "" : ":" + std::to_string(mark.line + 1);
+  return {Errc::invalid_argument, path + place + ": " + what};
+}
+
+// The sections of the file, whose keys are flags without their prefix.
+struct Section {
+  std::string_view key;
+  std::string_view prefix;
+};
+constexpr Section kSections[] = {{"client-transport-security", ""},
+                                 {"peer-transport-security", "peer-"},
+                                 {"socket-options", "socket-"},
+                                 {"discovery-config", "discovery-"}};
+
+constexpr std::string_view kKeyCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.";
+// etcd ignores these keys. They resemble flags, but are no typing errors.
+constexpr std::string_view kRetired[] = {"log-output", "ca-file", "peer-ca-file"};
+
+std::string flag_of(std::string_view prefix, const std::string& key) {
+  if (key == "allowed-cn" || key == "allowed-hostname") {
+    return std::string(prefix.empty() ? "client-" : prefix) + "cert-" + key;
+  }
+  return std::string(prefix) + key;
+}
+
+std::string in_small_letters(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return text;
+}
+
+// A whole number of YAML 1.1: 1_000, 0x10, 0o17, 017, 0b11, +5, 8e9, 2.0.
+std::optional<std::int64_t> yaml_number(std::string text) {
+  std::erase(text, '_');
+  std::string_view digits = text;
+  const std::int64_t sign = digits.starts_with('-') ? -1 : 1;
+  if (digits.starts_with('-') || digits.starts_with('+')) digits.remove_prefix(1);
+  if (digits.empty() || digits.starts_with('-')) return std::nullopt;
+  const char* const end = digits.data() + digits.size();
+  const int marked = digits.starts_with("0x")   ? 16
+                     : digits.starts_with("0o") ? 8
+                     : digits.starts_with("0b") ? 2
+                                                : 0;
+  const int base = marked != 0 ? marked : digits.starts_with('0') ? 8 : 10;
+  std::int64_t whole = 0;
+  const auto read = std::from_chars(digits.data() + (marked != 0 ? 2 : 0), end, whole, base);
+  if (read.ec == std::errc() && read.ptr == end) return sign * whole;
+  double real = 0;
+  const auto [last, error] = std::from_chars(digits.data(), end, real);
+  if (error != std::errc() || last != end || !(real < 9e18) || real != std::floor(real)) {
+    return std::nullopt;
+  }
+  return sign * static_cast<std::int64_t>(real);
+}
+
+// Numbers that stand for something else in etcd. An empty result means the default.
+std::string number_as_flag(std::string_view name, std::int64_t number) {
+  // No quota is the largest one.
+  if (name == "quota-backend-bytes" && number < 0) return std::to_string(std::int64_t{1} << 46);
+  if (name == "bcrypt-cost" && (number < 4 || number > 31)) return "";
+  const bool has_default = name == "max-concurrent-streams" || name == "auth-token-ttl" ||
+                           name == "self-signed-cert-validity";
+  return has_default && number == 0 ? "" : std::to_string(number);
+}
+
+// A value as the flag of this name is written on the command line. What cannot be translated stays,
+// for the reader of flags to refuse.
+std::string as_flag(std::string_view name, const std::string& text) {
+  const Flag* const flag = find_flag(name);
+  const IdleFlag* const idle = find_idle_flag(name);
+  const std::string small = in_small_letters(text);
+  if ((flag != nullptr && flag->is_boolean()) || (idle != nullptr && idle->is_boolean)) {
+    if (small == "yes" || small == "y" || small == "on") return "true";
+    if (small == "no" || small == "n" || small == "off") return "false";
+    return text;
+  }
+  if (name == "log-level") return small == "warning" ? "warn" : small;
+  const auto number = flag != nullptr && flag->is_parsed() ? yaml_number(small) : std::nullopt;
+  if (!number) return text;
+  return flag->is_duration() ? std::to_string(std::max<std::int64_t>(*number, 0)) + "ns"
+                             : number_as_flag(name, *number);
+}
+
+class Reader {
+ public:
+  explicit Reader(const std::string& path) : path_(path) {}
+
+  // `section` is nullptr at the top of the file.
+  Result<void> read(const YAML::Node& node, const Section* section = nullptr, int depth = 0) {
+    if (node.IsNull()) return {};
+    if (!node.IsMap()) return wrong(path_, node.Mark(), "is no list of KEY: VALUE");
+    if (depth > kDepthMax) return wrong(path_, node.Mark(), "is nested too deeply");
+    for (const auto& entry : node) {
+      if (++entries_ > kEntriesMax) return wrong(path_, node.Mark(), "has too many entries");
+      const std::string key = in_small_letters(entry.first.as<std::string>());
+      if (Result<void> taken = read(key, entry.second, section, depth + 1); !taken) return taken;
+    }
+    return {};
+  }
+  FileSettings take_file() { return std::move(file_); }
+
+ private:
+  Result<void> read(const std::string& key, const YAML::Node& value, const Section* section,
+                    int depth) {
+    if (key == "<<") return merge(value, section, depth);
+    if (section == nullptr) {
+      const auto named = std::ranges::find(kSections, key, &Section::key);
+      if (named == std::end(kSections)) return take(key, value);
+      return read(value, named, depth);
+    }
+    // The settings for discovery lie in further levels: client, and in it secure and auth.
+    if (section->prefix == "discovery-" && value.IsMap()) return read(value, section, depth);
+    return take(flag_of(section->prefix, key), value);
+  }
+
+  // Of several merged maps the first counts, and of the flags the last.
+  Result<void> merge(const YAML::Node& maps, const Section* section, int depth) {
+    if (!maps.IsSequence()) return read(maps, section, depth);
+    for (std::size_t i = maps.size(); i > 0; --i) {
+      if (Result<void> taken = read(maps[i - 1], section, depth); !taken) return taken;
+    }
+    return {};
+  }
+
+  Result<void> take(const std::string& name, const YAML::Node& value) {
+    if (value.IsNull()) return {};
+    const std::string_view current = current_name(name);
+    const bool is_known = find_flag(current) != nullptr || find_idle_flag(current) != nullptr;
+    const bool is_etcds = std::ranges::count(kRetired, name) > 0 || name.starts_with("discovery-");
+    // Other characters come with text from a web page, and may hide a flag.
+    const bool is_plain = name.find_first_not_of(kKeyCharacters) == std::string::npos;
+    if (!is_known && is_plain && (is_etcds || !nearest_flag(name))) {
+      file_.unknown_keys.push_back(name);
+      return {};
+    }
+    std::string text;
+    if (value.IsScalar()) {
+      text = as_flag(current, value.Scalar());
+      if (text.empty() && !value.Scalar().empty()) return {};
+    } else if (value.IsSequence()) {
+      for (const YAML::Node& each : value) {
+        if (!each.IsScalar()) return wrong(path_, each.Mark(), name + " is no list of texts");
+        text += (text.empty() ? "" : ",") + each.Scalar();
+      }
+    } else if (is_known) {
+      return wrong(path_, value.Mark(), name + " takes one value or a list");
+    }
+    file_.flags.emplace_back(name, std::move(text));
+    return {};
+  }
+
+  const std::string& path_;
+  int entries_ = 0;
+  FileSettings file_;
+};
+
+}  // namespace
+
+Result<FileSettings> read_config_file(const std::string& path) {
+  const Result<std::string> bytes = read_file(path);
+  if (!bytes) return Error{Errc::io, "--config-file: " + bytes.error().message};
+  Reader reader(path);
+  try {
+    // yaml-cpp takes a CR for no line end, so a first line of comment would hide all others.
+    if (Result<void> read = reader.read(YAML::Load(saved_text(*bytes))); !read) return read.error();
+  } catch (const YAML::Exception& refused) {
+    return wrong(path, refused.mark, refused.msg);
+  }
+  FileSettings file = reader.take_file();
+  // It is a file for another program. With all defaults, the server would begin a new cluster.
+  if (file.flags.empty() && !file.unknown_keys.empty()) {
+    return wrong(
+        path, YAML::Mark::null_mark(),
+        file.unknown_keys.front() + " is no flag of conclaved or etcd, nor is any other key");
+  }
+  return file;
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,221 @@
+#include "conclave/conclaved/given_flags.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "conclave/conclaved/config_file.h"
+#include "conclave/conclaved/flag_list.h"
+#include "conclave/conclaved/flag_values.h"
+
+namespace conclave::server {
+namespace {
+
+constexpr std::string_view kOwnPrefix = "CONCLAVE_";
+constexpr std::string_view kEtcdPrefix = "ETCD_";
+
+std::string unknown(const std::string& origin, std::string_view name, std::string_view prefix) {
+  const auto nearest = nearest_flag(name);
+  return origin + " is no flag of conclaved or etcd" +
+         (nearest ? "; did you mean " + std::string(prefix) + *nearest + "?" : "");
+}
+
+bool is_known(std::string_view name) {
+  return find_flag(current_name(name)) != nullptr || find_idle_flag(current_name(name)) != nullptr;
+}
+
+bool is_boolean(std::string_view name) {
+  const Flag* flag = find_flag(current_name(name));
+  const IdleFlag* idle = find_idle_flag(current_name(name));
+  return (flag != nullptr && flag->is_boolean()) || (idle != nullptr && idle->is_boolean);
+}
+
+// Turns ETCD_DATA_DIR into data-dir.
+std::string flag_of_variable(std::string_view variable) {
+  std::string name(variable);
+  for (char& c : name) {
+    if (c == '_') c = '-';
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  }
+  return name;
+}
+
+bool is_one_of(std::string_view text, std::string_view choices) {
+  while (true) {
+    const std::size_t end = choices.find('|');
+    if (text == choices.substr(0, end)) return true;
+    if (end == std::string_view::npos) return false;
+    choices.remove_prefix(end + 1);
+  }
+}
+
+class Gatherer {
+ public:
+  // Stores the value of a known flag, which may have any name that etcd has used for it. Replaces
+  // an earlier value.
+  Result<void> take(std::string_view given_name, std::string text, std::string origin) {
+    const std::string_view name = current_name(given_name);
+    if (const Flag* flag = find_flag(name)) {
+      flags_.values.erase(flag->name);
+      const bool says_nothing = text.empty() && !flag->is_parsed();
+      if (!says_nothing) {
+        flags_.values.emplace(flag->name, GivenFlag{std::move(text), std::move(origin)});
+      }
+      return {};
+    }
+    const IdleFlag* idle = find_idle_flag(name);
+    CONCLAVE_CHECK(idle != nullptr, "the flag is known");
+    if (idle->harmless != nullptr && !is_one_of(text, idle->harmless)) {
+      return invalid_flag(origin + "=" + text + ": " + idle->why);
+    }
+    // A switch that is off has no effect, so nothing was ignored.
+    if (!text.empty() && !(idle->is_boolean && parse_bool(text) == false)) {
+      idle_[idle->name] = origin + " changes nothing here: " + idle->why;
+    }
+    return {};
+  }
+  void note(std::string text) { flags_.notices.push_back(std::move(text)); }
+
+  GivenFlags finish() {
+    for (auto& [name, text] : idle_) flags_.notices.push_back(std::move(text));
+    return std::move(flags_);
+  }
+  GivenFlags& flags() { return flags_; }
+
+ private:
+  GivenFlags flags_;
+  std::map<std::string, std::string> idle_;  // one line for each flag, however often it is given
+};
+
+struct Argument {
+  std::string name;
+  std::string text;
+  std::string origin;
+};
+
+Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
+  std::vector<Argument> all;
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const std::string_view argument = arguments[i];
+    const std::size_t begin = argument.starts_with("--") ? 2 : 1;
+    if (!argument.starts_with('-') || argument.size() == begin) {
+      return invalid_flag("unexpected argument '" + arguments[i] + "'");
+    }
+    const std::size_t equals = argument.find('=', begin);
+    Argument flag{std::string(argument.substr(begin, equals - begin)), "", ""};
+    flag.origin = "--" + flag.name;
+    const bool asks = flag.name == "help" || flag.name == "h" || flag.name == "version";
+    if (!asks && !is_known(flag.name)) return invalid_flag(unknown(flag.origin, flag.name, "--"));
+    if (equals != std::string_view::npos) {
+      flag.text = argument.substr(equals + 1);
+    } else if (asks || is_boolean(flag.name)) {
+      flag.text = "true";
+    } else if (i + 1 < arguments.size()) {
+      flag.text = arguments[++i];
+    } else {
+      return invalid_flag(flag.origin + " needs a value");
+    }
+    all.push_back(std::move(flag));
+  }
+  return all;
+}
+
+// Variables that do not belong to a flag are accepted: they may belong to another program.
+Result<void> take_variables(std::string_view prefix, const Environment& environment,
+                            Gatherer& gatherer) {
+  for (const auto& [variable, text] : environment) {
+    if (!variable.starts_with(prefix) || text.empty()) continue;
+    const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
+    if (is_known(name)) {
+      if (Result<void> taken = gatherer.take(name, text, variable); !taken) return taken;
+    } else if (prefix == kEtcdPrefix || nearest_flag(name)) {
+      gatherer.note("ignored: " + unknown(variable, name, "--"));
+    }
+  }
+  return {};
+}
+
+std::optional<std::string> config_file_of(const std::vector<Argument>& arguments,
+                                          const Environment& environment) {
+  std::string path;
+  for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
+    const auto found = environment.find(std::string(prefix) + "CONFIG_FILE");
+    if (found != environment.end() && !found->second.empty()) path = found->second;
+  }
+  for (const Argument& argument : arguments) {
+    if (argument.name == "config-file" && !argument.text.empty()) path = argument.text;
+  }
+  return path.empty() ? std::nullopt : std::optional(path);
+}
+
+// With a configuration file, flags and variables are ignored. Names them in the log, since an
+// operator may expect them to count.
+void note_ignored(const std::string& path, const std::vector<Argument>& arguments,
+                  const Environment& environment, Gatherer& gatherer) {
+  std::set<std::string> ignored;
+  for (const Argument& argument : arguments) {
+    if (argument.name != "config-file") ignored.insert(argument.origin);
+  }
+  for (const auto& [variable, text] : environment) {
+    for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
+      if (!variable.starts_with(prefix) || text.empty()) continue;
+      const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
+      if (name != "config-file" && is_known(name)) ignored.insert(variable);
+    }
+  }
+  if (ignored.empty()) return;
+  std::string names;
+  for (const std::string& name : ignored) names += (names.empty() ? "" : ", ") + name;
+  gatherer.note("only what stands in " + path + " counts, as with etcd; ignored: " + names);
+}
+
+Result<void> take_file(const std::string& path, Gatherer& gatherer) {
+  auto file = read_config_file(path);
+  if (!file) return file.error();
+  for (const std::string& key : file->unknown_keys) {
+    gatherer.note("ignored: " + unknown(path + ": " + key, "", ""));
+  }
+  for (auto& [name, text] : file->flags) {
+    const std::string origin = path + ": " + name;
+    if (!is_known(name)) return invalid_flag(unknown(origin, name, ""));
+    if (Result<void> taken = gatherer.take(name, std::move(text), origin); !taken) return taken;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
+                                const Environment& environment) {
+  Gatherer gatherer;
+  Result<std::vector<Argument>> split_arguments = split(arguments);
+  if (!split_arguments) return split_arguments.error();
+  std::erase_if(*split_arguments, [&gatherer](const Argument& argument) {
+    const bool is_help = argument.name == "help" || argument.name == "h";
+    gatherer.flags().asks_for_help |= is_help;
+    gatherer.flags().asks_for_version |= argument.name == "version";
+    return is_help || argument.name == "version";
+  });
+  if (gatherer.flags().asks_for_help || gatherer.flags().asks_for_version) {
+    return gatherer.finish();
+  }
+  if (const auto path = config_file_of(*split_arguments, environment)) {
+    note_ignored(*path, *split_arguments, environment, gatherer);
+    if (Result<void> taken = take_file(*path, gatherer); !taken) return taken.error();
+    return gatherer.finish();
+  }
+  for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
+    if (Result<void> taken = take_variables(prefix, environment, gatherer); !taken) {
+      return taken.error();
+    }
+  }
+  for (Argument& argument : *split_arguments) {
+    const Result<void> taken = gatherer.take(argument.name, argument.text, argument.origin);
+    if (!taken) return taken.error();
+  }
+  return gatherer.finish();
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,215 @@
+#include "conclave/conclaved/log.h"
+
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <filesystem>
+
+#include <grpc/support/log.h>
+#include <nlohmann/json.hpp>
+#include <spdlog/sinks/basic_file_sink.h>
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/utf8.h"
+
+namespace conclave::server {
+namespace {
+
+std::string_view name_of(LogLevel level) {
+  switch (level) {
+    case LogLevel::debug:
+      return "debug";
+    case LogLevel::info:
+      return "info";
+    case LogLevel::warn:
+      return "warn";
+    case LogLevel::error:
+      return "error";
+  }
+  return "info";
+}
+
+spdlog::level::level_enum spdlog_level(LogLevel level) {
+  switch (level) {
+    case LogLevel::debug:
+      return spdlog::level::debug;
+    case LogLevel::info:
+      return spdlog::level::info;
+    case LogLevel::warn:
+      return spdlog::level::warn;
+    case LogLevel::error:
+      return spdlog::level::err;
+  }
+  return spdlog::level::info;
+}
+
+// A JSON string in quotes; bytes that are no UTF-8 are replaced, so that the line stays JSON.
+std::string json_string(std::string_view text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+bool needs_quotes(std::string_view value) {
+  if (value.empty() || !is_utf8(value)) return true;
+  for (const char c : value) {
+    if (static_cast<unsigned char>(c) <= ' ' || c == '"' || c == '=' || c == '\\' || c == '\x7f') {
+      return true;
+    }
+  }
+  return false;
+}
+
+std::string timestamp_now() {
+  const auto now = std::chrono::system_clock::now();
+  const auto milliseconds =
+      std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()).count();
+  const std::time_t seconds = milliseconds / 1000;
+  std::tm utc{};
+  gmtime_r(&seconds, &utc);
+  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", utc.tm_year + 1900,
+                     utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
+                     milliseconds % 1000);
+}
+
+std::atomic<Log*> grpc_log{nullptr};
+
+void on_grpc_log(gpr_log_func_args* args) {
+  if (Log* log = grpc_log.load(std::memory_order_acquire)) {
+    log->debug("grpc",
+               {{"severity", gpr_log_severity_string(args->severity)}, {"said", args->message}});
+  }
+}
+
+// The priority in syslog that corresponds to the level.
+int priority_of(LogLevel level) {
+  switch (level) {
+    case LogLevel::debug:
+      return 7;
+    case LogLevel::info:
+      return 6;
+    case LogLevel::warn:
+      return 4;
+    case LogLevel::error:
+      return 3;
+  }
+  return 6;
+}
+
+std::string console_text(std::string_view message, Log::Fields fields) {
+  // A message may hold what another member has sent, which must not begin a line of its own.
+  std::string text;
+  for (const char c : as_utf8(message)) {
+    text += is_ascii_control(c) ? fmt::format("\\x{:02x}", static_cast<int>(c)) : std::string(1, c);
+  }
+  for (const LogField& field : fields) {
+    text += fmt::format(" {}={}", field.key,
+                        needs_quotes(field.value) ? json_string(field.value) : field.value);
+  }
+  return text;
+}
+
+Result<spdlog::sink_ptr> open_sink(const std::string& output) {
+  try {
+    if (output == "stderr") return {std::make_shared<spdlog::sinks::stderr_sink_mt>()};
+    if (output == "stdout") return {std::make_shared<spdlog::sinks::stdout_sink_mt>()};
+    // Checks the directory, since the library would create missing ones silently.
+    const auto parent = std::filesystem::absolute(output).parent_path();
+    std::error_code refused;
+    if (!std::filesystem::is_directory(parent, refused)) {
+      return Error{Errc::io, "cannot log: " + parent.string() + " is not a directory"};
+    }
+    return {std::make_shared<spdlog::sinks::basic_file_sink_mt>(output)};
+  } catch (const std::exception& refused) {
+    return Error{Errc::io, std::string("cannot log: ") + refused.what()};
+  }
+}
+
+}  // namespace
+
+struct Log::Output {
+  spdlog::logger logger;
+  LogFormat format;
+  bool is_journal;
+};
+
+Log::Log(std::unique_ptr<Output> output) : output_(std::move(output)) {}
+Log::~Log() {
+  Log* self = this;
+  grpc_log.compare_exchange_strong(self, nullptr);
+}
+
+Result<std::unique_ptr<Log>> Log::open(const LogOptions& options) {
+  std::vector<spdlog::sink_ptr> sinks;
+  for (const std::string& output : options.outputs) {
+    Result<spdlog::sink_ptr> sink = open_sink(output);
+    if (!sink) return sink.error();
+    sinks.push_back(*std::move(sink));
+  }
+  const char* stream = std::getenv("JOURNAL_STREAM");
+  const bool journal = options.outputs.size() == 1 && stream != nullptr &&
+                       ((options.outputs[0] == "stderr" && is_journal(STDERR_FILENO, stream)) ||
+                        (options.outputs[0] == "stdout" && is_journal(STDOUT_FILENO, stream)));
+  auto output = std::make_unique<Output>(
+      Output{spdlog::logger("conclaved", sinks.begin(), sinks.end()), options.format, journal});
+  output->logger.set_pattern("%v");
+  output->logger.set_level(spdlog_level(options.level));
+  output->logger.flush_on(spdlog::level::trace);
+  output->logger.set_error_handler([](const std::string&) {});
+  return std::unique_ptr<Log>(new Log(std::move(output)));
+}
+
+void Log::debug(std::string_view message, Fields fields) {
+  write(LogLevel::debug, message, fields);
+}
+void Log::info(std::string_view message, Fields fields) {
+  write(LogLevel::info, message, fields);
+}
+void Log::warn(std::string_view message, Fields fields) {
+  write(LogLevel::warn, message, fields);
+}
+void Log::error(std::string_view message, Fields fields) {
+  write(LogLevel::error, message, fields);
+}
+
+void Log::write(LogLevel level, std::string_view message, Fields fields) {
+  if (!output_->logger.should_log(spdlog_level(level))) return;
+  const auto format = output_->is_journal ? format_journal_line : format_log_line;
+  const std::string line = format(output_->format, timestamp_now(), level, message, fields);
+  output_->logger.log(spdlog_level(level), std::string_view(line));
+}
+
+void take_grpc_log(Log* log) {
+  grpc_log.store(log, std::memory_order_release);
+  gpr_set_log_function(log != nullptr ? on_grpc_log : nullptr);
+}
+
+std::string format_log_line(LogFormat format, std::string_view timestamp, LogLevel level,
+                            std::string_view message, Log::Fields fields) {
+  if (format == LogFormat::json) {
+    std::string line = R"({"level":)" + json_string(name_of(level)) + R"(,"ts":)" +
+                       json_string(timestamp) + R"(,"msg":)" + json_string(message);
+    for (const LogField& field : fields) {
+      line += "," + json_string(field.key) + ":" + json_string(field.value);
+    }
+    return line + "}";
+  }
+  return fmt::format("{} {:<5} {}", timestamp, name_of(level), console_text(message, fields));
+}
+
+std::string format_journal_line(LogFormat format, std::string_view timestamp, LogLevel level,
+                                std::string_view message, Log::Fields fields) {
+  const std::string text = format == LogFormat::json
+                               ? format_log_line(format, timestamp, level, message, fields)
+                               : console_text(message, fields);
+  return fmt::format("<{}>{}", priority_of(level), text);
+}
+
+bool is_journal(int descriptor, std::string_view journal_stream) {
+  struct stat status {};
+  if (fstat(descriptor, &status) != 0) return false;
+  return journal_stream == fmt::format("{}:{}", status.st_dev, status.st_ino);
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,327 @@
+// The program `conclaved`: reads the flags, runs one node with its gRPC front and log, and waits
+// for signals.
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <mutex>
+#include <string_view>
+
+#include <absl/synchronization/mutex.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/program_start.h"
+#include "conclave/conclaved/auto_tls.h"
+#include "conclave/conclaved/flags.h"
+#include "conclave/conclaved/log.h"
+#include "conclave/conclaved/service_manager.h"
+#include "conclave/front/front.h"
+#include "conclave/node/node.h"
+#include "conclave/proxy/proxy.h"
+
+namespace conclave::server {
+namespace {
+
+enum ExitStatus { kStopped = 0, kCannotServe = 1, kWrongFlags = 2 };
+
+constexpr std::chrono::seconds kDrainPatience{5};
+
+int complain(const Error& error, ExitStatus status) {
+  std::fprintf(stderr, "conclaved: %s\n", error.message.c_str());
+  return status;
+}
+
+// Passes the first failure of the node from the node's thread to the main thread.
+class FailureMail {
+ public:
+  FailureMail() : event_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    CONCLAVE_CHECK(event_fd_ >= 0, "eventfd");
+  }
+  ~FailureMail() { close(event_fd_); }
+  FailureMail(const FailureMail&) = delete;
+  FailureMail& operator=(const FailureMail&) = delete;
+
+  void post(const Error& error) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (!error_) error_ = error;
+    }
+    eventfd_write(event_fd_, 1);
+  }
+  std::optional<Error> error() {
+    const std::lock_guard lock(mutex_);
+    return error_;
+  }
+  int event_fd() const { return event_fd_; }
+
+ private:
+  const int event_fd_;
+  std::mutex mutex_;
+  std::optional<Error> error_;
+};
+
+sigset_t ending_signals() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGTERM);
+  sigaddset(&set, SIGINT);
+  return set;
+}
+
+// Blocks SIGHUP and the signals that end the program, in this thread and all that it starts.
+// Returns a file descriptor that reads them.
+int take_signals() {
+  sigset_t set = ending_signals();
+  sigaddset(&set, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+  struct sigaction ignore {};
+  ignore.sa_handler = SIG_IGN;
+  sigaction(SIGPIPE, &ignore, nullptr);
+  // A write beyond the limit of a file's size then fails with an error, like any other failed
+  // write.
+  sigaction(SIGXFSZ, &ignore, nullptr);
+  const int fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+  CONCLAVE_CHECK(fd >= 0, "signalfd");
+  return fd;
+}
+
+// Each connection needs a file descriptor, and clients have to wait when there is none left.
+void raise_open_file_limit() {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+  files.rlim_cur = files.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &files);
+}
+
+std::string joined(const std::vector<Url>& urls) {
+  std::string text;
+  for (const Url& url : urls) text += (text.empty() ? "" : ",") + url.text();
+  return text;
+}
+
+// Logs whether the certificate files are usable. It reloads nothing: new connections do that.
+void tell_of_certificates(const Config& config, Log& log) {
+  for (const auto& [port, files] :
+       {std::pair("clients", &config.front.tls), std::pair("members", &config.node.peer_tls)}) {
+    if (files->certificate.empty()) continue;
+    const Result<tls::Pem> pem = tls::read_pem(*files);
+    if (pem) {
+      log.info("new connections use the certificate as it is now", {{"for", port}});
+    } else {
+      log.error("the former certificate stays in use",
+                {{"for", port}, {"error", pem.error().message}});
+    }
+  }
+}
+
+// The number of members according to the flags.
+std::size_t members_of(const Config& config) {
+  return std::max<std::size_t>(config.node.initial_cluster.size(), 1);
+}
+
+std::string peer_urls_of(const Config& config) {
+  if (config.node.listens_only_for_others && members_of(config) == 1) return "none";
+  std::string text;
+  for (const std::string& url : config.node.listen_peer_urls) {
+    text += (text.empty() ? "" : ",") + url;
+  }
+  return text;
+}
+
+// Any page that is opened in a browser can send requests to the ports that the browser reaches.
+// --host-whitelist does not stop it from using an address as the name.
+bool is_open_to_web_pages(const front::FrontOptions& front) {
+  const auto is_open = [&front](const Url& url) {
+    return !url.is_local() && !(url.is_tls() && front.tls.require_client_certificate);
+  };
+  return front.access.allows_any_origin() && (std::ranges::any_of(front.listen_urls, is_open) ||
+                                              std::ranges::any_of(front.http_urls, is_open));
+}
+
+// Waits for a signal to end, or a failure of the node. Returns the name of the signal, or nothing
+// if the node failed.
+std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMail& failure,
+                                            const Config& config, const front::Front& front,
+                                            Log& log, const ServiceManager& manager) {
+  using Clock = std::chrono::steady_clock;
+  bool ready = false;
+  auto patient_until = Clock::now() + std::chrono::seconds(5);
+  while (true) {
+    if (!ready && node.is_ready()) {
+      ready = true;
+      if (!node.needs_credentials() && is_open_to_web_pages(config.front)) {
+        log.warn(
+            "authentication is off, so any web page in a browser that reaches this port can read "
+            "and change the store; enable authentication, or name the allowed pages with --cors");
+      }
+      manager.tell("READY=1\nSTATUS=serving clients on " + joined(front.urls()));
+      log.info("ready to serve client requests", {{"name", config.node.name},
+                                                  {"client_url", joined(front.urls())},
+                                                  {"peer_url", peer_urls_of(config)},
+                                                  {"data_dir", config.node.data_dir},
+                                                  {"version", CONCLAVE_VERSION}});
+    }
+    if (!ready && Clock::now() >= patient_until) {
+      patient_until = Clock::time_point::max();
+      log.warn("not ready yet: there is no leader; a majority of the members has to run",
+               {{"name", config.node.name}, {"members", std::to_string(members_of(config))}});
+      manager.tell("STATUS=there is no leader; waiting for a majority of the members");
+    }
+    pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure.event_fd(), POLLIN, 0}};
+    constexpr int kReadyPoll_ms = 10;
+    if (poll(fds, 2, ready ? -1 : kReadyPoll_ms) <= 0) continue;
+    if (fds[1].revents != 0) return std::nullopt;
+    signalfd_siginfo info{};
+    if (read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
+    if (info.ssi_signo == SIGHUP) {
+      tell_of_certificates(config, log);
+      continue;
+    }
+    return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
+  }
+}
+
+// Waits for a signal to end, and returns its name.
+std::string wait_for_signal(int signal_fd, const Config& config, Log& log) {
+  while (true) {
+    pollfd ready{signal_fd, POLLIN, 0};
+    signalfd_siginfo info{};
+    if (poll(&ready, 1, -1) <= 0 || read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
+    if (info.ssi_signo != SIGHUP) return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
+    tell_of_certificates(config, log);
+  }
+}
+
+// Serves from the store of another cluster: there is no node, and no data.
+int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
+  const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
+  front::FrontOptions front_options = config.front;
+  front_options.tls.on_refused = [&log](const std::string& text) { log.warn(text); };
+  Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
+  if (!proxy) return complain(proxy.error(), kCannotServe);
+  Result<std::unique_ptr<front::Front>> front = front::Front::listen(front_options, **proxy);
+  if (!front) return complain(front.error(), kCannotServe);
+  for (const std::string& notice : config.notices) log.warn(notice);
+  if (is_open_to_web_pages(config.front)) {
+    log.warn(
+        "unless the store has authentication on, any web page in a browser that reaches this port "
+        "can read and change it; --cors names the allowed pages");
+  }
+  std::string store;
+  for (const std::string& endpoint : config.proxy->endpoints) {
+    store += (store.empty() ? "" : ",") + endpoint;
+  }
+  const std::string urls = joined((*front)->urls());
+  manager.tell("READY=1\nSTATUS=serving clients on " + urls + " from " + store);
+  log.info("ready to serve client requests as a proxy",
+           {{"client_url", urls}, {"store", store}, {"version", CONCLAVE_VERSION}});
+  const std::string signal = wait_for_signal(signal_fd, config, log);
+  manager.tell("STOPPING=1");
+  log.info("stopping", {{"signal", signal}});
+  const sigset_t set = ending_signals();
+  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+  (*front)->shutdown(kDrainPatience);
+  (*proxy)->stop();
+  log.info("stopped");
+  return kStopped;
+}
+
+int serve(Config config, int signal_fd) {
+  if (const Result<void> made = make_own_certificates(config); !made) {
+    return complain(made.error(), kCannotServe);
+  }
+  // gRPC, which connects members, reads this setting only from the environment.
+  if (!config.front.tls.cipher_list.empty()) {
+    setenv("GRPC_SSL_CIPHER_SUITES", config.front.tls.cipher_list.c_str(), 1);
+  }
+  Result<std::unique_ptr<Log>> opened = Log::open(config.log);
+  if (!opened) return complain(opened.error(), kCannotServe);
+  Log& log = **opened;
+  take_grpc_log(&log);
+  if (config.proxy) return serve_as_proxy(config, signal_fd, log);
+  const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
+
+  FailureMail failure;
+  NodeOptions options = config.node;
+  options.notice = [&log](const std::string& text) { log.warn(text); };
+  options.peer_tls.on_refused = options.notice;
+  front::FrontOptions front_options = config.front;
+  front_options.tls.on_refused = options.notice;
+  // The node is declared first, so that it is destroyed after the front, whose thread drives it.
+  std::unique_ptr<Node> node;
+  Result<std::unique_ptr<front::Front>> front = front::Front::open(front_options);
+  if (!front) return complain(front.error(), kCannotServe);
+  if (config.advertises_listen_urls) {
+    options.client_urls.clear();
+    for (const Url& url : (*front)->urls()) {
+      options.client_urls.push_back(advertised_url(url).text());
+    }
+  }
+  Result<std::unique_ptr<Node>> started =
+      Node::start(std::move(options), [&failure](const Error& error) { failure.post(error); });
+  if (!started) return complain(started.error(), kCannotServe);
+  node = *std::move(started);
+  if (Result<void> serving = (*front)->serve(*node, node.get()); !serving) {
+    node->stop();
+    return complain(serving.error(), kCannotServe);
+  }
+
+  // Logged only now, so that a start that fails prints only the reason.
+  for (const std::string& notice : config.notices) log.warn(notice);
+  const auto signal = wait_for_the_end(*node, signal_fd, failure, config, **front, log, manager);
+  manager.tell("STOPPING=1");
+  if (signal) {
+    log.info("stopping", {{"signal", *signal}});
+    // A second signal ends the process at once.
+    const sigset_t set = ending_signals();
+    pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+  } else {
+    log.error("the node failed", {{"error", failure.error()->message}});
+  }
+  // Start the leadership transfer while the front can still respond to pending proposals.
+  if (signal) {
+    (*front)->shutdown(kDrainPatience, [&node] { node->begin_stop(); });
+  } else {
+    (*front)->shutdown(std::chrono::seconds(0));
+  }
+  node->stop();
+  if (const auto error = failure.error()) {
+    if (signal) log.error("the node failed while stopping", {{"error", error->message}});
+    return kCannotServe;
+  }
+  log.info("stopped");
+  return kStopped;
+}
+
+}  // namespace
+}  // namespace conclave::server
+
+int main(int argc, char** argv, char** envp) {
+  using namespace conclave::server;  // NOLINT: the program's own names
+  conclave::serve_as_first_process();
+  const int signal_fd = take_signals();
+  // Debian's gRPC searches for deadlocks in every lock, which costs a tenth of a call.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  umask(077);
+  raise_open_file_limit();
+  Environment environment;
+  for (char** entry = envp; *entry != nullptr; ++entry) {
+    const std::string_view text(*entry);
+    const std::size_t equals = text.find('=');
+    if (equals == std::string_view::npos) continue;
+    environment.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  auto line = parse_command_line({argv + 1, argv + argc}, environment);
+  if (!line) return complain(line.error(), kWrongFlags);
+  if (!line->config) {
+    std::fputs(line->text.c_str(), stdout);
+    return kStopped;
+  }
+  return serve(*std::move(line->config), signal_fd);
+}

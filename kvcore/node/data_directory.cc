@@ -1,0 +1,364 @@
+#include "conclave/node/data_directory.h"
+
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <sstream>
+#include <system_error>
+
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
+#include "conclave/base/file.h"
+#include "conclave/wal/disk.h"
+#include "conclave/wal/recovery.h"
+
+namespace conclave::server {
+namespace {
+
+namespace fs = std::filesystem;
+
+// In a log that lies elsewhere: the file with the path of its data directory.
+constexpr char kOwnerFile[] = "data-directory";
+
+std::string full_path(const std::string& path) {
+  std::error_code error;
+  const fs::path full = fs::canonical(path, error);
+  return error ? path : full.string();
+}
+
+Error failed(const std::string& what, const std::error_code& why) {
+  return {Errc::io, what + ": " + why.message()};
+}
+
+Result<void> remove_all(const std::string& path) {
+  std::error_code error;
+  fs::remove_all(path, error);
+  if (error) return failed("cannot remove " + path, error);
+  return {};
+}
+
+Result<void> rename(const std::string& from, const std::string& to) {
+  std::error_code error;
+  fs::rename(from, to, error);
+  if (error) return failed("cannot rename " + from + " to " + to, error);
+  return {};
+}
+
+std::string parent_of(const std::string& path) {
+  const fs::path parent = fs::path(path).parent_path();
+  return parent.empty() ? "." : parent.string();
+}
+
+std::string with_checksum(std::string bytes) {
+  append_le(bytes, crc32c(bytes));
+  return bytes;
+}
+
+// Returns the text that with_checksum() was given, or nothing if the file is incomplete or damaged.
+std::optional<std::string> read_checked(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  std::ostringstream content;
+  content << file.rdbuf();
+  std::string bytes = content.str();
+  constexpr std::size_t kChecksumBytes = 4;
+  if (bytes.size() < kChecksumBytes) return std::nullopt;
+  const std::string checksum = bytes.substr(bytes.size() - kChecksumBytes);
+  bytes.resize(bytes.size() - kChecksumBytes);
+  if (ByteReader(checksum).le<std::uint32_t>() != crc32c(bytes)) return std::nullopt;
+  return bytes;
+}
+
+// A path that cannot be examined is an error and does not count as absent: a member that overlooked
+// the file `repairing` would vote too early.
+Result<bool> exists(const std::string& path) {
+  std::error_code error;
+  const bool is_there = fs::exists(path, error);
+  if (error) return failed("cannot look at " + path, error);
+  return is_there;
+}
+
+}  // namespace
+
+Result<void> DataDirectory::make() const {
+  std::error_code error;
+  const bool was_there = fs::is_directory(path_, error);
+  wal::PosixDisk disk;
+  if (Result<void> made = disk.make_directory(path_); !made) {
+    return Error{Errc::io, "data directory " + path_ + " cannot be made: " + made.error().message +
+                               "; choose another with --data-dir"};
+  }
+  // An earlier process may have made the directory and ended before it synced the parent. Errors
+  // are ignored, since this user may not be allowed to open the parent.
+  if (was_there) (void)disk.sync_directory(parent_of(path_));
+  return {};
+}
+
+Result<bool> DataDirectory::has_log_directory() const {
+  const Result<bool> is_there = exists(log());
+  std::error_code error;
+  if (!is_there || *is_there || !fs::is_symlink(log(), error)) return is_there;
+  return Error{Errc::io,
+               "the log of this member lies in " + fs::read_symlink(log(), error).string() +
+                   ", which does not exist: is its disk mounted? If the log is lost for " +
+                   "good, remove the link " + log()};
+}
+
+Result<std::optional<std::string>> DataDirectory::read_log_metadata() const {
+  const Result<bool> is_there = has_log_directory();
+  if (!is_there) return is_there.error();
+  if (!*is_there) return std::optional<std::string>();
+  wal::PosixDisk disk;
+  return wal::read_metadata(disk, log());
+}
+
+Result<bool> DataDirectory::has_store() const {
+  return exists(store() + "/data.mdb");
+}
+
+Result<bool> DataDirectory::has_later_files() const {
+  for (const std::string& file : {member(), store() + "/data.mdb", store() + "/data.mdb-lock",
+                                  installing(), repairing(), damaged(), removed(), alone()}) {
+    if (Result<bool> is_there = exists(file); !is_there || *is_there) return is_there;
+  }
+  return false;
+}
+
+Result<std::vector<DataDirectory::PlacedLog>> DataDirectory::logs_below(
+    const std::string& elsewhere) const {
+  std::vector<PlacedLog> logs;
+  const Result<bool> is_there = exists(elsewhere);
+  if (!is_there) return is_there.error();
+  if (!*is_there) return logs;
+  wal::PosixDisk disk;
+  const Result<std::vector<std::string>> names = disk.list(elsewhere);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    if (!name.starts_with("log-")) continue;
+    const fs::path place = fs::path(elsewhere) / name;
+    // One that cannot be read is another user's.
+    const Result<std::optional<std::string>> metadata = wal::read_metadata(disk, place);
+    const std::string bytes = metadata ? metadata->value_or("") : "";
+    if (bytes.empty()) continue;
+    const Result<std::string> owner = read_file(place / kOwnerFile);
+    logs.push_back(
+        {place, bytes, owner ? std::optional(*owner == full_path(path_)) : std::nullopt});
+  }
+  return logs;
+}
+
+Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
+  const Result<bool> is_there = has_log_directory();
+  if (!is_there) return is_there.error();
+  if (*is_there) return {};
+  std::error_code error;
+  const fs::path target = fs::absolute(elsewhere, error);
+  if (error) return failed("cannot look at " + elsewhere, error);
+  wal::PosixDisk disk;
+  if (Result<void> made = disk.make_directory(target); !made) return made;
+  // Takes the first free name. Other directories may belong to another member, to a log that was
+  // put aside, or to a start that failed.
+  fs::path place;
+  for (int number = 1;; ++number) {
+    place = target / ("log-" + std::to_string(number));
+    if (fs::create_directory(place, error) || error) break;
+  }
+  if (error) return failed("cannot make " + place.string(), error);
+  if (Result<void> named = write_synced(place / kOwnerFile, full_path(path_)); !named) return named;
+  if (Result<void> synced = disk.sync_directory(target); !synced) return synced;
+  fs::create_directory_symlink(place, log(), error);
+  if (error) return failed("cannot make the link " + log(), error);
+  return disk.sync_directory(path_);
+}
+
+Result<std::optional<std::string>> DataDirectory::read_member() const {
+  const Result<bool> is_there = exists(member());
+  if (!is_there) return is_there.error();
+  if (!*is_there) return std::optional<std::string>();
+  std::error_code error;
+  if (fs::is_directory(member(), error)) {
+    return Error{Errc::refused,
+                 path_ + " is a data directory of etcd's; choose another with " + "--data-dir"};
+  }
+  std::optional<std::string> bytes = read_checked(member());
+  if (bytes) return bytes;
+  return Error{Errc::corrupt, member() + " is damaged; it says which member this is"};
+}
+
+Result<void> DataDirectory::write_member(const std::string& bytes) const {
+  // Writes a new file and renames it, so that a crash leaves either the old or the new one.
+  const std::string fresh = member() + ".new";
+  if (Result<void> written = write_durably(fresh, with_checksum(bytes)); !written) return written;
+  if (Result<void> renamed = rename(fresh, member()); !renamed) return renamed;
+  return wal::PosixDisk().sync_directory(path_);
+}
+
+Result<void> DataDirectory::clear_incoming() const {
+  return remove_all(incoming());
+}
+
+Result<void> DataDirectory::write_durably(const std::string& file, const std::string& bytes) const {
+  if (Result<void> removed = remove_all(file); !removed) return removed;
+  wal::PosixDisk disk;
+  auto created = disk.create(file);
+  if (!created) return created.error();
+  if (Result<void> written = (*created)->write(0, bytes); !written) return written;
+  if (Result<void> synced = (*created)->sync(); !synced) return synced;
+  return disk.sync_directory(path_);
+}
+
+Result<void> DataDirectory::remove_durably(const std::string& file) const {
+  const Result<bool> is_there = exists(file);
+  if (!is_there) return is_there.error();
+  if (!*is_there) return {};
+  if (Result<void> removed = remove_all(file); !removed) return removed;
+  return wal::PosixDisk().sync_directory(path_);
+}
+
+Result<void> DataDirectory::install(raft::LogPosition position) const {
+  std::string bytes;
+  append_le(bytes, position.index);
+  append_le(bytes, position.term);
+  const std::string marker = with_checksum(std::move(bytes));
+  if (Result<void> written = write_durably(installing(), marker); !written) return written;
+  return exchange_stores();
+}
+
+// Can be repeated after a crash: completed steps are skipped.
+Result<void> DataDirectory::exchange_stores() const {
+  const Result<bool> has_come = exists(incoming());
+  if (!has_come) return has_come.error();
+  if (!*has_come) return {};
+  const Result<bool> has_store = exists(store());
+  if (!has_store) return has_store.error();
+  if (*has_store) {
+    if (Result<void> removed = remove_all(replaced()); !removed) return removed;
+    if (Result<void> renamed = rename(store(), replaced()); !renamed) return renamed;
+  }
+  if (Result<void> renamed = rename(incoming(), store()); !renamed) return renamed;
+  return wal::PosixDisk().sync_directory(path_);
+}
+
+Result<void> DataDirectory::end_installation() const {
+  if (Result<void> removed = remove_durably(installing()); !removed) return removed;
+  return remove_all(replaced());
+}
+
+Result<std::optional<raft::LogPosition>> DataDirectory::resume_installation() const {
+  const Result<bool> is_installing = exists(installing());
+  if (!is_installing) return is_installing.error();
+  if (!*is_installing) {
+    // Removes an incomplete snapshot, or a store that is not needed any more.
+    if (Result<void> removed = clear_incoming(); !removed) return removed.error();
+    if (Result<void> removed = remove_all(replaced()); !removed) return removed.error();
+    return std::optional<raft::LogPosition>();
+  }
+  const std::optional<std::string> bytes = read_checked(installing());
+  ByteReader reader(bytes ? std::string_view(*bytes) : std::string_view());
+  const auto index = reader.le<std::uint64_t>();
+  const auto term = reader.le<std::uint64_t>();
+  if (!term) {
+    // The file is incomplete, so no store was exchanged yet.
+    if (Result<void> removed = remove_durably(installing()); !removed) return removed.error();
+    if (Result<void> removed = clear_incoming(); !removed) return removed.error();
+    return std::optional<raft::LogPosition>();
+  }
+  if (Result<void> exchanged = exchange_stores(); !exchanged) return exchanged.error();
+  return std::optional(raft::LogPosition{*term, *index});
+}
+
+Result<void> DataDirectory::mark_damaged(const std::string& reason) const {
+  const Result<void> written = write_durably(damaged(), with_checksum(reason));
+  if (written) return {};
+  // If the disk is full, an empty file serves as the mark.
+  const Result<bool> is_named = exists(damaged());
+  if (!is_named || !*is_named) return written;
+  return wal::PosixDisk().sync_directory(path_);
+}
+
+Result<std::optional<std::string>> DataDirectory::damage() const {
+  const Result<bool> is_marked = exists(damaged());
+  if (!is_marked) return is_marked.error();
+  if (!*is_marked) return std::optional<std::string>();
+  // A mark counts even if its text is damaged.
+  return std::optional(read_checked(damaged()).value_or("found while the member ran"));
+}
+
+Result<void> DataDirectory::mark_removed() const {
+  return write_durably(removed(), "1\n");
+}
+
+Result<bool> DataDirectory::is_removed() const {
+  return exists(removed());
+}
+
+Result<void> DataDirectory::mark_alone() const {
+  if (Result<void> kept = remove_durably(removed()); !kept) return kept;
+  return write_durably(alone(), "1\n");
+}
+
+Result<bool> DataDirectory::is_marked_alone() const {
+  return exists(alone());
+}
+
+Result<void> DataDirectory::unmark_alone() const {
+  return remove_durably(alone());
+}
+
+Result<void> DataDirectory::begin_restore() const {
+  return write_durably(restoring(), "1\n");
+}
+
+Result<bool> DataDirectory::is_restoring() const {
+  return exists(restoring());
+}
+
+Result<void> DataDirectory::end_restore() const {
+  return remove_durably(restoring());
+}
+
+// A mark that is there stays, since writing it again would remove it for a moment.
+Result<void> DataDirectory::mark_repairing() const {
+  const Result<bool> is_marked = is_repairing();
+  if (!is_marked) return is_marked.error();
+  if (*is_marked) return wal::PosixDisk().sync_directory(path_);
+  return write_durably(repairing(), "1\n");
+}
+
+Result<bool> DataDirectory::is_repairing() const {
+  return exists(repairing());
+}
+
+Result<std::string> DataDirectory::put_aside() const {
+  if (Result<void> marked = mark_repairing(); !marked) return marked.error();
+  int number = 1;
+  for (;; ++number) {
+    const Result<bool> is_taken = exists(path_ + "/damaged-" + std::to_string(number));
+    if (!is_taken) return is_taken.error();
+    if (!*is_taken) break;
+  }
+  const std::string aside = path_ + "/damaged-" + std::to_string(number);
+  std::error_code error;
+  fs::create_directory(aside, error);
+  if (error) return failed("cannot make " + aside, error);
+  for (const char* name : {"log", "store"}) {
+    const Result<bool> is_there = exists(path_ + "/" + name);
+    if (!is_there) return is_there.error();
+    if (!*is_there) continue;
+    if (Result<void> moved = rename(path_ + "/" + name, aside + "/" + name); !moved) {
+      return moved.error();
+    }
+  }
+  if (Result<void> removed = remove_durably(installing()); !removed) return removed.error();
+  if (Result<void> synced = wal::PosixDisk().sync_directory(path_); !synced) return synced.error();
+  if (Result<void> removed = remove_durably(damaged()); !removed) return removed.error();
+  return aside;
+}
+
+Result<void> DataDirectory::end_repair() const {
+  return remove_durably(repairing());
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,200 @@
+#include "conclave/node/identity.h"
+
+#include <algorithm>
+#include <optional>
+#include <random>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+
+namespace conclave::server {
+namespace {
+
+constexpr std::chrono::seconds kJoinPatience{30};
+
+// FNV-1a, 64 bits. The ids are computed once and then stored, so it only matters that different
+// names rarely have the same hash.
+std::uint64_t id_of(std::string_view name) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char byte : name) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
+  return hash == 0 ? 1 : hash;
+}
+
+std::string joined(std::vector<std::string> urls) {
+  std::ranges::sort(urls);
+  std::string text;
+  for (const std::string& url : urls) text += " " + url;
+  return text;
+}
+
+std::uint64_t member_id_of(const NodeOptions& options, const std::vector<std::string>& peer_urls) {
+  return id_of("member " + options.cluster_token + joined(peer_urls));
+}
+
+Identity read_identity(ByteReader& reader) {
+  Identity identity;
+  identity.cluster_id = reader.le<std::uint64_t>().value_or(0);
+  identity.member_id = reader.le<std::uint64_t>().value_or(0);
+  identity.data_incarnation = reader.le<std::uint64_t>().value_or(0);
+  identity.joined = reader.le<std::uint8_t>().value_or(0) != 0;
+  identity.made_at = reader.le<Level>().value_or(kFirstLevel);
+  identity.given_up = reader.le<std::uint64_t>().value_or(0);
+  return identity;
+}
+
+std::optional<std::uint64_t> find_member(const ClusterDescription& description,
+                                         const std::vector<std::string>& peer_urls) {
+  for (const replica::Member& member : description.membership.all()) {
+    if (joined(member.peer_urls) == joined(peer_urls)) return member.id;
+  }
+  return std::nullopt;
+}
+
+Result<Identity> identity_from_others(const NodeOptions& options) {
+  const Result<ClusterDescription> description = ask_others(options, urls_of_others(options));
+  if (!description) return description.error();
+  if (const auto own = find_member(*description, options.peer_urls)) {
+    return Identity{description->cluster_id, *own, 0, true};
+  }
+  return Error{Errc::refused, "the cluster knows no member with the peer URLs" +
+                                  joined(options.peer_urls) +
+                                  ": add it first, with conclave member add"};
+}
+
+}  // namespace
+
+std::uint64_t drawn_from_system() {
+  std::random_device device;
+  return (static_cast<std::uint64_t>(device()) << 32) | device();
+}
+
+std::uint64_t founded_cluster_id(const NodeOptions& options) {
+  std::vector<std::string> all;
+  for (const auto& member : options.initial_cluster) {
+    all.insert(all.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  if (all.empty()) all = options.peer_urls;
+  return id_of("cluster " + options.cluster_token + joined(all));
+}
+
+std::vector<std::string> urls_of_others(const NodeOptions& options) {
+  std::vector<std::string> others;
+  for (const auto& member : options.initial_cluster) {
+    if (member.name == options.name) continue;
+    others.insert(others.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  return others;
+}
+
+Result<ClusterDescription> ask_others(const NodeOptions& options,
+                                      const std::vector<std::string>& urls) {
+  if (urls.empty()) {
+    return Error{Errc::invalid_argument,
+                 "this member has to get its data from the others, so --initial-cluster has to "
+                 "name them"};
+  }
+  // Wait for a response that lists this member. A peer may omit it because the peer lags behind or
+  // has not received its first snapshot.
+  Result<ClusterDescription> best = Error{Errc::unavailable, "no description"};
+  const auto is_enough = [&](const std::string& answer) {
+    Result<ClusterDescription> told = decode_description(answer);
+    const bool knows = told && find_member(*told, options.peer_urls).has_value();
+    if (!best || knows || (told && best->membership.empty())) best = std::move(told);
+    return knows;
+  };
+  const Result<void> asked =
+      transport::fetch_description(urls, options.peer_tls, kJoinPatience, is_enough);
+  if (!asked) {
+    return Error{asked.error().code, "none of the other members answers: " + asked.error().message};
+  }
+  if (best && best->membership.empty()) {
+    return Error{Errc::unavailable,
+                 "the members that answer have no data either: start one that has data"};
+  }
+  return best;
+}
+
+std::string encode(const Identity& identity) {
+  std::string bytes;
+  append_le(bytes, identity.cluster_id);
+  append_le(bytes, identity.member_id);
+  append_le(bytes, identity.data_incarnation);
+  append_le<std::uint8_t>(bytes, identity.joined ? 1 : 0);
+  append_le(bytes, identity.made_at);
+  append_le(bytes, identity.given_up);
+  return bytes;
+}
+
+Result<Identity> decode_identity(std::string_view bytes, const std::string& where) {
+  ByteReader reader(bytes);
+  const Identity identity = read_identity(reader);
+  if (identity.member_id != 0) return identity;
+  return Error{Errc::corrupt, where + " does not say which member it belongs to"};
+}
+
+std::string encode(const LogLabel& label) {
+  std::string bytes = encode(label.identity);
+  append_le<std::uint8_t>(bytes, label.replaces_lost_log ? 1 : 0);
+  const std::string founders = label.founders.empty() ? "" : label.founders.encode();
+  append_le(bytes, static_cast<std::uint32_t>(founders.size()));
+  return bytes + founders;
+}
+
+Result<LogLabel> decode_label(std::string_view bytes, const std::string& where) {
+  if (const auto identity = decode_identity(bytes, where); !identity) return identity.error();
+  ByteReader reader(bytes);
+  LogLabel label{.identity = read_identity(reader)};
+  label.replaces_lost_log = reader.le<std::uint8_t>().value_or(0) != 0;
+  const auto founders = reader.take(reader.le<std::uint32_t>().value_or(0));
+  if (!founders || founders->empty()) return label;
+  if (Result<void> read = label.founders.restore(*founders); !read) return read.error();
+  return label;
+}
+
+std::vector<replica::Member> initial_members(const NodeOptions& options) {
+  std::vector<replica::Member> members;
+  for (const auto& initial : options.initial_cluster) {
+    replica::Member member;
+    member.id = member_id_of(options, initial.peer_urls);
+    member.name = initial.name;
+    member.peer_urls = initial.peer_urls;
+    members.push_back(std::move(member));
+  }
+  if (members.empty()) {
+    replica::Member alone;
+    alone.id = member_id_of(options, options.peer_urls);
+    alone.name = options.name;
+    alone.peer_urls = options.peer_urls;
+    members.push_back(std::move(alone));
+  }
+  return members;
+}
+
+Result<Identity> new_identity(const NodeOptions& options) {
+  Result<Identity> identity = options.joins ? identity_from_others(options)
+                                            : Identity{founded_cluster_id(options),
+                                                       member_id_of(options, options.peer_urls)};
+  if (!identity) return identity;
+  identity->data_incarnation = drawn_from_system();
+  identity->made_at = kOwnLevel;
+  return identity;
+}
+
+Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory& directory,
+                                 const Identity& identity) {
+  if (options.wal_dir.empty()) return {};
+  const auto logs = directory.logs_below(options.wal_dir);
+  if (!logs) return logs.error();
+  for (const DataDirectory::PlacedLog& log : *logs) {
+    const Result<Identity> owner = decode_identity(log.metadata, log.path);
+    const bool has_same_ids =
+        owner && owner->cluster_id == identity.cluster_id && owner->member_id == identity.member_id;
+    if (!log.is_of_this_directory.value_or(has_same_ids)) continue;
+    return Error{Errc::refused, "the data directory " + directory.path() + " is empty, but " +
+                                    log.path + " is a log of it: is its disk mounted? To begin " +
+                                    "anew without the former data, remove that log"};
+  }
+  return {};
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,493 @@
+#include "conclave/node/member_start.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/start_kind.h"
+#include "conclave/wal/recovery.h"
+
+namespace conclave::server {
+namespace {
+
+using replica::StartKind;
+using replica::StateMachine;
+
+void notify(const NodeOptions& options, const std::string& text) {
+  if (options.notice) options.notice(text);
+}
+
+// Removes all entries of the log; the next one will follow `position`.
+Result<void> restart_log(OpenedMember& member, raft::LogPosition position) {
+  wal::Recovered& recovered = member.recovered;
+  if (auto restarted = recovered.log->restart_after(position.index, position.term); !restarted) {
+    return restarted;
+  }
+  if (auto synced = recovered.log->sync(); !synced) return synced.error();
+  recovered.entries.clear();
+  recovered.previous_index = position.index;
+  recovered.previous_term = position.term;
+  return {};
+}
+
+// A null batch needs no commit.
+Result<void> commit_durably(const Result<std::shared_ptr<const mvcc::Batch>>& batch,
+                            mvcc::Storage& store) {
+  if (!batch) return batch.error();
+  if (*batch == nullptr) return {};
+  const Result<void> committed = store.commit(**batch);
+  return committed ? store.sync() : committed;
+}
+
+bool changes_members_after(raft::Index index, const std::vector<raft::Entry>& entries) {
+  return std::ranges::any_of(entries, [index](const raft::Entry& entry) {
+    return entry.index > index && entry.kind == raft::EntryKind::config_change;
+  });
+}
+
+// Whether this start has to carry out --force-new-cluster. It is carried out only once while the
+// option is set: the next start must not give up members that were added afterwards.
+Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& directory) {
+  if (!options.force_new_cluster) {
+    const Result<void> unmarked = directory.unmark_alone();
+    return unmarked ? Result<bool>(false) : unmarked.error();
+  }
+  const Result<bool> was_forced = directory.is_marked_alone();
+  if (was_forced && *was_forced) {
+    notify(
+        options,
+        "--force-new-cluster was carried out at an earlier start and changes nothing now: remove "
+        "it from the flags. To give up the other members once more, start once without it, or "
+        "remove " +
+            directory.alone());
+  }
+  return was_forced ? Result<bool>(!*was_forced) : was_forced;
+}
+
+// One start of a member. Errc::corrupt from a step means that the member is damaged.
+class Start {
+ public:
+  Start(const NodeOptions& options, const DataDirectory& directory, const AskOthers& ask,
+        Random& random)
+      : options_(options), directory_(directory), ask_(ask), random_(random) {}
+
+  Result<OpenedMember> run();
+
+ private:
+  Result<void> read_marks();
+  Result<void> read_identity();
+  Result<void> open_all();
+  Result<void> open_parts();
+  Result<void> open_store();
+  Result<void> open_log(std::optional<raft::Index> applied_index);
+  Result<void> begin_without_log(const replica::FoundParts& parts);
+  Result<void> begin_first();
+  void infer_founders();
+  Result<void> build_store();
+  Result<void> force();
+  Result<void> force_without_log();
+  void note_given_up(const replica::Membership& before);
+  Result<void> make_replica();
+  std::vector<std::string> urls_for_repair() const;
+  Result<void> repair(const Error& damage);
+  Result<void> find_others();
+  Error lacks(const std::string& what) const;
+  Error removed() const;
+
+  const NodeOptions& options_;
+  const DataDirectory& directory_;
+  const AskOthers& ask_;
+  Random& random_;
+  OpenedMember member_;
+  std::optional<Identity> written_;  // what the file `member` says
+  std::optional<LogLabel> label_;    // empty: there is no log
+  bool is_known_ = false;            // the directory has said whose it is
+  bool is_forced_ = false;           // --force-new-cluster is still to be carried out
+};
+
+Error Start::lacks(const std::string& what) const {
+  return {Errc::corrupt, "the data directory " + directory_.path() + " has lost " + what};
+}
+
+Error Start::removed() const {
+  return {Errc::refused, "this member was removed from the cluster; its data directory, " +
+                             directory_.path() + ", is of no more use: to add the member anew, " +
+                             "begin with an empty one"};
+}
+
+Result<OpenedMember> Start::run() {
+  if (Result<void> read = read_identity(); !read) return read.error();
+  if (Result<void> read = read_marks(); !read) return read.error();
+  Result<void> opened = open_all();
+  if (!opened && opened.error().code == Errc::corrupt && is_known_) {
+    opened = repair(Error(opened.error()));
+  }
+  if (!opened) return opened.error();
+  if (Result<void> found = find_others(); !found) return found.error();
+  return std::move(member_);
+}
+
+// The file `member` and the log both have the identity.
+Result<void> Start::read_identity() {
+  const Result<std::optional<std::string>> file = directory_.read_member();
+  if (!file && file.error().code != Errc::corrupt) return file.error();
+  if (const std::optional<std::string> bytes = file ? *file : std::nullopt) {
+    const Result<Identity> identity = decode_identity(*bytes, directory_.path() + "/member");
+    if (!identity) return identity.error();
+    written_ = member_.identity = *identity;
+  }
+  const Result<std::optional<std::string>> metadata = directory_.read_log_metadata();
+  if (!metadata) return metadata.error();
+  if (const std::optional<std::string>& bytes = *metadata) {
+    const Result<LogLabel> label = decode_label(*bytes, directory_.log());
+    if (!label) return label.error();
+    if (!written_) member_.identity = label->identity;
+    if (label->identity.member_id != member_.identity.member_id) {
+      return Error{Errc::refused, directory_.path() + " holds the log of another member"};
+    }
+    label_ = *label;
+  }
+  is_known_ = written_ || label_;
+  if (file) return {};
+  if (!is_known_) return file.error();
+  notify(options_, directory_.path() + "/member is damaged, and is made anew from the log");
+  return {};
+}
+
+Result<void> Start::read_marks() {
+  const Result<bool> is_restoring = directory_.is_restoring();
+  if (!is_restoring) return is_restoring.error();
+  if (*is_restoring) {
+    return Error{Errc::refused, "the restore of a snapshot into " + directory_.path() +
+                                    " did not finish: empty the directory, and restore again"};
+  }
+  const Result<bool> is_removed = directory_.is_removed();
+  if (!is_removed) return is_removed.error();
+  const Result<bool> is_forced = is_to_be_forced(options_, directory_);
+  if (!is_forced) return is_forced.error();
+  is_forced_ = *is_forced;
+  if (*is_removed && !is_forced_) return removed();
+  const Result<bool> is_repairing = directory_.is_repairing();
+  if (!is_repairing) return is_repairing.error();
+  member_.repairs = *is_repairing;
+  return {};
+}
+
+Result<void> Start::open_all() {
+  if (Result<void> opened = open_parts(); !opened) return opened;
+  // Completes a --force-new-cluster that has reached only the log.
+  const auto completed = replica::go_on_alone(*member_.store, member_.recovered.entries);
+  if (Result<void> stored = commit_durably(completed, *member_.store); !stored) return stored;
+  if (is_forced_) {
+    if (Result<void> forced = force(); !forced) return forced;
+  }
+  if (written_ != member_.identity) {
+    if (auto wrote = directory_.write_member(encode(member_.identity)); !wrote) return wrote;
+    written_ = member_.identity;
+  }
+  return make_replica();
+}
+
+// Opens store and log, and checks that they fit together. Makes neither before it is certain that
+// the missing one was not lost.
+Result<void> Start::open_parts() {
+  const auto resumed = directory_.resume_installation();
+  if (!resumed) return resumed.error();
+  const std::optional<raft::LogPosition>& installed = *resumed;
+  const Result<bool> has_store = directory_.has_store();
+  if (!has_store) return has_store.error();
+  const Result<bool> has_later_files = directory_.has_later_files();
+  if (!has_later_files) return has_later_files.error();
+  replica::FoundParts parts{.has_log = label_.has_value(),
+                            .has_later_files = *has_later_files,
+                            .repairs = member_.repairs && is_known_,
+                            .installs = installed.has_value()};
+  if (*has_store) {
+    if (Result<void> opened = open_store(); !opened) return opened;
+    const Result<raft::Index> stored = StateMachine::stored_index(*member_.store);
+    if (!stored) return stored.error();
+    parts.stored_index = *stored;
+  }
+  const Result<std::optional<std::string>> marked = directory_.damage();
+  if (!marked) return marked.error();
+  if (const std::optional<std::string>& damage = *marked) return Error{Errc::corrupt, *damage};
+  if (!parts.has_log) {
+    if (Result<void> begun = begin_without_log(parts); !begun) return begun;
+    if (member_.recovered.log != nullptr) return {};
+  }
+  const bool must_fit = parts.stored_index > 0 && !installed;
+  const auto applied_index = must_fit ? std::optional(parts.stored_index) : std::nullopt;
+  if (Result<void> opened = open_log(applied_index); !opened) return opened;
+  if (parts.stored_index == 0 && label_ && label_->replaces_lost_log && !member_.repairs) {
+    if (Result<void> remarked = directory_.mark_repairing(); !remarked) return remarked;
+    member_.repairs = true;
+  }
+  infer_founders();
+  parts.has_log = true;
+  parts.log_begins_after = member_.recovered.previous_index;
+  parts.knows_founders = label_ && !label_->founders.empty();
+  parts.joined = member_.identity.joined;
+  parts.repairs = member_.repairs;
+  const StartKind kind = replica::kind_of_start(parts);
+  if (kind == StartKind::lost_store) {
+    return lacks("its store (store/data.mdb), and the log does not hold all that it had");
+  }
+  if (Result<void> opened = open_store(); !opened) return opened;
+  if (kind == StartKind::build_store) return build_store();
+  if (!installed) return {};
+  if (member_.recovered.previous_index != installed->index) {
+    if (Result<void> restarted = restart_log(member_, *installed); !restarted) return restarted;
+  }
+  return directory_.end_installation();
+}
+
+Result<void> Start::open_store() {
+  if (member_.store != nullptr) return {};
+  auto store = lmdb::Store::open(directory_.store());
+  if (!store) return store.error();
+  member_.store = *std::move(store);
+  return {};
+}
+
+// Makes the log if there is none.
+Result<void> Start::open_log(std::optional<raft::Index> applied_index) {
+  if (!options_.wal_dir.empty()) {
+    if (Result<void> placed = directory_.place_log(options_.wal_dir); !placed) return placed;
+  }
+  if (!label_) label_ = {.identity = member_.identity, .replaces_lost_log = member_.repairs};
+  member_.disk = std::make_unique<wal::PosixDisk>();
+  wal::Options options;
+  options.metadata = encode(*label_);
+  options.applied_index = applied_index;
+  Result<wal::Recovered> recovered = wal::Log::open(*member_.disk, directory_.log(), options);
+  if (!recovered) return recovered.error();
+  member_.recovered = *std::move(recovered);
+  return {};
+}
+
+Result<void> Start::begin_without_log(const replica::FoundParts& parts) {
+  const StartKind kind = replica::kind_of_start(parts);
+  if (kind == StartKind::first) return begin_first();
+  if (kind != StartKind::lost_log) return {};
+  if (!is_known_) {
+    return lacks(
+        "its log and the file member, or a restore into it did not finish. Put them back; or "
+        "empty the directory, and restore a snapshot or add the member to its cluster anew");
+  }
+  // What is left of the log tells more exactly what has happened, and would keep a new one out.
+  wal::PosixDisk disk;
+  const Result<wal::Recovery> rest = wal::read_log(disk, directory_.log(), std::nullopt);
+  if (!rest && rest.error().code == Errc::corrupt) return rest.error();
+  if (parts.stored_index == 0) return lacks("its log (log/) and its store (store/data.mdb)");
+  if (is_forced_ && !member_.repairs) return force_without_log();
+  return lacks("its log (log/), and with it the latest changes and its votes");
+}
+
+Result<void> Start::begin_first() {
+  if (options_.bootstrap_error) return *options_.bootstrap_error;
+  const Result<Identity> identity = new_identity(options_);
+  if (!identity) return identity.error();
+  member_.identity = *identity;
+  if (identity->joined) return {};
+  if (Result<void> checked = check_no_former_log(options_, directory_, *identity); !checked) {
+    return checked;
+  }
+  const auto founders = replica_options(options_, *identity).initial_members;
+  label_ = {.identity = *identity, .founders = replica::Membership(founders)};
+  return {};
+}
+
+// Programs below kStatedLevel wrote neither the founders nor --force-new-cluster into the log. The
+// flags name the founders if they give the cluster's id. And nothing was forced if the member has
+// done nothing yet, or has always been alone.
+void Start::infer_founders() {
+  const wal::Recovered& log = member_.recovered;
+  if (!label_ || !label_->founders.empty() || log.previous_index != replica::kFounding.index ||
+      options_.bootstrap_error || founded_cluster_id(options_) != member_.identity.cluster_id) {
+    return;
+  }
+  const auto founders = replica_options(options_, member_.identity).initial_members;
+  const bool is_untouched = log.entries.empty() && log.hard_state == raft::HardState{};
+  if (is_untouched || (founders.size() == 1 && !changes_members_after(0, log.entries))) {
+    label_->founders = replica::Membership(founders);
+  }
+}
+
+Result<void> Start::build_store() {
+  const wal::Recovered& log = member_.recovered;
+  if (log.previous_index == 0) {
+    if (auto restarted = restart_log(member_, replica::kFounding); !restarted) return restarted;
+  }
+  if (!log.entries.empty()) {
+    notify(options_,
+           "the store in " + directory_.path() + " is lost, and is made anew from the log");
+  } else if (is_forced_) {
+    // A new member has no data that --force-new-cluster could keep. Marks the option as carried
+    // out, so that later starts with it leave this cluster unchanged.
+    if (Result<void> marked = directory_.mark_alone(); !marked) return marked;
+    is_forced_ = false;
+  }
+  const auto founders = label_ ? label_->founders.all() : std::vector<replica::Member>();
+  return commit_durably(
+      replica::rebuild_store(*member_.store, founders, log.entries, log.hard_state.commit),
+      *member_.store);
+}
+
+void Start::note_given_up(const replica::Membership& before) {
+  for (const replica::Member& each : before.all()) {
+    if (each.id != member_.identity.member_id) member_.identity.given_up = each.id;
+  }
+  notify(options_,
+         "--force-new-cluster: the other members are given up, and this one continues alone with "
+         "its data. Never start one of them with its old data again, and remove the flag");
+}
+
+// The log gets the decision first, so that a store that is made from the log has it, too.
+Result<void> Start::force() {
+  const Result<replica::Membership> before = StateMachine::stored_membership(*member_.store);
+  if (!before) return before.error();
+  const Result<raft::Index> stored = StateMachine::stored_index(*member_.store);
+  if (!stored) return stored.error();
+  if (member_.repairs) {
+    return Error{Errc::refused,
+                 "--force-new-cluster: this member was damaged and does not have all data again; "
+                 "use it for another member, or restore a snapshot"};
+  }
+  if (before->empty()) {
+    notify(options_,
+           "--force-new-cluster changes nothing: this member has no data yet, and waits for the "
+           "others to send them");
+    return directory_.mark_alone();
+  }
+  wal::Recovered& log = member_.recovered;
+  const replica::Member self = replica_options(options_, member_.identity).self;
+  if (before->all().size() == 1 && before->find(self.id) != nullptr &&
+      !changes_members_after(*stored, log.entries)) {
+    return directory_.mark_alone();
+  }
+  const raft::Term last_term = log.entries.empty() ? log.previous_term : log.entries.back().term;
+  const raft::Entry entry =
+      replica::alone_entry({std::max(last_term, log.hard_state.term), log.log->last_index()}, self,
+                           replica::kRevisionBump);
+  log.entries.push_back(entry);
+  // The batch is made first: an entry that cannot be applied must not get into the log.
+  const auto batch = replica::go_on_alone(*member_.store, log.entries);
+  if (!batch) return batch.error();
+  note_given_up(*before);
+  log.hard_state = {.term = entry.term, .commit = entry.index};
+  if (auto appended = log.log->append({&entry, 1}, log.hard_state); !appended) return appended;
+  if (const auto synced = log.log->sync(); !synced) return synced.error();
+  if (Result<void> committed = commit_durably(batch, *member_.store); !committed) return committed;
+  return directory_.mark_alone();
+}
+
+// Goes on with what the store has. The new log comes last: until it is there, the old one is lost.
+Result<void> Start::force_without_log() {
+  StateMachine before(*member_.store);
+  if (Result<void> loaded = before.load(); !loaded) return loaded;
+  const raft::Entry entry = replica::alone_entry({before.applied_term(), before.applied_index()},
+                                                 replica_options(options_, member_.identity).self,
+                                                 replica::kRevisionBump);
+  notify(options_, "--force-new-cluster: the log is lost, and so are changes that only it had");
+  note_given_up(before.membership());
+  const auto batch = replica::go_on_alone(*member_.store, {&entry, 1});
+  if (Result<void> committed = commit_durably(batch, *member_.store); !committed) return committed;
+  if (Result<void> opened = open_log(std::nullopt); !opened) return opened;
+  return restart_log(member_, {entry.term, entry.index});
+}
+
+// This reads the whole store, and so also finds damage.
+Result<void> Start::make_replica() {
+  replica::Options settings = replica_options(options_, member_.identity);
+  // Never derived from the seed: the incarnation distinguishes the requests of this run from those
+  // of earlier runs that are still in the log.
+  settings.incarnation = drawn_from_system();
+  settings.repairs = member_.repairs;
+  wal::Recovered& log = member_.recovered;
+  auto replica = replica::Replica::create(
+      std::move(settings), *member_.store,
+      {log.hard_state, {log.previous_term, log.previous_index}, std::move(log.entries)}, random_,
+      BootClock::now());
+  if (!replica) return replica.error();
+  member_.replica = *std::move(replica);
+  return {};
+}
+
+// Empty if the member is alone. The store knows that better than the flags and the log, which may
+// still describe the founders.
+std::vector<std::string> Start::urls_for_repair() const {
+  replica::Membership known;
+  if (member_.store != nullptr) {
+    if (const auto stored = StateMachine::stored_membership(*member_.store)) known = *stored;
+  }
+  if (known.all().size() == 1 || options_.listen_peer_urls.empty()) return {};
+  if (known.empty() && label_ && member_.identity.given_up == 0) known = label_->founders;
+  std::vector<std::string> urls = urls_of_others(options_);
+  for (const replica::Member& each : known.all()) {
+    if (each.id == member_.identity.member_id) continue;
+    for (const std::string& url : each.peer_urls) {
+      if (std::ranges::find(urls, url) == urls.end()) urls.push_back(url);
+    }
+  }
+  return urls;
+}
+
+Result<void> Start::repair(const Error& damage) {
+  const auto refuse = [&](const std::string& why) {
+    return Error{Errc::corrupt, damage.message + ". " + why};
+  };
+  if (is_forced_) {
+    return refuse(
+        "--force-new-cluster needs a whole store, and a log that is whole or moved away; "
+        "otherwise restore a snapshot");
+  }
+  const std::vector<std::string> urls = urls_for_repair();
+  if (urls.empty()) {
+    return refuse(
+        "This member knows no other to repair itself from: name them in --initial-cluster, put "
+        "the files back, or restore a snapshot. If only the log is gone, --force-new-cluster goes "
+        "on with the store");
+  }
+  Result<ClusterDescription> cluster = ask_(urls);
+  if (!cluster) return refuse("It cannot be repaired now: " + cluster.error().message);
+  const Identity& self = member_.identity;
+  if (cluster->cluster_id != self.cluster_id ||
+      (self.given_up != 0 && !cluster->membership.removed(self.given_up))) {
+    return refuse(
+        "It cannot be repaired: the members that answer are of another cluster, or were given up "
+        "with --force-new-cluster");
+  }
+  if (cluster->membership.removed(self.member_id)) return removed();
+  // The file `member` must outlast the log, which may be the only one to have the identity.
+  if (Result<void> wrote = directory_.write_member(encode(self)); !wrote) return wrote;
+  member_.recovered = {};
+  member_.store.reset();
+  label_.reset();
+  const Result<std::string> aside = directory_.put_aside();
+  if (!aside) return aside.error();
+  notify(options_, "this member is damaged (" + damage.message + "); it was put aside in " +
+                       *aside + ", does not vote, and gets everything anew from the others");
+  member_.repairs = true;
+  member_.others = std::move(cluster->membership);
+  return open_all();
+}
+
+// A member that waits for its first snapshot knows the others only from their description.
+Result<void> Start::find_others() {
+  const bool waits = member_.replica->state().membership().empty();
+  if (!waits || !member_.others.empty() || options_.listen_peer_urls.empty()) return {};
+  Result<ClusterDescription> cluster = ask_(urls_of_others(options_));
+  if (!cluster) return cluster.error();
+  member_.others = std::move(cluster->membership);
+  return {};
+}
+
+}  // namespace
+
+Result<OpenedMember> open_member(const NodeOptions& options, const DataDirectory& directory,
+                                 const AskOthers& ask, Random& random) {
+  return Start(options, directory, ask, random).run();
+}
+
+}  // namespace conclave::server

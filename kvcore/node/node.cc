@@ -1,0 +1,132 @@
+#include "conclave/node/node.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include "conclave/node/core_thread.h"
+#include "conclave/node/member_start.h"
+#include "conclave/node/member_texts.h"
+
+namespace conclave::server {
+
+replica::Options replica_options(const NodeOptions& options, const Identity& identity) {
+  replica::Options result;
+  result.cluster_id = identity.cluster_id;
+  result.self.id = identity.member_id;
+  result.self.name = options.name;
+  result.self.peer_urls = options.peer_urls;
+  result.self.client_urls = options.client_urls;
+  result.self.data_incarnation = identity.data_incarnation;
+  result.initial_members = initial_members(options);
+  if (result.initial_members.size() == 1) result.initial_members = {result.self};
+  result.joins = identity.joined;
+  result.pre_vote = options.pre_vote;
+  result.strict_reconfig_check = options.strict_reconfig_check;
+  result.max_learners = options.max_learners;
+  result.corrupt_check_interval = options.corrupt_check_interval;
+  result.initial_corrupt_check = options.initial_corrupt_check;
+  result.rises_alone = identity.made_at >= kStatedLevel;
+  result.tick = options.heartbeat_interval;
+  result.election_ticks = static_cast<int>(options.election_timeout / options.heartbeat_interval);
+  result.request_timeout = std::chrono::seconds(5) + 2 * options.election_timeout;
+  result.max_txn_operations = options.max_txn_operations;
+  result.max_watch_streams = options.max_watch_streams;
+  result.max_watchers_per_stream = options.max_watchers_per_stream;
+  result.max_request_bytes = options.max_request_bytes;
+  result.quota_bytes = options.quota_bytes;
+  result.retention.age = options.history_retention;
+  result.retention.revisions = options.history_revisions;
+  result.retention.yields_to_quota = options.history_yields_to_quota;
+  result.progress_interval = options.watch_progress_interval;
+  result.token_time_to_live = options.token_time_to_live;
+  result.signed_tokens = options.signed_tokens;
+  return result;
+}
+
+namespace {
+
+// The others may be starting at the same time as this member.
+Result<ClusterDescription> ask_patiently(const NodeOptions& options,
+                                         const std::vector<std::string>& urls) {
+  constexpr int kElectionTimeouts = 10;
+  const Instant end = BootClock::now() + kElectionTimeouts * options.election_timeout;
+  for (;;) {
+    Result<ClusterDescription> cluster = ask_others(options, urls);
+    if (cluster || cluster.error().code != Errc::unavailable || BootClock::now() >= end) {
+      return cluster;
+    }
+    std::this_thread::sleep_for(options.heartbeat_interval);
+  }
+}
+
+// A start tidies the directory before it opens store and log. That would take a snapshot away from
+// a running member that is receiving it.
+Result<void> check_not_in_use(const DataDirectory& directory) {
+  for (const std::string& part : {directory.store(), directory.log()}) {
+    const auto lock = wal::PosixDisk().lock_directory(part);
+    if (!lock && lock.error().code == Errc::unavailable) return lock.error();
+  }
+  return {};
+}
+
+// A restore makes the log in the data directory, and so does a first start without the flag.
+void note_unused_wal_dir(const NodeOptions& options, const DataDirectory& directory) {
+  std::error_code error;
+  if (options.wal_dir.empty() || std::filesystem::is_symlink(directory.log(), error)) return;
+  if (!options.notice) return;
+  options.notice("--wal-dir is not used, since the log is in " + directory.log() +
+                 " already: stop the member, move that folder, and leave a link in its place");
+}
+
+transport::Options link_options(const NodeOptions& options, const Identity& identity) {
+  constexpr std::uint64_t kOverheadBytes = 4 << 20;
+  transport::Options result;
+  result.self = {identity.cluster_id, identity.member_id, identity.data_incarnation};
+  result.listen_urls = options.listen_peer_urls;
+  result.tls = options.peer_tls;
+  result.packet_bytes_max =
+      std::max(result.packet_bytes_max, options.max_request_bytes + kOverheadBytes);
+  return result;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_failure) {
+  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
+  DataDirectory directory(options.data_dir);
+  if (Result<void> made = directory.make(); !made) return made.error();
+  if (Result<void> unused = check_not_in_use(directory); !unused) return unused.error();
+  Random random(options.seed != 0 ? options.seed : drawn_from_system());
+  const auto ask = [&](const auto& urls) { return ask_patiently(options, urls); };
+  Result<OpenedMember> found = open_member(options, directory, ask, random);
+  if (!found) return found.error();
+  note_unused_wal_dir(options, directory);
+  const Identity identity = found->identity;
+  const bool has_others = found->replica->state().membership().all().size() != 1;
+  const bool listens =
+      !options.listen_peer_urls.empty() && (!options.listens_only_for_others || has_others);
+
+  CoreThread::Parts parts{.replica = std::move(found->replica),
+                          .store = std::move(found->store),
+                          .disk = std::move(found->disk),
+                          .log = std::move(found->recovered.log),
+                          .tick = options.heartbeat_interval,
+                          .queue_length_max = options.max_waiting_requests,
+                          .directory = directory,
+                          .repairs = found->repairs,
+                          .notice = options.notice,
+                          .passwords = {options.bcrypt_cost, options.signed_tokens}};
+  auto core = std::make_unique<CoreThread>(std::move(parts), std::move(on_failure));
+  if (listens) {
+    const Result<void> connected = core->connect(link_options(options, identity), found->others);
+    if (!connected) return connected.error();
+  } else if (!options.listen_peer_urls.empty()) {
+    core->connect_later(link_options(options, identity));
+  }
+  return std::unique_ptr<Node>(std::move(core));
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,122 @@
+#include "conclave/node/password_thread.h"
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include "conclave/node/passwords.h"
+
+namespace conclave::server {
+
+// What the threads use; it lives as long as the last of them.
+struct PasswordThread::Shared {
+  Shared(Options given, Done tell) : options(std::move(given)), done(std::move(tell)) {}
+
+  bool is_too_costly(const Job& job) const {
+    return bcrypt_cost_of(job.hash) > std::max(kCostMax, options.bcrypt_cost);
+  }
+
+  void carry_out(const Job& job) {
+    std::optional<std::string> text;
+    if (job.hash.empty()) text = hash_password(job.password, options.bcrypt_cost);
+    const bool fits =
+        !job.hash.empty() && !is_too_costly(job) && checker.fits(job.password, job.hash);
+    const std::lock_guard guard(mutex);
+    if (!done) return;  // the process may be exiting, so no library is called any more
+    if (fits) text = options.signed_tokens ? options.signed_tokens->sign(job.caller) : draw_token();
+    done(job.number, std::move(text));
+  }
+
+  const Options options;
+  PasswordChecker checker;
+  std::mutex mutex;
+  Done done;  // protected by mutex; empty after the end
+};
+
+// One thread, and the jobs that wait for it.
+class PasswordThread::Lane : public std::enable_shared_from_this<Lane> {
+ public:
+  void start(std::shared_ptr<Shared> shared) {
+    thread_ = std::thread(
+        [self = shared_from_this(), shared = std::move(shared)] { self->run(*shared); });
+  }
+
+  void add(Job job) {
+    const std::lock_guard guard(mutex_);
+    std::deque<Job>& jobs = waiting_[job.caller.user];
+    // Jobs must not pile up while the thread is busy with one hash for long.
+    const Instant now = BootClock::now();
+    while (!jobs.empty() && jobs.front().deadline <= now) jobs.pop_front();
+    jobs.push_back(std::move(job));
+    changed_.notify_all();
+  }
+
+  void stop(std::chrono::steady_clock::time_point patient_until) {
+    std::unique_lock lock(mutex_);
+    stopping_ = true;
+    changed_.notify_all();
+    const bool is_idle = changed_.wait_until(lock, patient_until, [this] { return !is_busy_; });
+    lock.unlock();
+    is_idle ? thread_.join() : thread_.detach();
+  }
+
+ private:
+  void run(Shared& shared) {
+    std::string last_user;
+    std::unique_lock lock(mutex_);
+    for (;;) {
+      changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
+      if (stopping_) return;
+      auto next = waiting_.upper_bound(last_user);
+      if (next == waiting_.end()) next = waiting_.begin();
+      last_user = next->first;
+      const Job job = std::move(next->second.front());
+      next->second.pop_front();
+      if (next->second.empty()) waiting_.erase(next);
+      is_busy_ = true;
+      lock.unlock();
+      if (BootClock::now() < job.deadline) shared.carry_out(job);
+      lock.lock();
+      is_busy_ = false;
+      changed_.notify_all();
+    }
+  }
+
+  // Protected by mutex_.
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::map<std::string, std::deque<Job>> waiting_;  // by user; "" for new passwords
+  bool is_busy_ = false;
+  bool stopping_ = false;
+
+  std::thread thread_;
+};
+
+PasswordThread::PasswordThread(Options options, Done done)
+    : shared_(std::make_shared<Shared>(std::move(options), std::move(done))) {}
+
+PasswordThread::~PasswordThread() {
+  {
+    const std::lock_guard guard(shared_->mutex);
+    shared_->done = nullptr;
+  }
+  const auto patient_until = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
+  for (const auto& [cost, lane] : lanes_) lane->stop(patient_until);
+}
+
+void PasswordThread::run_soon(Job job) {
+  int cost = job.hash.empty() ? shared_->options.bcrypt_cost : bcrypt_cost_of(job.hash);
+  if (shared_->is_too_costly(job) || shared_->checker.knows(job.password, job.hash)) cost = 0;
+  std::shared_ptr<Lane>& lane = lanes_[cost];
+  if (lane == nullptr) {
+    lane = std::make_shared<Lane>();
+    lane->start(shared_);
+  }
+  lane->add(std::move(job));
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,204 @@
+#include "conclave/conclaved/given_flags.h"
+
+#include <fstream>
+
+#include <gtest/gtest.h>
+
+#include "tests/support/fresh_directory.h"
+
+namespace conclave::server {
+namespace {
+
+GivenFlags gather(const std::vector<std::string>& arguments, const Environment& environment = {}) {
+  const auto given = gather_flags(arguments, environment);
+  EXPECT_TRUE(given) << given.error().message;
+  return given ? *given : GivenFlags{};
+}
+
+std::string text(const GivenFlags& given, const std::string& name) {
+  const auto found = given.values.find(name);
+  return found == given.values.end() ? "not given" : found->second.text;
+}
+
+TEST(GivenFlags, TheLastOfEqualFlagsCounts) {
+  EXPECT_EQ(text(gather({"--name=a", "--max-txn-ops=1", "--name", "b"}), "name"), "b");
+  EXPECT_EQ(text(gather({"--corrupt-check-time=1h", "--experimental-corrupt-check-time=2h"}),
+                 "corrupt-check-time"),
+            "2h");
+  EXPECT_EQ(text(gather({"--name=a", "--name="}), "name"), "not given");
+}
+
+TEST(GivenFlags, AreWrittenAsGosAre) {
+  const GivenFlags given =
+      gather({"-name", "a", "-data-dir=/d", "--client-cert-auth", "--peer-client-cert-auth=false"});
+  EXPECT_EQ(text(given, "name"), "a");
+  EXPECT_EQ(text(given, "data-dir"), "/d");
+  EXPECT_EQ(text(given, "client-cert-auth"), "true");
+  EXPECT_EQ(text(given, "peer-client-cert-auth"), "false");
+}
+
+TEST(GivenFlags, TheFlagWinsOverOurVariableAndThatOverEtcds) {
+  const Environment environment = {{"ETCD_NAME", "etcds"},         {"CONCLAVE_NAME", "ours"},
+                                   {"ETCD_DATA_DIR", "/etcds"},    {"CONCLAVE_MAX_TXN_OPS", "1"},
+                                   {"ETCD_INITIAL_CLUSTER", ""},   {"CONCLAVE_DATA_DIR", ""},
+                                   {"ETCD_ELECTION_TIMEOUT", "1"}, {"ETCDCTL_API", "3"}};
+  const GivenFlags given = gather({"--election-timeout=2"}, environment);
+  EXPECT_EQ(text(given, "name"), "ours");
+  EXPECT_EQ(text(given, "data-dir"), "/etcds") << "an empty variable is none";
+  EXPECT_EQ(text(given, "max-txn-ops"), "1");
+  EXPECT_EQ(text(given, "election-timeout"), "2");
+  EXPECT_EQ(given.values.at("name").origin, "CONCLAVE_NAME");
+  EXPECT_TRUE(given.notices.empty());
+}
+
+TEST(GivenFlags, EtcdFlagsWithoutEffectAreAcceptedAndLogged) {
+  const GivenFlags given = gather({"--snapshot-count=5000", "--snapshot-count=6000",
+                                   "--enable-pprof=false", "--logger", "zap", "--retry-interval=5"},
+                                  {{"ETCD_ENABLE_V2", "true"}});
+  EXPECT_TRUE(given.values.empty());
+  ASSERT_EQ(given.notices.size(), 4U) << "one each, and none for what is off";
+  EXPECT_EQ(given.notices[0].find("ETCD_ENABLE_V2 changes nothing here: "), 0U);
+  EXPECT_EQ(given.notices[1].find("--logger changes nothing here: "), 0U);
+  EXPECT_EQ(given.notices[3].find("--snapshot-count changes nothing here: "), 0U);
+}
+
+TEST(GivenFlags, UnsupportedSecurityFlagsAreNotIgnored) {
+  EXPECT_FALSE(gather_flags({"--discovery-srv=example.org"}, {}));
+  EXPECT_TRUE(gather_flags({"--discovery-srv="}, {}));
+}
+
+TEST(GivenFlags, AVariableWithoutAFlagIsLogged) {
+  const GivenFlags given = gather({}, {{"ETCD_PORT", "tcp://10.0.0.1:2379"},
+                                       {"CONCLAVE_DATADIR", "/d"},
+                                       {"CONCLAVE_ENDPOINTS", "the command's"}});
+  EXPECT_EQ(given.notices,
+            (std::vector<std::string>{
+                "ignored: ETCD_PORT is no flag of conclaved or etcd",
+                "ignored: CONCLAVE_DATADIR is no flag of conclaved or etcd; did you mean "
+                "--data-dir?"}));
+}
+
+class ConfigFile : public ::testing::Test {
+ protected:
+  std::string write(const std::string& content) const {
+    const std::string path = directory_.path() + "/etcd.yml";
+    std::ofstream(path) << content;
+    return path;
+  }
+  std::string refusal(const std::string& content) const {
+    const std::string path = write(content);
+    const auto given = gather_flags({"--config-file", path}, {});
+    if (given) return "accepted";
+    EXPECT_EQ(given.error().message.find(path), 0U) << given.error().message;
+    return given.error().message.substr(path.size());
+  }
+
+  test::FreshDirectory directory_;
+};
+
+TEST_F(ConfigFile, HasEtcdsKeys) {
+  const std::string path = write(R"(# as etcd's sample
+name: 'a'
+data-dir: /var/lib/etcd
+wal-dir:
+heartbeat-interval: 50
+listen-client-urls: https://10.0.0.1:2379,https://127.0.0.1:2379
+log-outputs: [stderr, /var/log/etcd.log]
+watch-progress-notify-interval: 600000000000
+corrupt-check-time: 4h
+auto-compaction-retention: "1"
+strict-reconfig-check: false
+client-transport-security:
+  cert-file: server.crt
+  key-file: server.key
+  client-cert-auth: true
+  trusted-ca-file: ca.crt
+  auto-tls: false
+peer-transport-security:
+  cert-file: peer.crt
+  client-cert-auth: true
+  allowed-cn:
+)");
+  const GivenFlags given = gather({"--config-file=" + path});
+  EXPECT_EQ(text(given, "name"), "a");
+  EXPECT_EQ(text(given, "wal-dir"), "not given");
+  EXPECT_EQ(text(given, "heartbeat-interval"), "50");
+  EXPECT_EQ(text(given, "listen-client-urls"), "https://10.0.0.1:2379,https://127.0.0.1:2379");
+  EXPECT_EQ(text(given, "log-outputs"), "stderr,/var/log/etcd.log");
+  EXPECT_EQ(text(given, "watch-progress-notify-interval"), "600000000000ns");
+  EXPECT_EQ(text(given, "corrupt-check-time"), "4h");
+  EXPECT_EQ(text(given, "auto-compaction-retention"), "1");
+  EXPECT_EQ(text(given, "strict-reconfig-check"), "false");
+  EXPECT_EQ(text(given, "cert-file"), "server.crt");
+  EXPECT_EQ(text(given, "trusted-ca-file"), "ca.crt");
+  EXPECT_EQ(text(given, "client-cert-auth"), "true");
+  EXPECT_EQ(text(given, "peer-cert-file"), "peer.crt");
+  EXPECT_EQ(text(given, "peer-client-cert-auth"), "true");
+  EXPECT_TRUE(given.notices.empty()) << given.notices[0];
+}
+
+TEST_F(ConfigFile, IsReadHoweverItWasSaved) {
+  using namespace std::string_literals;
+  for (const std::string& saved :
+       {"# etcd\rname: \u00e4\r"s, "\uFEFFname: \u00e4\r\n"s, "---\nName: \u00e4\n...\n"s,
+        "{\"name\": \"\u00e4\"}"s, "\xff\xfe#\0\r\0n\0a\0m\0e\0:\0 \0\xe4\0"s,
+        "x-all: &all {name: \u00e4}\nx-b: &b {name: b}\n<<: [*all, *b]\n"s}) {
+    EXPECT_EQ(text(gather({"--config-file", write(saved)}), "name"), "\u00e4") << saved;
+  }
+}
+
+TEST_F(ConfigFile, HasTheValuesOfEtcdsYaml) {
+  const auto value = [this](const std::string& key, const std::string& written) {
+    return text(gather({"--config-file", write(key + ": " + written + "\n")}), key);
+  };
+  EXPECT_EQ(value("pre-vote", "Yes"), "true");
+  EXPECT_EQ(value("pre-vote", "off"), "false");
+  EXPECT_EQ(value("proxy", "off"), "off");
+  EXPECT_EQ(value("name", "010"), "010");
+  EXPECT_EQ(value("log-level", "INFO"), "info");
+  for (const char* number : {"8_000", "8e3", "8000.0", "+8000", "0x1F40", "017500"}) {
+    EXPECT_EQ(value("max-txn-ops", number), "8000") << number;
+  }
+  EXPECT_EQ(value("max-txn-ops", "1.5"), "1.5") << "to be refused";
+  EXPECT_EQ(value("grpc-keepalive-timeout", "2e10"), "20000000000ns");
+  EXPECT_EQ(value("quota-backend-bytes", "-1"), std::to_string(std::int64_t{1} << 46));
+  EXPECT_EQ(value("self-signed-cert-validity", "0"), "not given");
+}
+
+TEST_F(ConfigFile, AKeyThatEtcdIgnoresIsLogged) {
+  const std::string path = write("name: a\nlog-output: default\ndiscovery-config: {client: {}}\n");
+  EXPECT_EQ(gather({"--config-file", path}).notices,
+            std::vector<std::string>{"ignored: " + path +
+                                     ": log-output is no flag of conclaved or etcd"});
+  EXPECT_NE(refusal("name: a\n\u00a0\u00a0data-dir: d\n"), "accepted");
+  EXPECT_EQ(refusal("etcd:\n  name: a\n").find(": etcd is no flag"), 0U);
+  EXPECT_EQ(refusal("discovery-config: {client: {endpoints: [a]}}\n").find(": discovery-endp"), 0U);
+  EXPECT_EQ(refusal("&a\n<<: *a\n"), ":1: is nested too deeply");
+  EXPECT_EQ(gather_flags({"--config-file", directory_.path()}, {}).error().code, Errc::io);
+}
+
+TEST_F(ConfigFile, CountsAlone) {
+  const std::string path = write("name: a\n");
+  const GivenFlags given = gather({"--data-dir=/d", "--name=b"},
+                                  {{"ETCD_CONFIG_FILE", path}, {"ETCD_MAX_TXN_OPS", "1"}});
+  EXPECT_EQ(given.values.size(), 1U);
+  EXPECT_EQ(text(given, "name"), "a");
+  EXPECT_EQ(given.notices,
+            std::vector<std::string>{"only what stands in " + path +
+                                     " counts, as with etcd; ignored: --data-dir, --name, "
+                                     "ETCD_MAX_TXN_OPS"});
+}
+
+TEST_F(ConfigFile, IsRefusedWithItsPlace) {
+  EXPECT_EQ(refusal("name: a\ndata-dri: /d\n"),
+            ": data-dri is no flag of conclaved or etcd; did you mean data-dir?");
+  EXPECT_EQ(refusal("name: a\ndata-dir: {x: y}\n"), ":2: data-dir takes one value or a list");
+  EXPECT_EQ(refusal("client-transport-security: yes\n"), ":1: is no list of KEY: VALUE");
+  EXPECT_EQ(refusal("- a\n"), ":1: is no list of KEY: VALUE");
+  EXPECT_EQ(refusal("name: [a\n").find(":2: "), 0U);
+  EXPECT_EQ(refusal("discovery-srv: a.org\n").find(": discovery-srv=a.org"), 0U);
+  EXPECT_EQ(gather_flags({"--config-file=/nonexistent"}, {}).error().code, Errc::io);
+}
+
+}  // namespace
+}  // namespace conclave::server

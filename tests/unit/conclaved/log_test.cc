@@ -1,0 +1,88 @@
+#include "conclave/conclaved/log.h"
+
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace conclave::server {
+namespace {
+
+TEST(LogLine, OnTheConsoleQuotesWhatNeedsIt) {
+  EXPECT_EQ(format_log_line(LogFormat::console, "T", LogLevel::info, "serving",
+                            {{"client_url", "http://a:1"}, {"why", "two words"}, {"none", ""}}),
+            "T info  serving client_url=http://a:1 why=\"two words\" none=\"\"");
+  EXPECT_EQ(format_log_line(LogFormat::console, "T", LogLevel::error, "bad",
+                            {{"text", "a\nb"}, {"pair", "k=v"}, {"quote", "\""}}),
+            "T error bad text=\"a\\nb\" pair=\"k=v\" quote=\"\\\"\"");
+}
+
+TEST(LogLine, AsJsonStaysJsonWhateverTheBytes) {
+  EXPECT_EQ(format_log_line(LogFormat::json, "T", LogLevel::warn, "odd",
+                            {{"text", "a\"\n"}, {"bytes", "\xff"}}),
+            "{\"level\":\"warn\",\"ts\":\"T\",\"msg\":\"odd\",\"text\":\"a\\\"\\n\",\"bytes\":"
+            "\"\xef\xbf\xbd\"}");
+}
+
+TEST(LogLine, ForTheJournalHasItsLevelAndNoTime) {
+  EXPECT_EQ(format_journal_line(LogFormat::console, "T", LogLevel::warn, "odd", {{"a", "b"}}),
+            "<4>odd a=b");
+  EXPECT_EQ(format_journal_line(LogFormat::json, "T", LogLevel::error, "odd", {}),
+            "<3>{\"level\":\"error\",\"ts\":\"T\",\"msg\":\"odd\"}");
+}
+
+TEST(Log, KnowsTheJournalByItsFile) {
+  struct stat status {};
+  ASSERT_EQ(fstat(STDERR_FILENO, &status), 0);
+  const std::string stream = std::to_string(status.st_dev) + ":" + std::to_string(status.st_ino);
+  EXPECT_TRUE(is_journal(STDERR_FILENO, stream));
+  EXPECT_FALSE(is_journal(STDERR_FILENO, "1:" + std::to_string(status.st_ino + 1)));
+  EXPECT_FALSE(is_journal(-1, stream));
+}
+
+TEST(Log, MakesNoDirectory) {
+  const std::string directory =
+      ::testing::TempDir() + "conclave_no_directory_" + std::to_string(getpid());
+  const auto log = Log::open({LogLevel::info, LogFormat::console, {directory + "/log"}});
+  ASSERT_FALSE(log);
+  EXPECT_EQ(log.error().message, "cannot log: " + directory + " is not a directory");
+  EXPECT_FALSE(std::filesystem::exists(directory));
+}
+
+TEST(Log, WritesWhatItsLevelAllows) {
+  const std::string path = ::testing::TempDir() + "conclave_log_" + std::to_string(getpid());
+  {
+    const auto log = Log::open({LogLevel::warn, LogFormat::console, {path}});
+    ASSERT_TRUE(log);
+    (*log)->debug("one");
+    (*log)->info("two");
+    (*log)->warn("three");
+    (*log)->error("four {}");
+  }
+  std::ifstream file(path);
+  std::ostringstream content;
+  content << file.rdbuf();
+  EXPECT_EQ(content.str().find("two"), std::string::npos);
+  EXPECT_NE(content.str().find("Z warn  three\n"), std::string::npos) << content.str();
+  EXPECT_NE(content.str().find("Z error four {}\n"), std::string::npos) << content.str();
+  std::filesystem::remove(path);
+}
+
+TEST(Log, SaysThatAFileCannotBeOpened) {
+  const auto log = Log::open({LogLevel::info, LogFormat::console, {"/proc/nonexistent/log"}});
+  ASSERT_FALSE(log);
+  EXPECT_EQ(log.error().code, Errc::io);
+  EXPECT_NE(log.error().message.find("/proc/nonexistent"), std::string::npos);
+}
+
+TEST(LogLine, StaysOneLineOfTextWhateverTheBytes) {
+  EXPECT_EQ(format_log_line(LogFormat::console, "T", LogLevel::warn, "a\nT error \x1b[2J\xff",
+                            {{"name", "\xff"}}),
+            "T warn  a\\x0aT error \\x1b[2J\xef\xbf\xbd name=\"\xef\xbf\xbd\"");
+}
+
+}  // namespace
+}  // namespace conclave::server
