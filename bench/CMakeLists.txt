@@ -1,10 +1,10 @@
 # Not installed.
 conclave_room(bench
-  SOURCES auth_workload.cc checked_floods.cc connection.cc costly_client.cc costly_requests.cc costly_workload.cc
-          event_loop.cc failover_workload.cc flood.cc floors.cc grpc_frame.cc
-          leadership.cc lease_workloads.cc machine.cc options.cc paced_puts.cc parameters.cc plot.cc recipe_client.cc registry_workload.cc report.cc
-          restart_workload.cc results.cc retrying_puts.cc rig.cc semaphore_workload.cc server_cluster.cc
-          server_process.cc soak.cc sources.cc statistics.cc streams.cc three_member_workload.cc tls_client.cc tls_workload.cc unary_workloads.cc watch_workloads.cc
+  SOURCES workloads/auth_workload.cc load/checked_floods.cc load/connection.cc workloads/costly_client.cc workloads/costly_requests.cc workloads/costly_workload.cc
+          load/event_loop.cc workloads/failover_workload.cc load/flood.cc report/floors.cc load/grpc_frame.cc
+          leadership.cc workloads/lease_workloads.cc machine.cc options.cc load/paced_puts.cc parameters.cc report/plot.cc load/recipe_client.cc workloads/registry_workload.cc report/report.cc
+          workloads/restart_workload.cc report/results.cc load/retrying_puts.cc rig.cc workloads/semaphore_workload.cc server_cluster.cc
+          server_process.cc workloads/soak.cc load/sources.cc report/statistics.cc load/streams.cc workloads/three_member_workload.cc load/tls_client.cc workloads/tls_workload.cc workloads/unary_workloads.cc workloads/watch_workloads.cc
           workload.cc
   DEPENDS base api client semaphore registry tls
   LIBRARIES PkgConfig::NGHTTP2 Boost::program_options nlohmann_json::nlohmann_json)

@@ -7,10 +7,10 @@
 
 #include <sys/resource.h>
 
+#include "conclave/bench/load/sources.h"
 #include "conclave/bench/options.h"
-#include "conclave/bench/report.h"
-#include "conclave/bench/soak.h"
-#include "conclave/bench/sources.h"
+#include "conclave/bench/report/report.h"
+#include "conclave/bench/workloads/soak.h"
 
 namespace conclave::bench {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/result.h"
-#include "conclave/bench/connection.h"
-#include "conclave/bench/event_loop.h"
+#include "conclave/bench/load/connection.h"
+#include "conclave/bench/load/event_loop.h"
 #include "conclave/bench/parameters.h"
 #include "conclave/bench/server_cluster.h"
 

@@ -9,8 +9,8 @@
 
 #include "conclave/base/result.h"
 #include "conclave/bench/machine.h"
+#include "conclave/bench/report/statistics.h"
 #include "conclave/bench/rig.h"
-#include "conclave/bench/statistics.h"
 
 namespace conclave::bench {
 

@@ -4,16 +4,16 @@ conclave_room(cli
           exit_status.cc signals.cc
           format/account_text.cc format/endpoint_rows.cc format/fields.cc format/json.cc format/json_text.cc
           format/member_text.cc format/printer.cc format/simple.cc format/table.cc format/text.cc
-          verbs/accounts.cc verbs/alarm.cc verbs/checkpoint.cc verbs/cluster.cc verbs/command_permit.cc verbs/context.cc
-          verbs/elect.cc verbs/hash_agreement.cc
-          verbs/holding.cc verbs/kv.cc verbs/leader.cc verbs/lease.cc verbs/lock.cc verbs/member.cc verbs/mirror.cc
-          verbs/once.cc verbs/once_text.cc verbs/queue_pace.cc verbs/queue_text.cc verbs/repeated_command.cc
-          verbs/semaphore.cc verbs/semaphore_operator.cc verbs/semaphore_text.cc verbs/semaphore_watch.cc
-          verbs/permit_wait.cc verbs/settling.cc verbs/snapshot.cc verbs/snapshot_file.cc verbs/snapshot_restore.cc
-          verbs/discover.cc verbs/dns.cc verbs/health_check.cc verbs/probe.cc verbs/recipe_rights.cc verbs/register.cc
-          verbs/render.cc verbs/render_source.cc verbs/rendered_file.cc verbs/registry_text.cc verbs/registry_verbs.cc
-          verbs/turn_queue.cc verbs/turn_verbs.cc verbs/turn_wait.cc verbs/verb_table.cc verbs/watch.cc
-          verbs/watch_handler.cc
+          accounts/accounts.cc cluster/alarm.cc semaphore/checkpoint.cc cluster/cluster.cc semaphore/command_permit.cc verbs/context.cc
+          election/elect.cc cluster/hash_agreement.cc
+          turns/holding.cc keys/kv.cc cluster/leader.cc keys/lease.cc lock/lock.cc cluster/member.cc bridges/mirror.cc
+          once/once.cc once/once_text.cc turns/queue_pace.cc turns/queue_text.cc verbs/repeated_command.cc
+          semaphore/semaphore.cc semaphore/semaphore_operator.cc semaphore/semaphore_text.cc semaphore/semaphore_watch.cc
+          semaphore/permit_wait.cc semaphore/settling.cc cluster/snapshot.cc cluster/snapshot_file.cc cluster/snapshot_restore.cc
+          registry/discover.cc bridges/dns.cc registry/health_check.cc registry/probe.cc verbs/recipe_rights.cc registry/register.cc
+          bridges/render.cc bridges/render_source.cc bridges/rendered_file.cc registry/registry_text.cc registry/registry_verbs.cc
+          turns/turn_queue.cc turns/turn_verbs.cc turns/turn_wait.cc verbs/verb_table.cc keys/watch.cc
+          keys/watch_handler.cc
   DEPENDS base api client session lock election once registry semaphore runner node mirror render dns
   LIBRARIES Boost::program_options OpenSSL::Crypto)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")

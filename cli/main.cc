@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "conclave/base/program_start.h"
+#include "conclave/base/os/program_start.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/unread_variables.h"

@@ -8,9 +8,9 @@
 #include "conclave/client/blocking.h"
 #include "conclave/client/call_kind.h"
 #include "conclave/client/client.h"
-#include "conclave/client/core.h"
-#include "conclave/client/grpc_channel.h"
-#include "conclave/client/loop.h"
+#include "conclave/client/core/core.h"
+#include "conclave/client/grpc/grpc_channel.h"
+#include "conclave/client/grpc/loop.h"
 
 namespace conclave {
 

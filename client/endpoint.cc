@@ -4,7 +4,7 @@
 #include <charconv>
 #include <string_view>
 
-#include "conclave/base/text.h"
+#include "conclave/base/text/text.h"
 
 namespace conclave::client {
 

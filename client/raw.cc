@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "conclave/client/client_impl.h"
-#include "conclave/client/verdict.h"
+#include "conclave/client/core/verdict.h"
 
 namespace conclave {
 

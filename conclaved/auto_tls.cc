@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/tls/self_signed.h"
 
 namespace conclave::server {

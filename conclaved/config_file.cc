@@ -10,8 +10,8 @@
 
 #include <yaml-cpp/yaml.h>
 
-#include "conclave/base/file.h"
-#include "conclave/base/saved_text.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/saved_text.h"
 #include "conclave/conclaved/flag_list.h"
 
 namespace conclave::server {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_values.h"
 #include "conclave/conclaved/given_flags.h"

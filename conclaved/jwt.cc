@@ -13,8 +13,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "conclave/base/base64.h"
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/base64.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/conclaved/flag_values.h"
 #include "conclave/conclaved/jwt_signature.h"
 

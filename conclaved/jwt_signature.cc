@@ -9,8 +9,8 @@
 #include <openssl/err.h>
 #include <openssl/rsa.h>
 
-#include "conclave/base/base64.h"
-#include "conclave/base/file.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/base64.h"
 #include "conclave/conclaved/flag_values.h"
 #include "conclave/conclaved/jwt_library.h"
 

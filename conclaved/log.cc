@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave::server {
 namespace {

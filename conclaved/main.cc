@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "conclave/base/program_start.h"
+#include "conclave/base/os/program_start.h"
 #include "conclave/conclaved/auto_tls.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "conclave/client/convert.h"
-#include "conclave/client/verdict.h"
-#include "conclave/front/grpc_call.h"
-#include "conclave/front/packed_ranges.h"
+#include "conclave/client/core/verdict.h"
+#include "conclave/front/grpc/grpc_call.h"
+#include "conclave/front/grpc/packed_ranges.h"
 #include "conclave/proxy/relayed.h"
 
 namespace conclave::proxy {

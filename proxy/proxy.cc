@@ -7,8 +7,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/client/blocking.h"
-#include "conclave/client/grpc_channel.h"
-#include "conclave/client/loop.h"
+#include "conclave/client/grpc/grpc_channel.h"
+#include "conclave/client/grpc/loop.h"
 #include "conclave/tls/common_name.h"
 #include "conclave/tls/files.h"
 

@@ -1,7 +1,7 @@
 #include "conclave/proxy/relayed.h"
 
-#include "conclave/base/utf8.h"
-#include "conclave/client/verdict.h"
+#include "conclave/base/text/utf8.h"
+#include "conclave/client/core/verdict.h"
 
 namespace conclave::proxy {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "conclave/api/outcome.h"
 #include "conclave/base/error.h"
-#include "conclave/client/channel.h"
+#include "conclave/client/core/channel.h"
 
 namespace conclave::proxy {
 

@@ -6,8 +6,8 @@
 #include <memory>
 #include <vector>
 
-#include "conclave/client/caller.h"
-#include "conclave/client/renewer.h"
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/renewer.h"
 #include "conclave/proxy/lines.h"
 
 namespace conclave::proxy {

@@ -9,7 +9,7 @@
 
 #include "conclave/api/outcome.h"
 #include "conclave/base/result.h"
-#include "conclave/client/channel.h"
+#include "conclave/client/core/channel.h"
 #include "conclave/proxy/connection_wait.h"
 #include "conclave/proxy/lines.h"
 

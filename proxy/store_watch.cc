@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/client/verdict.h"
+#include "conclave/client/core/verdict.h"
 #include "conclave/proxy/relayed.h"
 
 namespace conclave::proxy {

@@ -7,8 +7,8 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/backoff.h"
-#include "conclave/client/caller.h"
-#include "conclave/client/channel.h"
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/channel.h"
 #include "conclave/proxy/lines.h"
 
 namespace conclave::proxy {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "conclave/api/outcome.h"
-#include "conclave/client/channel.h"
+#include "conclave/client/core/channel.h"
 #include "conclave/proxy/connection_wait.h"
 #include "conclave/proxy/lines.h"
 

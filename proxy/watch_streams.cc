@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/client/verdict.h"
+#include "conclave/client/core/verdict.h"
 
 namespace conclave::proxy {
 

@@ -14,8 +14,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
-#include "conclave/base/file.h"
-#include "conclave/base/text.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/text.h"
 
 namespace conclave::runner {
 namespace {

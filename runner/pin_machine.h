@@ -10,7 +10,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/pinned_run.h"
 #include "conclave/semaphore/entries.h"
-#include "conclave/session/claim_machine.h"
+#include "conclave/session/turn/claim_machine.h"
 #include "conclave/store/store.h"
 
 namespace conclave::runner {

@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/socket.h"
 #include "conclave/base/result.h"
-#include "conclave/base/socket.h"
 #include "conclave/registry/instance.h"
 
 namespace conclave::dns {

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/file.h"
+#include "conclave/base/os/file.h"
 
 namespace conclave::mirror {
 namespace {

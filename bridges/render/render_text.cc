@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 
 namespace conclave::render {
 namespace {

@@ -4,7 +4,7 @@
 #include <cctype>
 #include <initializer_list>
 
-#include "conclave/base/saved_text.h"
+#include "conclave/base/text/saved_text.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/format/text.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <system_error>
 
-#include "conclave/base/text.h"
+#include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
 
 namespace conclave::cli {

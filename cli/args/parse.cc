@@ -7,7 +7,7 @@
 
 #include <boost/program_options.hpp>
 
-#include "conclave/base/text.h"
+#include "conclave/base/text/text.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "conclave/base/text.h"
+#include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/requests.h"
 

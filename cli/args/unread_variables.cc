@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "conclave/base/text.h"
+#include "conclave/base/text/text.h"
 
 namespace conclave::cli {
 

@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "conclave/base/base64.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/base64.h"
 #include "conclave/cli/format/endpoint_rows.h"
 #include "conclave/cli/format/json_text.h"
 #include "conclave/cli/format/printer.h"

@@ -4,8 +4,8 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include "conclave/base/base64.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/base64.h"
 #include "conclave/cli/format/text.h"
 
 namespace conclave::cli {

@@ -10,7 +10,7 @@
 
 #include <unistd.h>
 
-#include "conclave/base/file.h"
+#include "conclave/base/os/file.h"
 #include "conclave/cli/exit_status.h"
 
 namespace conclave::cli {

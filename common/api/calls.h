@@ -166,7 +166,7 @@ struct DowngradeCall : Call<etcdserverpb::DowngradeRequest, etcdserverpb::Downgr
   static constexpr const char* kPath = "/etcdserverpb.Maintenance/Downgrade";
 };
 
-// The lock and election services (replica/turns.h).
+// The lock and election services (replica/locks/turns.h).
 template <class RequestType, class ResponseType>
 struct TurnCall : Call<RequestType, ResponseType> {
   static constexpr bool kHidesCodes = true;

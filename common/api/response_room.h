@@ -5,7 +5,8 @@
 namespace conclave::api {
 
 // The memory in which the response of one call may grow. Whoever carries the call to the node
-// implements it (front/response_space.h), and the node asks it while it makes a long response.
+// implements it (front/memory/response_space.h), and the node asks it while it makes a long
+// response.
 //
 // Threads: the one that drives the node. Lifetime: until the call is answered.
 class ResponseRoom {

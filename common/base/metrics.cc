@@ -4,7 +4,7 @@
 #include <cstdio>
 
 #include "conclave/base/check.h"
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave {
 namespace {

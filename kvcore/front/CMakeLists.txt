@@ -1,9 +1,9 @@
 conclave_room(front
-  SOURCES admission.cc calls.cc connection.cc connections.cc credentials.cc exchange.cc front.cc front_counts.cc grpc_call.cc grpc_frame.cc grpc_head.cc
-          grpc_routes.cc handshakes.cc head_rules.cc health_call.cc health_page.cc http1_session.cc http2_memory.cc http2_session.cc
-          inflate.cc json_call.cc json_message.cc json_values.cc keep_alive_call.cc liveness.cc loop.cc mailbox.cc metrics_page.cc
-          observe_call.cc pacer.cc range_stream_call.cc router.cc snapshot_call.cc watch_call.cc web_answer.cc web_routes.cc
-          evictions.cc json_request.cc json_responses.cc memory_account.cc packed_ranges.cc request_cost.cc
-          response_bounds.cc response_space.cc unary_call.cc web_access.cc
+  SOURCES memory/admission.cc calls/calls.cc connections/connection.cc connections/connections.cc calls/credentials.cc http/exchange.cc front.cc pages/front_counts.cc grpc/grpc_call.cc grpc/grpc_frame.cc grpc/grpc_head.cc
+          grpc/grpc_routes.cc connections/handshakes.cc http/head_rules.cc calls/health_call.cc pages/health_page.cc http/http1_session.cc http/http2_memory.cc http/http2_session.cc
+          grpc/inflate.cc json/json_call.cc json/json_message.cc json/json_values.cc calls/keep_alive_call.cc connections/liveness.cc connections/loop.cc connections/mailbox.cc pages/metrics_page.cc
+          calls/observe_call.cc calls/pacer.cc calls/range_stream_call.cc http/router.cc calls/snapshot_call.cc calls/watch_call.cc pages/web_answer.cc pages/web_routes.cc
+          memory/evictions.cc json/json_request.cc json/json_responses.cc memory/memory_account.cc grpc/packed_ranges.cc memory/request_cost.cc
+          memory/response_bounds.cc memory/response_space.cc calls/unary_call.cc http/web_access.cc
   DEPENDS base api tls
   LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "conclave/api/limits.h"
-#include "conclave/base/acceptor.h"
-#include "conclave/front/connections.h"
-#include "conclave/front/handshakes.h"
-#include "conclave/front/router.h"
+#include "conclave/base/os/acceptor.h"
+#include "conclave/front/connections/connections.h"
+#include "conclave/front/connections/handshakes.h"
+#include "conclave/front/http/router.h"
 
 namespace conclave::front {
 namespace {

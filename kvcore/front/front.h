@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "conclave/base/result.h"
-#include "conclave/base/url.h"
-#include "conclave/front/driven.h"
-#include "conclave/front/memory_account.h"
+#include "conclave/base/text/url.h"
+#include "conclave/front/connections/driven.h"
+#include "conclave/front/http/web_access.h"
+#include "conclave/front/memory/memory_account.h"
 #include "conclave/front/request_handler.h"
-#include "conclave/front/web_access.h"
 #include "conclave/tls/files.h"
 
 namespace conclave::front {

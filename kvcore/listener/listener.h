@@ -6,9 +6,9 @@
 
 #include <grpcpp/grpcpp.h>
 
-#include "conclave/base/acceptor.h"
+#include "conclave/base/os/acceptor.h"
 #include "conclave/base/result.h"
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/listener/accepted.h"
 #include "conclave/tls/files.h"
 

@@ -17,7 +17,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/mvcc/compaction_hashes.h"
 #include "conclave/mvcc/events.h"
-#include "conclave/mvcc/key_index.h"
+#include "conclave/mvcc/index/key_index.h"
 #include "conclave/mvcc/overlay.h"
 #include "conclave/mvcc/revision.h"
 #include "conclave/mvcc/storage.h"

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "conclave/mvcc/store.h"
-#include "conclave/mvcc/write_walk.h"
+#include "conclave/mvcc/walks/write_walk.h"
 
 namespace conclave::mvcc {
 namespace {

@@ -6,7 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/planted_bugs.h"
 #include "conclave/mvcc/store.h"
-#include "conclave/mvcc/walk.h"
+#include "conclave/mvcc/walks/walk.h"
 
 namespace conclave::mvcc {
 namespace {

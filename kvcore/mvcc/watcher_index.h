@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "conclave/base/random.h"
-#include "conclave/mvcc/key_index.h"
+#include "conclave/mvcc/index/key_index.h"
 
 namespace conclave::mvcc {
 

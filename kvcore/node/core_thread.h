@@ -11,14 +11,14 @@
 #include <unordered_map>
 #include <vector>
 
-#include "conclave/base/work_thread.h"
+#include "conclave/base/os/work_thread.h"
 #include "conclave/node/data_directory.h"
 #include "conclave/node/node.h"
 #include "conclave/node/node_threads.h"
 #include "conclave/node/password_thread.h"
 #include "conclave/node/peer_links.h"
-#include "conclave/replica/disk_order.h"
 #include "conclave/replica/replica.h"
+#include "conclave/replica/storage/disk_order.h"
 
 namespace conclave::server {
 

@@ -11,7 +11,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
-#include "conclave/base/file.h"
+#include "conclave/base/os/file.h"
 #include "conclave/wal/disk.h"
 #include "conclave/wal/recovery.h"
 

@@ -10,7 +10,7 @@
 #include "conclave/node/data_directory.h"
 #include "conclave/node/node.h"
 #include "conclave/node/peer_links.h"
-#include "conclave/replica/membership.h"
+#include "conclave/replica/membership/membership.h"
 
 namespace conclave::server {
 

@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "conclave/replica/cluster_start.h"
-#include "conclave/replica/start_kind.h"
+#include "conclave/replica/membership/cluster_start.h"
+#include "conclave/replica/membership/start_kind.h"
 #include "conclave/wal/recovery.h"
 
 namespace conclave::server {

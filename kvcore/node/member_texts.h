@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/node/node.h"
 
 namespace conclave::server {

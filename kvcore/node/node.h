@@ -10,7 +10,7 @@
 
 #include "conclave/auth/signed_tokens.h"
 #include "conclave/base/result.h"
-#include "conclave/front/driven.h"
+#include "conclave/front/connections/driven.h"
 #include "conclave/front/request_handler.h"
 #include "conclave/transport/links.h"
 

@@ -13,7 +13,7 @@
 
 #include "conclave/base/metrics.h"
 #include "conclave/lmdb/store.h"
-#include "conclave/replica/disk_order.h"
+#include "conclave/replica/storage/disk_order.h"
 #include "conclave/wal/log.h"
 
 namespace conclave::server {

@@ -11,7 +11,7 @@
 #include "conclave/node/identity.h"
 #include "conclave/node/member_texts.h"
 #include "conclave/node/snapshot_seal.h"
-#include "conclave/replica/snapshot.h"
+#include "conclave/replica/snapshots/snapshot.h"
 #include "conclave/wal/log.h"
 
 namespace conclave::server {

@@ -5,7 +5,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/node/node.h"
-#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::server {
 

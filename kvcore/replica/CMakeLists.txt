@@ -13,14 +13,14 @@ add_custom_command(
   COMMENT "protoc proposal.proto peer.proto snapshot.proto")
 
 conclave_room(replica
-  SOURCES alarms.cc auto_compactor.cc callers.cc checkpoints.cc cluster_start.cc compactions.cc core.cc
-          corruption_checks.cc departure.cc disk_order.cc elections.cc hash_checks.cc lease_driver.cc member_changes.cc
-          lease_walks.cc membership.cc outbox.cc passwords.cc peer_message.cc proposal.cc proposals.cc publication.cc quota.cc
-          read_walks.cc reads.cc recovery.cc replica.cc revision_times.cc snapshot.cc
-          snapshot_exchange.cc state_machine.cc state_machine_accounts.cc state_reader.cc submission.cc
-          turn_requests.cc turns.cc
-          cluster_level.cc start_kind.cc
-          backlog.cc state_machine_keys.cc write_costs.cc
+  SOURCES storage/alarms.cc storage/auto_compactor.cc accounts/callers.cc storage/checkpoints.cc membership/cluster_start.cc storage/compactions.cc core.cc
+          storage/corruption_checks.cc membership/departure.cc storage/disk_order.cc membership/elections.cc storage/hash_checks.cc leases/lease_driver.cc membership/member_changes.cc
+          leases/lease_walks.cc membership/membership.cc outbox.cc accounts/passwords.cc peer_message.cc writes/proposal.cc writes/proposals.cc membership/publication.cc storage/quota.cc
+          reads/read_walks.cc reads/reads.cc membership/recovery.cc replica.cc storage/revision_times.cc snapshots/snapshot.cc
+          snapshots/snapshot_exchange.cc writes/state_machine.cc writes/state_machine_accounts.cc reads/state_reader.cc submission.cc
+          locks/turn_requests.cc locks/turns.cc
+          membership/cluster_level.cc membership/start_kind.cc
+          writes/backlog.cc writes/state_machine_keys.cc writes/write_costs.cc
           ${REPLICA_OUT}/proposal.pb.cc ${REPLICA_OUT}/proposal.pb.h
           ${REPLICA_OUT}/peer.pb.cc ${REPLICA_OUT}/peer.pb.h
           ${REPLICA_OUT}/snapshot.pb.cc ${REPLICA_OUT}/snapshot.pb.h

@@ -7,11 +7,11 @@
 
 #include "conclave/base/random.h"
 #include "conclave/raft/node.h"
-#include "conclave/replica/cluster_clock.h"
+#include "conclave/replica/leases/cluster_clock.h"
+#include "conclave/replica/membership/peer_levels.h"
 #include "conclave/replica/options.h"
 #include "conclave/replica/output.h"
-#include "conclave/replica/peer_levels.h"
-#include "conclave/replica/state_machine.h"
+#include "conclave/replica/writes/state_machine.h"
 
 namespace conclave::replica {
 

@@ -9,9 +9,9 @@
 #include "conclave/auth/signed_tokens.h"
 #include "conclave/base/clock.h"
 #include "conclave/base/level.h"
-#include "conclave/replica/auto_compactor.h"
-#include "conclave/replica/membership.h"
-#include "conclave/replica/read_walks.h"
+#include "conclave/replica/membership/membership.h"
+#include "conclave/replica/reads/read_walks.h"
+#include "conclave/replica/storage/auto_compactor.h"
 #include "conclave/watch/streams.h"
 
 namespace conclave::replica {

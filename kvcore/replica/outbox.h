@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "conclave/replica/core.h"
-#include "conclave/replica/snapshot_exchange.h"
+#include "conclave/replica/snapshots/snapshot_exchange.h"
 
 namespace conclave::replica {
 

@@ -11,7 +11,7 @@
 #include "conclave/raft/log.h"
 #include "conclave/replica/answer.h"
 #include "conclave/replica/peer_message.h"
-#include "conclave/replica/snapshot.h"
+#include "conclave/replica/snapshots/snapshot.h"
 #include "conclave/watch/streams.h"
 
 namespace conclave::replica {

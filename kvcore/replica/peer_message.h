@@ -9,8 +9,8 @@
 #include "conclave/api/errors.h"
 #include "conclave/raft/config.h"
 #include "conclave/raft/message.h"
-#include "conclave/replica/hash_checks.h"
 #include "conclave/replica/peer.pb.h"
+#include "conclave/replica/storage/hash_checks.h"
 
 namespace conclave::replica {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "conclave/api/version.h"
-#include "conclave/base/url.h"
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/url.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/mvcc/validate.h"
 #include "conclave/replica/replica.h"
 

@@ -5,7 +5,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave::tls {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "conclave/base/socket.h"
+#include "conclave/base/os/socket.h"
 #include "conclave/tls/server_context.h"
 
 namespace conclave::tls {

@@ -17,8 +17,8 @@ target_include_directories(conclave_transport_grpc SYSTEM PUBLIC $<BUILD_INTERFA
 target_link_libraries(conclave_transport_grpc PUBLIC protobuf::libprotobuf gRPC::grpc++)
 
 conclave_room(transport
-  SOURCES channels.cc describe.cc event_loop.cc handshake.cc incoming_link.cc incoming_snapshot.cc links.cc
-          outgoing_lane.cc outgoing_snapshot.cc peer_links.cc prober.cc snapshot_fetch.cc
-          snapshot_offers.cc worker.cc
+  SOURCES channels.cc describe.cc event_loop.cc handshake.cc incoming_link.cc snapshots/incoming_snapshot.cc links.cc
+          outgoing_lane.cc snapshots/outgoing_snapshot.cc peer_links.cc prober.cc snapshots/snapshot_fetch.cc
+          snapshots/snapshot_offers.cc worker.cc
   DEPENDS base listener
   LIBRARIES conclave_transport_grpc)

@@ -7,7 +7,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "conclave/base/result.h"
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/tls/certificates.h"
 #include "conclave/transport/links.h"
 

@@ -6,7 +6,7 @@
 
 #include <grpcpp/grpcpp.h>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
 #include "conclave/transport/channels.h"
 #include "conclave/transport/event_loop.h"

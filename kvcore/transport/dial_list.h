@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 
 namespace conclave::transport {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "conclave/base/level.h"
-#include "conclave/transport/snapshot_stream.h"
+#include "conclave/transport/snapshots/snapshot_stream.h"
 
 namespace conclave::transport {
 

@@ -10,19 +10,19 @@
 
 #include <grpcpp/grpcpp.h>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/transport/channels.h"
-#include "conclave/transport/counted_snapshot.h"
 #include "conclave/transport/describe.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/incoming_link.h"
-#include "conclave/transport/incoming_snapshot.h"
-#include "conclave/transport/outgoing_snapshot.h"
 #include "conclave/transport/peer_links.h"
 #include "conclave/transport/prober.h"
 #include "conclave/transport/reception.h"
+#include "conclave/transport/snapshots/counted_snapshot.h"
+#include "conclave/transport/snapshots/incoming_snapshot.h"
+#include "conclave/transport/snapshots/outgoing_snapshot.h"
 #include "conclave/transport/worker.h"
 
 namespace conclave::transport {

@@ -12,7 +12,7 @@
 #include "conclave/tls/files.h"
 #include "conclave/transport/events.h"
 #include "conclave/transport/peer_traffic.h"
-#include "conclave/transport/snapshot_stream.h"
+#include "conclave/transport/snapshots/snapshot_stream.h"
 
 namespace grpc {
 class CompletionQueue;

@@ -4,9 +4,9 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/transport/counted_snapshot.h"
 #include "conclave/transport/incoming_link.h"
-#include "conclave/transport/snapshot_fetch.h"
+#include "conclave/transport/snapshots/counted_snapshot.h"
+#include "conclave/transport/snapshots/snapshot_fetch.h"
 
 namespace conclave::transport {
 namespace {

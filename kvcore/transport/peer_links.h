@@ -17,7 +17,7 @@
 #include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/presence.h"
 #include "conclave/transport/prober.h"
-#include "conclave/transport/snapshot_offers.h"
+#include "conclave/transport/snapshots/snapshot_offers.h"
 #include "conclave/transport/worker.h"
 
 namespace conclave::transport {

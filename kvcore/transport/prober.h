@@ -10,7 +10,7 @@
 
 #include <sys/socket.h>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 
 namespace conclave::transport {
 

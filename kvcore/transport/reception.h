@@ -6,7 +6,7 @@
 #include "conclave/transport/events.h"
 #include "conclave/transport/links.h"
 #include "conclave/transport/peer.grpc.pb.h"
-#include "conclave/transport/snapshot_offers.h"
+#include "conclave/transport/snapshots/snapshot_offers.h"
 #include "conclave/transport/worker.h"
 
 namespace conclave::transport {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/mvcc/event_walk.h"
+#include "conclave/mvcc/walks/event_walk.h"
 
 namespace conclave::watch {
 

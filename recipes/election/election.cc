@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "conclave/session/session_core.h"
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave {
 

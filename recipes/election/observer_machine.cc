@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/session/session_core.h"
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave {
 namespace {

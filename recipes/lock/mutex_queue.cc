@@ -2,7 +2,7 @@
 
 #include "conclave/lock/mutex.h"
 #include "conclave/session/store_calls.h"
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave {
 

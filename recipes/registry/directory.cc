@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/registry/copy_keeper.h"
-#include "conclave/registry/directory_core.h"
+#include "conclave/registry/following/copy_keeper.h"
+#include "conclave/registry/following/directory_core.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave {

@@ -4,7 +4,7 @@
 #include <array>
 #include <cctype>
 
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave {

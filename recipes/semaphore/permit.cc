@@ -7,7 +7,7 @@
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_terms.h"
 #include "conclave/semaphore/semaphore_calls.h"
-#include "conclave/session/claim.h"
+#include "conclave/session/turn/claim.h"
 
 namespace conclave {
 

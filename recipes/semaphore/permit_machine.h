@@ -13,8 +13,8 @@
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/permit_requests.h"
 #include "conclave/semaphore/permit_terms.h"
-#include "conclave/session/claim.h"
-#include "conclave/session/claim_machine.h"
+#include "conclave/session/turn/claim.h"
+#include "conclave/session/turn/claim_machine.h"
 #include "conclave/store/store.h"
 
 namespace conclave::semaphore {

@@ -6,7 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/semaphore/planted_bugs.h"
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::semaphore {
 namespace {

@@ -8,9 +8,9 @@
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/semaphore_calls.h"
-#include "conclave/session/claim.h"
-#include "conclave/session/claim_wait.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/claim.h"
+#include "conclave/session/turn/claim_wait.h"
 
 namespace conclave {
 namespace {

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/session/claim.h"
-#include "conclave/session/claim_wait.h"
+#include "conclave/session/turn/claim.h"
+#include "conclave/session/turn/claim_wait.h"
 
 namespace conclave {
 namespace {

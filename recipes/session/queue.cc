@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "conclave/session/fields.h"
-#include "conclave/session/turn.h"
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn.h"
+#include "conclave/session/turn/turn_key.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave {

@@ -12,10 +12,10 @@
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/driver.h"
-#include "conclave/session/claim_machine.h"
-#include "conclave/session/key_remover.h"
 #include "conclave/session/session.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/key_remover.h"
 #include "conclave/store/store.h"
 
 namespace conclave::session {

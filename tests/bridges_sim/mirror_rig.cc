@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "conclave/base/file.h"
+#include "conclave/base/os/file.h"
 #include "conclave/mirror/cluster_target.h"
 #include "conclave/mirror/directory_target.h"
 

@@ -10,8 +10,8 @@
 
 #include "conclave/mirror/copier.h"
 
-#include "tests/support/model_store.h"
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/model_store.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

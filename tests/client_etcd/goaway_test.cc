@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "conclave/base/acceptor.h"
+#include "conclave/base/os/acceptor.h"
 #include "conclave/client/client.h"
 
 namespace conclave {

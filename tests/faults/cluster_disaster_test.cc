@@ -9,7 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/lmdb/store.h"
-#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 #include "tests/faults/cluster_rounds.h"
 

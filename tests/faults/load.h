@@ -13,7 +13,7 @@
 
 #include "conclave/client/client.h"
 
-#include "tests/support/etcd_key_model.h"
+#include "tests/support/linearizability/etcd_key_model.h"
 
 namespace conclave::test {
 

@@ -7,9 +7,9 @@
 
 #include "conclave/lmdb/store.h"
 
-#include "tests/support/disk_recorder.h"
 #include "tests/support/fresh_directory.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/disk_recorder.h"
+#include "tests/support/simulated/simulated_member.h"
 
 namespace conclave::test {
 namespace {

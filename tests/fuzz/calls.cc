@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/front/http1_session.h"
-#include "conclave/front/router.h"
+#include "conclave/front/http/http1_session.h"
+#include "conclave/front/http/router.h"
 
 #include "tests/fuzz/parsers.h"
 

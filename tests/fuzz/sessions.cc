@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "conclave/base/check.h"
-#include "conclave/front/http1_session.h"
-#include "conclave/front/http2_session.h"
+#include "conclave/front/http/http1_session.h"
+#include "conclave/front/http/http2_session.h"
 
 #include "tests/fuzz/parsers.h"
 

@@ -3,12 +3,12 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/check.h"
-#include "conclave/front/grpc_head.h"
-#include "conclave/front/head_rules.h"
-#include "conclave/front/inflate.h"
-#include "conclave/front/json_message.h"
-#include "conclave/front/json_request.h"
-#include "conclave/front/json_values.h"
+#include "conclave/front/grpc/grpc_head.h"
+#include "conclave/front/grpc/inflate.h"
+#include "conclave/front/http/head_rules.h"
+#include "conclave/front/json/json_message.h"
+#include "conclave/front/json/json_request.h"
+#include "conclave/front/json/json_values.h"
 
 #include "tests/fuzz/parsers.h"
 

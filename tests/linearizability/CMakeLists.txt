@@ -1,4 +1,4 @@
-# The checker of tests/support/linearizability.h. Besides small cases of our own and generated
+# The checker of tests/support/linearizability/linearizability.h. Besides small cases of our own and generated
 # histories, it decides those of another project whose verdicts are known, if their folder is here:
 # the environment's CONCLAVE_LINEARIZABILITY, else this variable.
 set(CONCLAVE_LINEARIZABILITY ${CMAKE_SOURCE_DIR}/../shared/linearizability

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "tests/support/etcd_key_model.h"
+#include "tests/support/linearizability/etcd_key_model.h"
 
 namespace conclave::linearizability {
 

@@ -1,4 +1,4 @@
-#include "tests/support/etcd_key_model.h"
+#include "tests/support/linearizability/etcd_key_model.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

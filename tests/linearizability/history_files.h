@@ -5,7 +5,7 @@
 
 #include "conclave/base/result.h"
 
-#include "tests/support/register_models.h"
+#include "tests/support/linearizability/register_models.h"
 
 namespace conclave::linearizability {
 

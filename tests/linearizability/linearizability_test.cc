@@ -1,4 +1,4 @@
-#include "tests/support/linearizability.h"
+#include "tests/support/linearizability/linearizability.h"
 
 #include <set>
 
@@ -7,7 +7,7 @@
 
 #include "conclave/base/random.h"
 
-#include "tests/support/register_models.h"
+#include "tests/support/linearizability/register_models.h"
 
 namespace conclave::linearizability {
 namespace {

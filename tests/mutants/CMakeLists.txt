@@ -2,10 +2,10 @@
 # never headers; so the sources that bugs.cc names are compiled once more, and stand before the rooms'
 # own, while all the rest, the tests too, is linked as it is.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS bugs.cc)
-file(STRINGS bugs.cc rows REGEX "\"[a-z_]+/[a-z_]+\\.cc\"")
+file(STRINGS bugs.cc rows REGEX "\"[a-z_]+/[a-z_/]+\\.cc\"")
 set(planted)
 foreach(row IN LISTS rows)
-  string(REGEX MATCH "([a-z_]+)/[a-z_]+\\.cc" source "${row}")
+  string(REGEX MATCH "([a-z_]+)/[a-z_/]+\\.cc" source "${row}")
   conclave_batch_of(compiled conclave_${CMAKE_MATCH_1} kvcore/${source})
   list(APPEND planted ${compiled})
 endforeach()

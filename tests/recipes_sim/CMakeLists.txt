@@ -41,11 +41,11 @@ endif()
 set(session ${CMAKE_SOURCE_DIR}/recipes/session)
 conclave_test(planted_bugs_test
   SOURCES planted_bugs_test.cc
-          ${session}/claim.cc ${session}/claim_wait.cc ${session}/fence.cc ${session}/fields.cc
-          ${session}/key_removal.cc ${session}/key_remover.cc ${session}/queue.cc
-          ${session}/queue_place.cc ${session}/store_calls.cc
-          ${session}/session_core.cc ${session}/session_machine.cc ${session}/turn.cc
-          ${session}/turn_key.cc ${session}/turn_machine.cc
+          ${session}/turn/claim.cc ${session}/turn/claim_wait.cc ${session}/fence.cc ${session}/fields.cc
+          ${session}/turn/key_removal.cc ${session}/turn/key_remover.cc ${session}/queue.cc
+          ${session}/turn/queue_place.cc ${session}/store_calls.cc
+          ${session}/session_core.cc ${session}/session_machine.cc ${session}/turn/turn.cc
+          ${session}/turn/turn_key.cc ${session}/turn/turn_machine.cc
   LINKS lock_simulation
   LABELS sim
   TIMEOUT 300)
@@ -64,10 +64,10 @@ target_compile_definitions(semaphore_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)
 set(registry ${CMAKE_SOURCE_DIR}/recipes/registry)
 conclave_test(registry_bugs_test
   SOURCES registry_bugs_test.cc
-          ${registry}/directory_copy.cc ${registry}/directory_core.cc ${registry}/directory_machine.cc
-          ${registry}/directory_state.cc ${registry}/directory_view.cc ${registry}/entries.cc ${registry}/instance.cc
+          ${registry}/following/directory_copy.cc ${registry}/following/directory_core.cc ${registry}/following/directory_machine.cc
+          ${registry}/following/directory_state.cc ${registry}/directory_view.cc ${registry}/entries.cc ${registry}/instance.cc
           ${registry}/other_forms.cc ${registry}/registration_core.cc ${registry}/registration_machine.cc
-          ${registry}/missing_instances.cc ${registry}/registry_core.cc
+          ${registry}/following/missing_instances.cc ${registry}/registry_core.cc
   LINKS registry_simulation
   LABELS sim
   TIMEOUT 300)

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn_key.h"
 
 #include "tests/recipes_sim/lock_simulation.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::sim {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "conclave/session/session_core.h"
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 #include "conclave/store/types.h"
 
 #include "tests/recipes_sim/recipe_process.h"

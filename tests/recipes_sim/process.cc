@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn_key.h"
 
 #include "tests/recipes_sim/lock_simulation.h"
 

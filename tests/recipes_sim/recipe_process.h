@@ -4,8 +4,8 @@
 
 #include "conclave/session/session_core.h"
 
-#include "tests/support/model_client.h"
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/model_client.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

@@ -12,7 +12,7 @@
 #include "conclave/registry/directory_view.h"
 #include "conclave/store/types.h"
 
-#include "tests/support/model_client.h"
+#include "tests/support/simulated/model_client.h"
 
 namespace conclave::sim {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "conclave/registry/directory_core.h"
+#include "conclave/registry/following/directory_core.h"
 #include "conclave/registry/registry_core.h"
 
 #include "tests/recipes_sim/recipe_process.h"

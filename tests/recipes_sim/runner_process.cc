@@ -8,7 +8,7 @@
 
 #include <sys/wait.h>
 
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave::sim {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "tests/support/model_client.h"
+#include "tests/support/simulated/model_client.h"
 
 namespace conclave::sim {
 

@@ -2,7 +2,7 @@
 #include <optional>
 #include <sstream>
 
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/utf8.h"
 
 #include "tests/server/conclaved_fixture.h"
 

@@ -1,12 +1,12 @@
 # The whole cluster on one seed: the program `sim`, and what of it every change runs.
 conclave_batch(sources conclave_sim
-  batch_client.cc channel.cc cluster.cc drains.cc election_clients.cc faults.cc
-  forgotten_vote.cc guest_client.cc kv_clients.cc
-  lease_clients.cc lease_deadlines.cc ledger.cc lock_clients.cc network.cc node.cc node_disks.cc
-  node_drain.cc node_snapshots.cc node_start.cc operator.cc plan.cc registry_clients.cc run.cc
-  semaphore_clients.cc shard_clients.cc space_keeper.cc turn_call_client.cc turn_checker.cc
-  user_process.cc watch_clients.cc node_slices.cc
-  ../support/registry_lines.cc ../support/semaphore_checker.cc ../support/sim_world.cc)
+  clients/batch_client.cc channel.cc cluster.cc drains.cc clients/election_clients.cc faults.cc
+  forgotten_vote.cc clients/guest_client.cc clients/kv_clients.cc
+  clients/lease_clients.cc lease_deadlines.cc ledger.cc clients/lock_clients.cc network.cc member/node.cc member/node_disks.cc
+  member/node_drain.cc member/node_snapshots.cc member/node_start.cc operator.cc plan.cc clients/registry_clients.cc run.cc
+  clients/semaphore_clients.cc clients/shard_clients.cc space_keeper.cc clients/turn_call_client.cc turn_checker.cc
+  clients/user_process.cc clients/watch_clients.cc member/node_slices.cc
+  ../support/registry_lines.cc ../support/semaphore_checker.cc ../support/simulated/sim_world.cc)
 add_library(conclave_sim STATIC ${sources})
 target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(conclave_sim PRIVATE conclave_warnings

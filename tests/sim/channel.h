@@ -6,10 +6,10 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/client/channel.h"
+#include "conclave/client/core/channel.h"
 
 #include "tests/sim/cluster.h"
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "tests/sim/ledger.h"
+#include "tests/sim/member/node.h"
 #include "tests/sim/network.h"
-#include "tests/sim/node.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/trace.h"
 

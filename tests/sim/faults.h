@@ -3,10 +3,10 @@
 #include <functional>
 #include <vector>
 
+#include "tests/sim/clients/lease_clients.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/drains.h"
 #include "tests/sim/forgotten_vote.h"
-#include "tests/sim/lease_clients.h"
 #include "tests/sim/operator.h"
 
 namespace conclave::sim {

@@ -8,16 +8,16 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/client/core.h"
+#include "conclave/client/core/core.h"
 #include "conclave/session/session_core.h"
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 
 #include "tests/sim/channel.h"
+#include "tests/sim/clients/kv_clients.h"
+#include "tests/sim/clients/watch_clients.h"
 #include "tests/sim/drains.h"
 #include "tests/sim/forgotten_vote.h"
-#include "tests/sim/kv_clients.h"
 #include "tests/sim/stage.h"
-#include "tests/sim/watch_clients.h"
 
 namespace conclave::sim {
 namespace {

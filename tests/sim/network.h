@@ -11,7 +11,7 @@
 #include "conclave/raft/types.h"
 
 #include "tests/sim/trace.h"
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

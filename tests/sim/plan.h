@@ -7,7 +7,7 @@
 #include "conclave/base/level.h"
 
 #include "tests/sim/network.h"
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

@@ -3,22 +3,22 @@
 #include <algorithm>
 #include <memory>
 
-#include "tests/sim/batch_client.h"
+#include "tests/sim/clients/batch_client.h"
+#include "tests/sim/clients/election_clients.h"
+#include "tests/sim/clients/guest_client.h"
+#include "tests/sim/clients/kv_clients.h"
+#include "tests/sim/clients/lease_clients.h"
+#include "tests/sim/clients/lock_clients.h"
+#include "tests/sim/clients/registry_clients.h"
+#include "tests/sim/clients/semaphore_clients.h"
+#include "tests/sim/clients/shard_clients.h"
+#include "tests/sim/clients/turn_call_client.h"
+#include "tests/sim/clients/watch_clients.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/drains.h"
-#include "tests/sim/election_clients.h"
 #include "tests/sim/faults.h"
-#include "tests/sim/guest_client.h"
-#include "tests/sim/kv_clients.h"
-#include "tests/sim/lease_clients.h"
-#include "tests/sim/lock_clients.h"
 #include "tests/sim/operator.h"
-#include "tests/sim/registry_clients.h"
-#include "tests/sim/semaphore_clients.h"
-#include "tests/sim/shard_clients.h"
 #include "tests/sim/space_keeper.h"
-#include "tests/sim/turn_call_client.h"
-#include "tests/sim/watch_clients.h"
 
 namespace conclave::sim {
 

@@ -4,8 +4,8 @@
 #include <functional>
 #include <string>
 
+#include "tests/sim/clients/lease_clients.h"
 #include "tests/sim/cluster.h"
-#include "tests/sim/lease_clients.h"
 
 namespace conclave::sim {
 

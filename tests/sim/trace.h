@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

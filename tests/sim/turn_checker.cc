@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::sim {
 namespace {

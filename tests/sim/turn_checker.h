@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/session/turn.h"
+#include "conclave/session/turn/turn.h"
 
 #include "tests/sim/cluster.h"
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/client/channel.h"
+#include "conclave/client/core/channel.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::test {

@@ -9,10 +9,10 @@
 #include <variant>
 #include <vector>
 
-#include "conclave/client/loop.h"
+#include "conclave/client/grpc/loop.h"
 #include "conclave/store/store.h"
 
-#include "tests/support/model_store.h"
+#include "tests/support/simulated/model_store.h"
 
 namespace conclave::test {
 

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "conclave/semaphore/entries.h"
-#include "conclave/session/claim.h"
+#include "conclave/session/turn/claim.h"
 #include "conclave/store/types.h"
 
-#include "tests/support/sim_world.h"
+#include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "conclave/base/acceptor.h"
+#include "conclave/base/os/acceptor.h"
 
 #include <atomic>
 #include <chrono>

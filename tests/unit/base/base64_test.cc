@@ -1,4 +1,4 @@
-#include "conclave/base/base64.h"
+#include "conclave/base/text/base64.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "conclave/base/file.h"
+#include "conclave/base/os/file.h"
 
 #include <filesystem>
 #include <fstream>

@@ -1,4 +1,4 @@
-#include "conclave/base/program_start.h"
+#include "conclave/base/os/program_start.h"
 
 #include <cerrno>
 #include <csignal>

@@ -1,4 +1,4 @@
-#include "conclave/base/url.h"
+#include "conclave/base/text/url.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "conclave/base/utf8.h"
+#include "conclave/base/text/utf8.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "conclave/bench/event_loop.h"
+#include "conclave/bench/load/event_loop.h"
 
 #include <chrono>
 #include <thread>

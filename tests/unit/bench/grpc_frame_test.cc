@@ -1,4 +1,4 @@
-#include "conclave/bench/grpc_frame.h"
+#include "conclave/bench/load/grpc_frame.h"
 
 #include <string>
 #include <vector>

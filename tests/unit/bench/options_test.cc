@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/bench/floors.h"
+#include "conclave/bench/report/floors.h"
 
 #include "tests/support/fresh_directory.h"
 

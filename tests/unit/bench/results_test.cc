@@ -1,8 +1,8 @@
-#include "conclave/bench/results.h"
+#include "conclave/bench/report/results.h"
 
 #include <gtest/gtest.h>
 
-#include "conclave/bench/report.h"
+#include "conclave/bench/report/report.h"
 
 namespace conclave::bench {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/bench/retrying_puts.h"
+#include "conclave/bench/load/retrying_puts.h"
 
 #include <array>
 #include <chrono>
@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "conclave/bench/sources.h"
+#include "conclave/bench/load/sources.h"
 
 #include "tests/support/process.h"
 

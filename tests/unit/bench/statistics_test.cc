@@ -1,4 +1,4 @@
-#include "conclave/bench/statistics.h"
+#include "conclave/bench/report/statistics.h"
 
 #include <gtest/gtest.h>
 

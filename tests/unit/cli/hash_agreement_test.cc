@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/hash_agreement.h"
+#include "conclave/cli/cluster/hash_agreement.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/holding.h"
+#include "conclave/cli/turns/holding.h"
 
 #include <chrono>
 

@@ -10,7 +10,7 @@
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/verbs/queue_text.h"
+#include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {

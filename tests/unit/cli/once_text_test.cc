@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/once_text.h"
+#include "conclave/cli/once/once_text.h"
 
 #include <cstdlib>
 #include <ctime>

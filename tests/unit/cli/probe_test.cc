@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/probe.h"
+#include "conclave/cli/registry/probe.h"
 
 #include <string>
 #include <thread>

@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/registry_text.h"
+#include "conclave/cli/registry/registry_text.h"
 
 #include <memory>
 #include <utility>

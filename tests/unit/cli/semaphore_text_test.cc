@@ -1,8 +1,8 @@
-#include "conclave/cli/verbs/semaphore_text.h"
+#include "conclave/cli/semaphore/semaphore_text.h"
 
 #include <gtest/gtest.h>
 
-#include "conclave/cli/verbs/queue_pace.h"
+#include "conclave/cli/turns/queue_pace.h"
 
 namespace conclave::cli {
 namespace {

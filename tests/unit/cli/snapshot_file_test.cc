@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/snapshot_file.h"
+#include "conclave/cli/cluster/snapshot_file.h"
 
 #include <filesystem>
 #include <fstream>

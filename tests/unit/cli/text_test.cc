@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "conclave/cli/verbs/queue_text.h"
+#include "conclave/cli/turns/queue_text.h"
 
 namespace conclave::cli {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/client/core.h"
+#include "conclave/client/core/core.h"
 
 #include "tests/support/fake_channel.h"
 #include "tests/support/fake_executor.h"

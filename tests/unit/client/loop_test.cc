@@ -1,4 +1,4 @@
-#include "conclave/client/loop.h"
+#include "conclave/client/grpc/loop.h"
 
 #include <future>
 #include <memory>

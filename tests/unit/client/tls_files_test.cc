@@ -1,4 +1,4 @@
-#include "conclave/client/tls_files.h"
+#include "conclave/client/grpc/tls_files.h"
 
 #include <algorithm>
 #include <fstream>

@@ -1,4 +1,4 @@
-#include "conclave/client/verdict.h"
+#include "conclave/client/core/verdict.h"
 
 #include <gtest/gtest.h>
 

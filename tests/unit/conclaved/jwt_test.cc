@@ -12,7 +12,7 @@
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
 
-#include "conclave/base/base64.h"
+#include "conclave/base/text/base64.h"
 
 #include "tests/support/certificate.h"
 #include "tests/support/fresh_directory.h"

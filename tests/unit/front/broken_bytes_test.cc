@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "conclave/base/random.h"
-#include "conclave/front/http1_session.h"
+#include "conclave/front/http/http1_session.h"
 
 #include "tests/unit/front/session_fixture.h"
 

@@ -4,7 +4,7 @@
 #include <deque>
 #include <future>
 
-#include "conclave/front/grpc_frame.h"
+#include "conclave/front/grpc/grpc_frame.h"
 
 #include "tests/unit/front/front_fixture.h"
 #include "tests/unit/front/raw_client.h"

@@ -1,4 +1,4 @@
-#include "conclave/front/fields.h"
+#include "conclave/front/http/fields.h"
 
 #include <gtest/gtest.h>
 

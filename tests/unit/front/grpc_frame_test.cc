@@ -1,4 +1,4 @@
-#include "conclave/front/grpc_frame.h"
+#include "conclave/front/grpc/grpc_frame.h"
 
 #include <vector>
 

@@ -1,4 +1,4 @@
-#include "conclave/front/grpc_head.h"
+#include "conclave/front/grpc/grpc_head.h"
 
 #include <gtest/gtest.h>
 

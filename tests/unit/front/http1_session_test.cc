@@ -1,6 +1,6 @@
 // What a session of HTTP/1.1 makes of a client's bytes (sections of RFC 9112).
 
-#include "conclave/front/http1_session.h"
+#include "conclave/front/http/http1_session.h"
 
 #include <memory>
 #include <string>

@@ -1,4 +1,4 @@
-#include "conclave/front/inflate.h"
+#include "conclave/front/grpc/inflate.h"
 
 #include <gtest/gtest.h>
 #include <zlib.h>

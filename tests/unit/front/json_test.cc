@@ -3,11 +3,11 @@
 #include <gtest/gtest.h>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/front/grpc_frame.h"
-#include "conclave/front/json_message.h"
-#include "conclave/front/json_request.h"
-#include "conclave/front/json_responses.h"
-#include "conclave/front/json_values.h"
+#include "conclave/front/grpc/grpc_frame.h"
+#include "conclave/front/json/json_message.h"
+#include "conclave/front/json/json_request.h"
+#include "conclave/front/json/json_responses.h"
+#include "conclave/front/json/json_values.h"
 
 namespace conclave::front {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/front/liveness.h"
+#include "conclave/front/connections/liveness.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // The rules by which clients share memory and time, without a socket.
 
-#include "conclave/front/memory_account.h"
+#include "conclave/front/memory/memory_account.h"
 
 #include <deque>
 #include <functional>
@@ -8,13 +8,13 @@
 #include <gtest/gtest.h>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/front/admission.h"
-#include "conclave/front/evictions.h"
-#include "conclave/front/grpc_frame.h"
-#include "conclave/front/outgoing_body.h"
-#include "conclave/front/packed_ranges.h"
-#include "conclave/front/request_cost.h"
-#include "conclave/front/response_space.h"
+#include "conclave/front/grpc/grpc_frame.h"
+#include "conclave/front/grpc/packed_ranges.h"
+#include "conclave/front/http/outgoing_body.h"
+#include "conclave/front/memory/admission.h"
+#include "conclave/front/memory/evictions.h"
+#include "conclave/front/memory/request_cost.h"
+#include "conclave/front/memory/response_space.h"
 
 namespace conclave::front {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/front/outgoing_body.h"
+#include "conclave/front/http/outgoing_body.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "conclave/front/pacer.h"
+#include "conclave/front/calls/pacer.h"
 
 #include <gtest/gtest.h>
 

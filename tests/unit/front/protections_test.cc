@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "conclave/front/rate_limit.h"
+#include "conclave/front/connections/rate_limit.h"
 
 #include "tests/unit/front/front_fixture.h"
 #include "tests/unit/front/raw_client.h"

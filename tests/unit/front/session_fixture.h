@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/front/http2_session.h"
+#include "conclave/front/http/http2_session.h"
 
 namespace conclave::front {
 

@@ -12,9 +12,9 @@
 #include "conclave/base/random.h"
 #include "conclave/lmdb/store.h"
 
-#include "tests/support/disk_model.h"
-#include "tests/support/disk_recorder.h"
 #include "tests/support/fresh_directory.h"
+#include "tests/support/simulated/disk_model.h"
+#include "tests/support/simulated/disk_recorder.h"
 
 namespace conclave::lmdb {
 namespace {

@@ -13,7 +13,7 @@
 #include "conclave/lmdb/store.h"
 
 #include "tests/support/fresh_directory.h"
-#include "tests/support/memory_storage.h"
+#include "tests/support/simulated/memory_storage.h"
 
 namespace conclave::mvcc {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/model_client.h"
+#include "tests/support/simulated/model_client.h"
 
 namespace conclave::machine {
 namespace {

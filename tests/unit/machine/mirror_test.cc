@@ -11,7 +11,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/machine/driver.h"
 
-#include "tests/support/model_client.h"
+#include "tests/support/simulated/model_client.h"
 
 namespace conclave::machine {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/mvcc/key_index.h"
+#include "conclave/mvcc/index/key_index.h"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // Compares the tree with a std::map, with keys of many shapes.
-#include "conclave/mvcc/key_tree.h"
+#include "conclave/mvcc/index/key_tree.h"
 
 #include <map>
 #include <string>

@@ -1,4 +1,4 @@
-#include "conclave/mvcc/write_walk.h"
+#include "conclave/mvcc/walks/write_walk.h"
 
 #include "tests/unit/mvcc/support.h"
 

@@ -1,6 +1,6 @@
 // Compares reads in steps, with changes, commits and compactions in between, with the same reads in
 // one go.
-#include "conclave/mvcc/walk.h"
+#include "conclave/mvcc/walks/walk.h"
 
 #include "conclave/base/random.h"
 

@@ -12,7 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/fresh_directory.h"
-#include "tests/support/simulated_disk.h"
+#include "tests/support/simulated/simulated_disk.h"
 
 namespace conclave::server {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "conclave/node/member_start.h"
 #include "conclave/node/restore.h"
-#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/membership/cluster_start.h"
 #include "conclave/wal/recovery.h"
 
 #include "tests/support/call_of.h"

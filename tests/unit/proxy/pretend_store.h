@@ -12,7 +12,7 @@
 #include "conclave/api/errors.h"
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/random.h"
-#include "conclave/client/channel.h"
+#include "conclave/client/core/channel.h"
 
 #include "tests/support/fake_executor.h"
 

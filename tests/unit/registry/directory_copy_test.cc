@@ -1,4 +1,4 @@
-#include "conclave/registry/directory_copy.h"
+#include "conclave/registry/following/directory_copy.h"
 
 #include <fstream>
 #include <string>

@@ -1,4 +1,4 @@
-#include "conclave/registry/directory_machine.h"
+#include "conclave/registry/following/directory_machine.h"
 
 #include <string>
 #include <vector>

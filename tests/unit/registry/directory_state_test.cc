@@ -1,4 +1,4 @@
-#include "conclave/registry/directory_state.h"
+#include "conclave/registry/following/directory_state.h"
 
 #include <algorithm>
 #include <string>

@@ -10,9 +10,9 @@
 
 #include "conclave/api/auth.pb.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 
 namespace conclave::replica {
 namespace {

@@ -1,11 +1,11 @@
 #include <gtest/gtest.h>
 
-#include "conclave/replica/alarms.h"
 #include "conclave/replica/replica.h"
+#include "conclave/replica/storage/alarms.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 #include "tests/unit/replica/one_of_three_fixture.h"
 
 namespace conclave::replica {

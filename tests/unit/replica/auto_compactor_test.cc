@@ -1,4 +1,4 @@
-#include "conclave/replica/auto_compactor.h"
+#include "conclave/replica/storage/auto_compactor.h"
 
 #include <gtest/gtest.h>
 

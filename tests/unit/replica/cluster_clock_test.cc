@@ -1,4 +1,4 @@
-#include "conclave/replica/cluster_clock.h"
+#include "conclave/replica/leases/cluster_clock.h"
 
 #include <gtest/gtest.h>
 

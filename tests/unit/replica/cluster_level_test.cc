@@ -1,14 +1,14 @@
-#include "conclave/replica/cluster_level.h"
+#include "conclave/replica/membership/cluster_level.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "conclave/api/server_name.h"
-#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/membership/cluster_start.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 
 namespace conclave::replica {
 namespace {

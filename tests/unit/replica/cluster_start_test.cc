@@ -1,11 +1,11 @@
-#include "conclave/replica/cluster_start.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 #include <gtest/gtest.h>
 
-#include "conclave/replica/proposal.h"
-#include "conclave/replica/state_machine.h"
+#include "conclave/replica/writes/proposal.h"
+#include "conclave/replica/writes/state_machine.h"
 
-#include "tests/support/memory_storage.h"
+#include "tests/support/simulated/memory_storage.h"
 
 namespace conclave::replica {
 namespace {

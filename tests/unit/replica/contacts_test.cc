@@ -1,4 +1,4 @@
-#include "conclave/replica/contacts.h"
+#include "conclave/replica/membership/contacts.h"
 
 #include <chrono>
 

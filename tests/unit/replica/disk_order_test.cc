@@ -1,4 +1,4 @@
-#include "conclave/replica/disk_order.h"
+#include "conclave/replica/storage/disk_order.h"
 
 #include <gtest/gtest.h>
 

@@ -8,7 +8,7 @@
 
 #include "conclave/replica/replica.h"
 
-#include "tests/support/memory_storage.h"
+#include "tests/support/simulated/memory_storage.h"
 
 namespace conclave::replica {
 namespace {

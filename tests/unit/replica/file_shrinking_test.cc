@@ -1,4 +1,4 @@
-#include "conclave/replica/file_shrinking.h"
+#include "conclave/replica/storage/file_shrinking.h"
 
 #include <gtest/gtest.h>
 

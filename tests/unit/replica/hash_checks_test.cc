@@ -1,4 +1,4 @@
-#include "conclave/replica/hash_checks.h"
+#include "conclave/replica/storage/hash_checks.h"
 
 #include <map>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "conclave/replica/lease_keeper.h"
+#include "conclave/replica/leases/lease_keeper.h"
 
 #include <gtest/gtest.h>
 

@@ -2,9 +2,9 @@
 
 #include "conclave/replica/replica.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 
 namespace conclave::replica {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/replica/lease_walks.h"
+#include "conclave/replica/leases/lease_walks.h"
 
 #include <algorithm>
 #include <set>

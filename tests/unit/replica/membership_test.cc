@@ -1,10 +1,10 @@
-#include "conclave/replica/membership.h"
+#include "conclave/replica/membership/membership.h"
 
 #include <algorithm>
 
 #include <gtest/gtest.h>
 
-#include "conclave/replica/forwarded_once.h"
+#include "conclave/replica/writes/forwarded_once.h"
 
 namespace conclave::replica {
 namespace {

@@ -1,5 +1,5 @@
 // Reads that take several steps: they run beside writes, within bounds, until they are abandoned.
-#include "conclave/replica/read_walks.h"
+#include "conclave/replica/reads/read_walks.h"
 
 #include <array>
 
@@ -8,9 +8,9 @@
 #include "conclave/mvcc/store.h"
 #include "conclave/replica/replica.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 
 namespace conclave::replica {
 namespace {

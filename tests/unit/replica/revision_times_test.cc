@@ -1,4 +1,4 @@
-#include "conclave/replica/revision_times.h"
+#include "conclave/replica/storage/revision_times.h"
 
 #include <gtest/gtest.h>
 

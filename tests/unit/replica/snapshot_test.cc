@@ -1,14 +1,14 @@
-#include "conclave/replica/snapshot.h"
+#include "conclave/replica/snapshots/snapshot.h"
 
 #include <limits>
 
 #include <gtest/gtest.h>
 
-#include "conclave/replica/state_machine.h"
+#include "conclave/replica/writes/state_machine.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 
 namespace conclave::replica {
 namespace {

@@ -1,8 +1,8 @@
-#include "conclave/replica/state_machine.h"
+#include "conclave/replica/writes/state_machine.h"
 
 #include <gtest/gtest.h>
 
-#include "tests/support/memory_storage.h"
+#include "tests/support/simulated/memory_storage.h"
 
 namespace conclave::replica {
 namespace {

@@ -1,12 +1,12 @@
-#include "conclave/replica/turns.h"
+#include "conclave/replica/locks/turns.h"
 
 #include <gtest/gtest.h>
 
 #include "conclave/replica/replica.h"
 
-#include "tests/support/memory_storage.h"
-#include "tests/support/simulated_disk.h"
-#include "tests/support/simulated_member.h"
+#include "tests/support/simulated/memory_storage.h"
+#include "tests/support/simulated/simulated_disk.h"
+#include "tests/support/simulated/simulated_member.h"
 #include "tests/unit/replica/one_of_three_fixture.h"
 
 namespace conclave::replica {

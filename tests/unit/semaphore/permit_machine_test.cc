@@ -12,9 +12,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/session/key_removal.h"
+#include "conclave/session/turn/key_removal.h"
 
-#include "tests/support/model_store.h"
+#include "tests/support/simulated/model_store.h"
 
 namespace conclave::semaphore {
 namespace {

@@ -11,9 +11,9 @@
 
 #include "conclave/semaphore/entries.h"
 #include "conclave/session/await.h"
-#include "conclave/session/queue_place.h"
 #include "conclave/session/store_calls.h"
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/queue_place.h"
+#include "conclave/session/turn/turn_key.h"
 
 #include "tests/unit/semaphore/semaphore_fixture.h"
 

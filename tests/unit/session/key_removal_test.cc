@@ -1,4 +1,4 @@
-#include "conclave/session/key_removal.h"
+#include "conclave/session/turn/key_removal.h"
 
 #include <optional>
 #include <utility>

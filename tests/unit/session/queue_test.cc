@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/session/turn.h"
-#include "conclave/session/turn_key.h"
+#include "conclave/session/turn/turn.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/session/turn_machine.h"
+#include "conclave/session/turn/turn_machine.h"
 
 #include <optional>
 #include <string>

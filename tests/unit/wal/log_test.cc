@@ -9,7 +9,7 @@
 #include "conclave/base/crc32c.h"
 #include "conclave/wal/recovery.h"
 
-#include "tests/support/simulated_disk.h"
+#include "tests/support/simulated/simulated_disk.h"
 
 namespace conclave::wal {
 namespace {

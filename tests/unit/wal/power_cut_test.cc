@@ -8,7 +8,7 @@
 #include "conclave/wal/log.h"
 #include "conclave/wal/recovery.h"
 
-#include "tests/support/simulated_disk.h"
+#include "tests/support/simulated/simulated_disk.h"
 #include "tests/unit/wal/workload.h"
 
 namespace conclave::wal {

@@ -1,0 +1,78 @@
+#include "conclave/bench/report/floors.h"
+
+#include <string_view>
+
+#include "conclave/bench/report/statistics.h"
+#include "conclave/bench/workload.h"
+
+namespace conclave::bench {
+namespace {
+
+using enum Floor::Kind;
+
+constexpr double kHalf = 2;  // half the processor time counts as two times better
+constexpr double kSixTenths = 1 / 0.6;
+
+constexpr Floor kFloors[] = {
+    {"W1", kRate, times_better, 1.3},
+    {"W1", kServerCpu, times_better, kHalf},
+    {"W2/100", kRate, times_better, 3},
+    {"W2/100", kServerCpu, times_better, 5},
+    {"W2/1000", kRate, times_better, 1.5},
+    {"W2/1000", kServerCpu, times_better, kSixTenths},
+    {"W3/lin", kServerCpu, times_better, kHalf},
+    {"W4/lin", kRate, times_better, 3.5},
+    {"W4/lin", kServerCpu, times_better, 6},
+    {"W5/wide", kRate, times_better, 4},
+    {"W5/wide", kServerCpu, times_better, 5},
+    {"W5/hot", kRate, times_better, 4},
+    {"W5/hot", kServerCpu, times_better, 5},
+    {"W6/flood", "events per CPU second", times_better, 8},
+    {"W8", "times slower", ours_at_most, 2},
+    {"W9", kServerCpu, times_better, kHalf},
+    {"W10/few", "lost", ours_at_most, 0},
+    {"W10/many", "lost", ours_at_most, 0},
+    {"W11", "overdue", times_better, 10},
+    {"W15/kill", kMedian, times_better, 4},
+    {"W16/190", kRate, times_better, 2.5},
+    {"W16/190", kServerCpu, times_better, kHalf},
+    {"W17", kTail, ours_at_most, 100'000},
+    {"W17", "dead shown", ours_at_most, 100},
+    {"W17", "p99 afterwards", ours_at_most, 100'000},
+    {"W18", "to first read", ours_at_most, 2},
+    {"W19", "resident", times_better, 2},
+    {"W20/1", kRate, times_better, 1.3},
+    {"W20/100", kRate, times_better, 1.3},
+    {"W24", "resident", ours_at_most, 95},  // MiB, which is 100 MB
+    {"W25/", "growth", ours_at_most, 512},
+    {"W25/", "worst read", ours_at_most, 100},
+    {"W25/", "elections", ours_at_most, 0},
+};
+
+}  // namespace
+
+std::span<const Floor> all_floors() {
+  return kFloors;
+}
+
+const Floor* find_floor(const std::string& row, const std::string& metric) {
+  for (const Floor& floor : kFloors) {
+    const std::string_view name = floor.row;
+    const bool is_of_row = name.ends_with('/') ? row.starts_with(name) : row == name;
+    if (is_of_row && metric == floor.metric) return &floor;
+  }
+  return nullptr;
+}
+
+Verdict judge(const Floor& floor, double ours, double ratio) {
+  if (floor.kind == ours_at_most) return ours <= floor.bound ? Verdict::met : Verdict::missed;
+  if (ratio <= 0) return Verdict::none;
+  return ratio >= floor.bound ? Verdict::met : Verdict::missed;
+}
+
+std::string text_of(const Floor& floor) {
+  if (floor.kind == ours_at_most) return "<= " + readable(floor.bound);
+  return ">= " + readable(floor.bound) + "x";
+}
+
+}  // namespace conclave::bench

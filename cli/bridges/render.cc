@@ -1,0 +1,169 @@
+#include <csignal>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include <poll.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/cli/bridges/render_source.h"
+#include "conclave/cli/bridges/rendered_file.h"
+#include "conclave/cli/exit_status.h"
+#include "conclave/cli/signals.h"
+#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/render/renderer.h"
+
+namespace conclave::cli {
+namespace {
+
+Result<std::string> text_of_template(const std::string& name) {
+  if (const auto known = render::built_in_template(name)) return std::string(*known);
+  if (auto text = read_file(name)) return text;
+  return Error{Errc::invalid_argument,
+               "cannot read the template " + name +
+                   "; those that come with it are nginx-upstreams, haproxy-backends, "
+                   "caddy-upstreams, nginx, haproxy and caddy"};
+}
+
+// Reports a wrong template at once, without waiting for the store.
+Result<render::Template> parse_template(const Arguments& arguments, const std::string& text,
+                                        const render::Values& values) {
+  // An editor may be in the middle of saving it, or a download has failed.
+  if (text.empty()) return Error{Errc::invalid_argument, arguments.operands.at(0) + " is empty"};
+  using Data = render::Template::Data;
+  auto parsed =
+      render::Template::parse(text, arguments.has("prefix") ? Data::keys : Data::services);
+  const render::Values no_keys;
+  const auto tried =
+      parsed
+          ? parsed->fill({.keys = arguments.has("prefix") ? &no_keys : nullptr, .values = values})
+          : parsed.error();
+  if (tried) return parsed;
+  return Error{Errc::invalid_argument, arguments.operands.at(0) + ": " + tried.error().message};
+}
+
+Result<render::Template> reread_template(const Arguments& arguments, const render::Values& values) {
+  const std::string& name = arguments.operands.at(0);
+  std::error_code absent;
+  if (!render::built_in_template(name) && !std::filesystem::is_regular_file(name, absent)) {
+    return Error{Errc::io, name + " is no file that can be read again"};
+  }
+  const Result<std::string> text = text_of_template(name);
+  if (!text) return text.error();
+  return parse_template(arguments, *text, values);
+}
+
+// SIGHUP as a request to reload, also under nohup. Must be constructed before Signals, which leaves
+// an ignored signal alone; the kernel still queues one that is blocked.
+class Hangups {
+ public:
+  Hangups() {
+    sigset_t hangup;
+    sigemptyset(&hangup);
+    sigaddset(&hangup, SIGHUP);
+    ::pthread_sigmask(SIG_BLOCK, &hangup, nullptr);
+    struct sigaction ignore {};
+    ignore.sa_handler = SIG_IGN;
+    ::sigaction(SIGHUP, &ignore, nullptr);
+    signals_ = UniqueFd(::signalfd(-1, &hangup, SFD_CLOEXEC | SFD_NONBLOCK));
+  }
+
+  // Calls `wait` with a token that a SIGHUP stops, too. Returns whether one has come.
+  template <class Wait>
+  bool during(const std::stop_token& stop, const Wait& wait) const {
+    std::stop_source wake;
+    const std::stop_callback stopped(stop, [&wake] { wake.request_stop(); });
+    const std::jthread listener([&](const std::stop_token& ended) {
+      const StopEvent end(ended);
+      pollfd sources[2] = {{signals_.get(), POLLIN, 0}, {end.fd(), POLLIN, 0}};
+      if (::poll(sources, 2, -1) > 0) wake.request_stop();
+    });
+    wait(wake.get_token());
+    signalfd_siginfo info{};
+    return ::read(signals_.get(), &info, sizeof(info)) > 0;
+  }
+
+ private:
+  UniqueFd signals_;
+};
+
+// Without `hangups`, there is only one round.
+int keep_rendering(const Arguments& arguments, render::Renderer& renderer, RenderSource& source,
+                   const render::Values& values, const std::optional<Hangups>& hangups,
+                   const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    const render::Round round = renderer.round(source.input());
+    for (const std::string& line : round.lines) say(line);
+    if (stop.stop_requested()) break;
+    if (!hangups) return round.outcome ? 0 : fail(round.outcome.error());
+    const Instant deadline = BootClock::now() + round.next_within;
+    const auto wait = [&](const std::stop_token& wake) { source.wait(wake, deadline); };
+    if (!hangups->during(stop, wait)) continue;
+    Result<render::Template> text = reread_template(arguments, values);
+    if (!text) {
+      say("the template stays as it was: " + text.error().message);
+      continue;
+    }
+    renderer.set_template(std::move(*text));
+    if (!arguments.is_set("quiet")) say("has read the template again");
+  }
+  return 0;
+}
+
+}  // namespace
+
+int run_render(const Invocation& invocation) {
+  const Arguments& arguments = invocation.arguments;
+  const std::string& name = arguments.operands.at(0);
+  if (arguments.is_set("show")) {
+    const auto text = text_of_template(name);
+    return text ? print(text) : fail(text.error());
+  }
+  if (arguments.operands.size() < 2) {
+    return fail({Errc::invalid_argument, "render needs a file to write, after the template"});
+  }
+  if (std::error_code absent; !render::built_in_template(name) &&
+                              std::filesystem::equivalent(name, arguments.operands.at(1), absent)) {
+    return fail({Errc::invalid_argument, "FILE would overwrite the template " + name});
+  }
+  if (arguments.has("prefix") && arguments.has("service")) {
+    return fail({Errc::invalid_argument, "--prefix is for keys, --service for services"});
+  }
+  if (arguments.number("min") < 0) {
+    return fail({Errc::invalid_argument, "--min must not be below 0"});
+  }
+  auto text = text_of_template(name);
+  if (!text) return fail(text.error());
+  auto values = arguments.pairs("set");
+  if (!values) return fail(values.error());
+  auto parsed = parse_template(arguments, *text, *values);
+  if (!parsed) return fail(parsed.error());
+  auto file = RenderedFile::open(invocation, arguments.operands.at(1));
+  if (!file) return fail(file.error());
+  auto options = client_options(arguments);
+  if (!options) return fail(options.error());
+  std::optional<Hangups> hangups;
+  if (!arguments.is_set("once")) hangups.emplace();
+  const Signals signals(/*with_command=*/false);
+  StopOnSignal stop(signals);
+  (*file)->stop_by(stop.token());
+  const int status = [&] {
+    auto client = Client::connect(std::move(*options));
+    if (!client) return fail(client.error());
+    const auto source = open_source(*client, arguments, stop.token());
+    if (!source) return stop.token().stop_requested() ? 0 : fail(source.error());
+    HostLookup hosts(stop.token());
+    render::Renderer renderer(std::move(*parsed), **file, hosts,
+                              {arguments.operands.at(1), arguments.number("min"), *values,
+                               arguments.is_set("once"), arguments.is_set("quiet")});
+    return keep_rendering(arguments, renderer, **source, *values, hangups, stop.token());
+  }();
+  if (const auto signal = stop.finish()) die_by(*signal);
+  return status;
+}
+
+}  // namespace conclave::cli

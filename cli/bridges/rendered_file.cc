@@ -1,0 +1,248 @@
+#include "conclave/cli/bridges/rendered_file.h"
+
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/cli/verbs/repeated_command.h"
+#include "conclave/runner/guardian/unique_fd.h"
+
+namespace conclave::cli {
+namespace {
+
+Error cannot_write(const std::string& path) {
+  return {Errc::io, "cannot write " + path + ": " + std::generic_category().message(errno)};
+}
+
+Result<void> run_shell_line(GuardedCommand& line, const char* flag, const std::string& file,
+                            std::chrono::milliseconds timeout, const std::stop_token& stop) {
+  const Instant deadline = timeout.count() > 0 ? BootClock::now() + timeout : Instant::max();
+  const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop, deadline);
+  const std::string what(flag);
+  if (stop.stop_requested()) return Error{Errc::cancelled, what + " was interrupted"};
+  if (!end.started) return Error{Errc::refused, what + " cannot be run"};
+  if (BootClock::now() >= deadline) {
+    return Error{Errc::refused, what + " took longer than --exec-timeout, and was ended"};
+  }
+  if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) return {};
+  const int status =
+      WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : 128 + WTERMSIG(end.wait_status);
+  return Error{Errc::refused, what + " has ended with " + std::to_string(status)};
+}
+
+Result<void> write_in_place(const std::string& path, std::string_view text,
+                            const std::stop_token& stop) {
+  const auto open_now = [&path] {
+    return UniqueFd(::open(path.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC));
+  };
+  UniqueFd file = open_now();
+  // The FIFO has no reader yet. A blocking open() would not return when a stop is requested.
+  while (!file.valid() && errno == ENXIO && std::filesystem::is_fifo(path)) {
+    if (stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    file = open_now();
+  }
+  if (!file.valid() || ::fcntl(file.get(), F_SETFL, O_APPEND) != 0) return cannot_write(path);
+  while (!text.empty()) {
+    const ssize_t size = ::write(file.get(), text.data(), text.size());
+    if (size < 0 && errno != EINTR) return cannot_write(path);
+    if (size > 0) text.remove_prefix(static_cast<std::size_t>(size));
+  }
+  return {};
+}
+
+bool is_mount_point(const std::filesystem::path& path) {
+  struct statx there {};
+  return ::statx(AT_FDCWD, path.c_str(), 0, 0, &there) == 0 &&
+         (there.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+// The file is never empty in between, and a full disk shows before its first byte changes.
+Result<void> overwrite(const std::string& path, std::string_view text) {
+  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  if (!file.valid()) return cannot_write(path);
+  const off_t size = std::ssize(text);
+  if (size > 0 && ::fallocate(file.get(), FALLOC_FL_KEEP_SIZE, 0, size) != 0 &&
+      (errno == ENOSPC || errno == EDQUOT)) {
+    return cannot_write(path);
+  }
+  while (!text.empty()) {
+    const ssize_t written = ::write(file.get(), text.data(), text.size());
+    if (written < 0 && errno != EINTR) return cannot_write(path);
+    if (written > 0) text.remove_prefix(static_cast<std::size_t>(written));
+  }
+  if (::ftruncate(file.get(), size) != 0 || ::fdatasync(file.get()) != 0) return cannot_write(path);
+  return {};
+}
+
+constexpr char kRecordEnding[] = ".conclave";
+
+}  // namespace
+
+Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const Invocation& invocation,
+                                                         std::string path) {
+  const Arguments& arguments = invocation.arguments;
+  // Absolute, because the shell lines get this path and may change their directory.
+  std::error_code unknown;  // the path then stays relative
+  const auto whole = std::filesystem::absolute(path, unknown);
+  auto file = std::make_unique<RenderedFile>(unknown ? path : whole.string());
+  const Result<FilePlace> place = find_place(file->path_);
+  if (!place) return place.error();
+  file->place_ = *place;
+  if (place->in_place && (arguments.has("check") || arguments.has("check-installed"))) {
+    return Error{Errc::invalid_argument,
+                 "--check needs a file that can be replaced, and " + path + " is none"};
+  }
+  // An unwritable path is fatal only at startup. Later, `render` retries failed writes.
+  if (Result<void> good = file->check_writable(); !good) return good.error();
+  file->timeout_ = arguments.duration("exec-timeout");
+  for (const auto& [flag, line] :
+       {std::pair("check", &file->check_), std::pair("check-installed", &file->check_installed_),
+        std::pair("exec", &file->exec_)}) {
+    if (!arguments.has(flag)) continue;
+    // Processes that the shell lines leave behind, such as a gateway, run on.
+    auto prepared =
+        GuardedCommand::prepare({"/bin/sh", "-c", arguments.text(flag)},
+                                {.leave_running = true, .repeated = true}, invocation.command_line);
+    if (!prepared) return prepared.error();
+    line->emplace(std::move(*prepared));
+  }
+  return file;
+}
+
+Result<void> RenderedFile::check_writable() {
+  if (!place_.in_place && !is_mount_point(place_.path)) return check_replaceable(place_.path);
+  if (::access(place_.path.c_str(), W_OK) != 0) return cannot_write(path_);
+  if (place_.in_place || check_replaceable(place_.path)) return {};
+  std::error_code unknown;
+  std::string folder = std::filesystem::temp_directory_path(unknown) / "conclave-render-XXXXXX";
+  if (::mkdtemp(folder.data()) == nullptr) return cannot_write(folder);
+  spare_ = folder;
+  return {};
+}
+
+RenderedFile::~RenderedFile() {
+  if (spare_.empty()) return;
+  std::error_code has_copies;
+  std::filesystem::remove(beside(kRecordEnding), has_copies);
+  std::filesystem::remove(spare_, has_copies);
+}
+
+std::filesystem::path RenderedFile::beside(const std::string& ending) const {
+  return (spare_.empty() ? place_.path.parent_path() : spare_) /
+         ("." + place_.path.filename().string() + ending);
+}
+
+Result<void> RenderedFile::write_alike(const std::filesystem::path& path,
+                                       const std::string& text) const {
+  Result<void> written = write_successor(path, place_.path, text);
+  if (written || !is_mount_point(place_.path)) return written;
+  // A mount point keeps its owner anyway, who may be another user.
+  const UniqueFd own(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  return own.valid() ? write_synced(path, text) : written;
+}
+
+Result<void> RenderedFile::put_beside(const std::filesystem::path& path,
+                                      const std::string& text) const {
+  const std::filesystem::path part = successor_path(path.parent_path() / "part");
+  Result<void> good = write_alike(part, text);
+  if (good) good = rename_over(part, path);
+  std::error_code ignored;
+  if (!good) std::filesystem::remove(part, ignored);
+  return good;
+}
+
+Result<std::optional<std::string>> RenderedFile::read() {
+  // A symbolic link may have changed since the last call.
+  const Result<FilePlace> place = find_place(path_);
+  if (!place) return place.error();
+  place_ = *place;
+  if (place_.in_place) return written_;
+  Result<std::string> text = read_file(place_.path);
+  if (text) return std::optional(std::move(*text));
+  if (text.error().code == Errc::not_found) return std::optional<std::string>();
+  return text.error();
+}
+
+std::string RenderedFile::read_record() {
+  if (place_.in_place) return record_;
+  const Result<std::string> text = read_file(beside(kRecordEnding));
+  return text ? *text : "";
+}
+
+Result<void> RenderedFile::write_record(const std::string& text) {
+  record_ = text;
+  return place_.in_place ? Result<void>() : put_beside(beside(kRecordEnding), text);
+}
+
+Result<std::string> RenderedFile::save(const std::string& text) {
+  for (int number = 1;; ++number) {
+    const std::filesystem::path copy = beside(".saved-" + std::to_string(number));
+    std::error_code unknown;
+    if (!std::filesystem::exists(std::filesystem::symlink_status(copy, unknown))) {
+      if (Result<void> good = put_beside(copy, text); !good) return good.error();
+      return copy.string();
+    }
+    if (const auto there = read_file(copy); there && *there == text) return copy.string();
+  }
+}
+
+Result<void> RenderedFile::prepare(const std::string& text, bool checks) {
+  prepared_ = text;
+  if (place_.in_place) return {};
+  fresh_ = successor_path(spare_.empty() ? place_.path : spare_ / place_.path.filename());
+  Result<void> good = write_alike(fresh_, text);
+  if (good && checks) good = run(check_, "--check", fresh_);
+  if (!good) discard();
+  return good;
+}
+
+Result<void> RenderedFile::install() {
+  Result<void> good;
+  if (place_.in_place) {
+    good = write_in_place(path_, prepared_, stop_);
+    if (good) written_ = prepared_;
+  } else if (std::rename(fresh_.c_str(), place_.path.c_str()) != 0) {
+    const bool is_mounted = errno == EBUSY || !spare_.empty();
+    good = is_mounted ? overwrite(place_.path, prepared_) : cannot_write(place_.path);
+  }
+  discard();
+  return good;
+}
+
+void RenderedFile::discard() {
+  std::error_code ignored;
+  if (!fresh_.empty()) std::filesystem::remove(std::exchange(fresh_, {}), ignored);
+  prepared_ = std::string();
+}
+
+Result<void> RenderedFile::remove() {
+  if (::unlink(place_.path.c_str()) != 0) return cannot_write(place_.path);
+  return {};
+}
+
+Result<void> RenderedFile::run(std::optional<GuardedCommand>& line, const char* flag,
+                               const std::string& file) {
+  return line ? run_shell_line(*line, flag, file, timeout_, stop_) : Result<void>();
+}
+
+Result<void> RenderedFile::check_installed() {
+  return run(check_installed_, "--check-installed", path_);
+}
+
+Result<void> RenderedFile::exec() {
+  return run(exec_, "--exec", path_);
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,121 @@
+#include "conclave/cli/cluster/snapshot_file.h"
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/os/file.h"
+
+namespace conclave::cli {
+namespace {
+
+Error failed(const std::string& what, const std::string& path) {
+  return {Errc::io, "cannot " + what + " " + path + ": " + std::generic_category().message(errno)};
+}
+
+// Whether the path still leads to the file that was opened there.
+bool is_at(int fd, const std::string& path) {
+  struct stat opened {};
+  struct stat there {};
+  return ::fstat(fd, &opened) == 0 && ::stat(path.c_str(), &there) == 0 &&
+         opened.st_ino == there.st_ino && opened.st_dev == there.st_dev;
+}
+
+}  // namespace
+
+SnapshotFile::SnapshotFile(std::string path, std::string part, UniqueFd file)
+    : path_(std::move(path)), part_(std::move(part)), file_(std::move(file)) {}
+
+SnapshotFile::~SnapshotFile() {
+  if (file_.valid() && part_ != path_) ::unlink(part_.c_str());
+}
+
+Result<SnapshotFile> SnapshotFile::create(const std::string& named) {
+  if (named == "-") {
+    UniqueFd output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0));
+    if (!output.valid()) return failed("write to", "standard output");
+    return SnapshotFile("standard output", "standard output", std::move(output));
+  }
+  const Result<FilePlace> place = find_place(named);
+  if (!place) return place.error();
+  if (place->in_place) {
+    UniqueFd file(::open(named.c_str(), O_WRONLY | O_APPEND | O_CLOEXEC));
+    if (!file.valid()) return failed("write to", named);
+    return SnapshotFile(named, named, std::move(file));
+  }
+  const std::string path = place->path.string();
+  const std::string part = path + ".part";
+  UniqueFd file(::open(part.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  if (!file.valid()) return failed("create", part);
+  const bool locked = ::flock(file.get(), LOCK_EX | LOCK_NB) == 0;
+  if (!locked && errno != EWOULDBLOCK) return failed("lock", part);
+  // Another process that held the lock may have renamed or removed the file between open and lock.
+  if (!locked || !is_at(file.get(), part)) {
+    return Error{Errc::io, part + " is being written by another process"};
+  }
+  // A file left behind by a killed process may have other permissions.
+  if (::ftruncate(file.get(), 0) != 0 || ::fchmod(file.get(), 0600) != 0) {
+    return failed("empty", part);
+  }
+  return SnapshotFile(path, part, std::move(file));
+}
+
+Result<void> SnapshotFile::append(std::string_view bytes) {
+  hash_.add(bytes);
+  size_ += bytes.size();
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0) return failed("write", part_);
+    bytes.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return {};
+}
+
+Result<void> SnapshotFile::commit() {
+  const bool in_place = part_ == path_;
+  // A pipe or a terminal cannot be synced, which fsync reports as EINVAL.
+  if (::fsync(file_.get()) != 0 && !(in_place && errno == EINVAL)) return failed("sync", part_);
+  if (in_place) {
+    file_.reset();
+    return {};
+  }
+  if (std::rename(part_.c_str(), path_.c_str()) != 0) {
+    return failed("rename " + part_ + " to", path_);
+  }
+  file_.reset();
+  // The new name is durable only once the directory has been synced.
+  std::string folder = std::filesystem::path(path_).parent_path().string();
+  if (folder.empty()) folder = ".";
+  const UniqueFd directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory.valid() || ::fsync(directory.get()) != 0) return failed("sync", folder);
+  return {};
+}
+
+bool SnapshotFile::is_standard_output() const {
+  struct stat ours {};
+  struct stat output {};
+  return part_ == path_ && ::fstat(file_.get(), &ours) == 0 &&
+         ::fstat(STDOUT_FILENO, &output) == 0 && ours.st_ino == output.st_ino &&
+         ours.st_dev == output.st_dev;
+}
+
+std::string SnapshotFile::sha256() {
+  std::string out;
+  for (const char byte : hash_.end()) {
+    constexpr char digits[] = "0123456789abcdef";
+    const auto value = static_cast<unsigned char>(byte);
+    out += digits[value >> 4];
+    out += digits[value & 0xf];
+  }
+  return out;
+}
+
+}  // namespace conclave::cli

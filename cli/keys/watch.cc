@@ -1,0 +1,118 @@
+#include <chrono>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <utility>
+
+#include "conclave/cli/args/requests.h"
+#include "conclave/cli/keys/watch_handler.h"
+#include "conclave/cli/signals.h"
+#include "conclave/cli/verbs/verb_table.h"
+
+namespace conclave::cli {
+namespace {
+
+using etcdserverpb::WatchResponse;
+
+void set_key_value(mvccpb::KeyValue& out, const KeyValue& kv) {
+  out.set_key(kv.key);
+  out.set_value(kv.value);
+  out.set_create_revision(kv.create_revision);
+  out.set_mod_revision(kv.mod_revision);
+  out.set_version(kv.version);
+  out.set_lease(kv.lease);
+}
+
+// Composes the store's reply from the notice, because the printers take replies.
+WatchResponse reply_of(const WatchNotice& notice) {
+  WatchResponse reply;
+  fill(*reply.mutable_header(), notice.header);
+  for (const Event& event : notice.events) {
+    mvccpb::Event& out = *reply.add_events();
+    out.set_type(event.type == Event::Type::put ? mvccpb::Event::PUT : mvccpb::Event::DELETE);
+    set_key_value(*out.mutable_kv(), event.kv);
+    if (event.prev_kv) set_key_value(*out.mutable_prev_kv(), *event.prev_kv);
+  }
+  return reply;
+}
+
+// Waits for the first notice, with which the store confirms the watch. Until then an unreachable
+// store is an error; afterwards the watch waits for its return.
+Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const Arguments& arguments,
+                                  const std::string& key, const std::stop_token& stop) {
+  const auto confirmed = watcher.next(stop, arguments.duration("command-timeout"));
+  if (confirmed || confirmed.error().code != Errc::timed_out) {
+    return confirmed ? Result<void>() : confirmed.error();
+  }
+  // A watch that gets no answer has no error to report; a read returns one.
+  const auto read =
+      client.get(Get{.key = key, .count_only = true}, {.timeout = std::chrono::milliseconds(100)});
+  return read ? confirmed.error() : read.error();
+}
+
+// Prints the events and runs the handler, if not null, for each. Returns the exit status if the
+// watch is over, else nullopt.
+std::optional<int> take(const WatchNotice& notice, const Printer& printer, WatchHandler* handler,
+                        const std::stop_token& stop) {
+  if (notice.kind == WatchNotice::Kind::compacted) {
+    return fail({Errc::compacted, "the watch has ended: " + notice.error.message +
+                                      "; ask from revision " +
+                                      std::to_string(notice.compact_revision) + " on"});
+  }
+  if (notice.events.empty()) return std::nullopt;
+  const WatchResponse reply = reply_of(notice);
+  if (const int status = print(printer.watch(reply)); status != 0) return status;
+  if (handler == nullptr) return std::nullopt;
+  for (const auto& event : reply.events()) {
+    const auto ran = handler->run(notice.header.revision, event, stop);
+    if (!ran) return fail(ran.error());
+    if (stop.stop_requested()) return 0;
+  }
+  return std::nullopt;
+}
+
+// Returns the exit status, which means nothing if `stop` was requested.
+int watch(Client& client, const Arguments& arguments, const KeyRange& range, const Printer& printer,
+          WatchHandler* handler, const std::stop_token& stop) {
+  Watcher watcher = client.watch({.key = range.key,
+                                  .range_end = range.range_end,
+                                  .start_revision = arguments.number("rev"),
+                                  .prev_kv = arguments.is_set("prev-kv"),
+                                  .progress_notify = arguments.is_set("progress-notify")});
+  const auto confirmed = wait_until_confirmed(client, watcher, arguments, range.key, stop);
+  if (!confirmed) return stop.stop_requested() ? 0 : fail(of_store(confirmed.error()));
+  for (;;) {
+    const auto notice = watcher.next(stop);
+    if (stop.stop_requested()) return 0;
+    if (!notice) return fail(of_store(notice.error()));
+    if (const auto ended = take(*notice, printer, handler, stop)) return *ended;
+  }
+}
+
+}  // namespace
+
+int run_watch(const Invocation& invocation) {
+  const Arguments& arguments = invocation.arguments;
+  auto range = key_range(arguments);
+  if (!range) return fail(range.error());
+  auto printer = printer_of(arguments);
+  if (!printer) return fail(printer.error());
+  if (arguments.command.empty()) {
+    auto client = connect(arguments);
+    if (!client) return fail(client.error());
+    return watch(*client, arguments, *range, **printer, nullptr, {});
+  }
+  auto handler = WatchHandler::prepare(invocation);
+  if (!handler) return fail(handler.error());
+  auto options = client_options(arguments);
+  if (!options) return fail(options.error());
+  const Signals signals(/*with_command=*/false);
+  StopOnSignal stop(signals);
+  auto client = Client::connect(std::move(*options));
+  if (!client) return fail(client.error());
+  const int status = watch(*client, arguments, *range, **printer, &*handler, stop.token());
+  if (const auto signal = stop.finish()) die_by(*signal);
+  return status;
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,173 @@
+#include "conclave/cli/registry/registry_text.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "conclave/cli/format/table.h"
+#include "conclave/cli/format/text.h"
+#include "conclave/cli/turns/queue_text.h"
+
+namespace conclave::cli {
+namespace {
+
+// A directory asks the store every few seconds, so its age stays below this while the store
+// answers.
+constexpr std::chrono::seconds kAgeMax(8);
+constexpr std::chrono::seconds kFirstInterval(30);
+constexpr std::chrono::hours kLongestInterval(1);
+
+Error no_format(const std::string& format, const char* known) {
+  return {Errc::invalid_argument, "--write-out is here " + std::string(known) + ", not " + format};
+}
+
+std::string json_head(const DirectoryView& view, const DirectoryStatus& status) {
+  return "{\"revision\":" + std::to_string(view.revision()) +
+         ",\"age_ms\":" + std::to_string(status.age.count()) +
+         ",\"live\":" + (is_away(status) ? "false" : "true");
+}
+
+std::string decided_json(const InstanceOverride& decided) {
+  std::vector<std::string> fields;
+  if (decided.status) fields.push_back("\"status\":" + json_quoted(name_of(*decided.status)));
+  if (decided.weight) fields.push_back("\"weight\":" + std::to_string(*decided.weight));
+  if (!decided.reason.empty()) fields.push_back("\"reason\":" + json_quoted(decided.reason));
+  return "{" + joined(fields, ",") + "}";
+}
+
+std::string instance_json(const KnownInstance& known) {
+  const Instance& instance = known.instance;
+  std::string out = "{\"id\":" + json_quoted(instance.id);
+  out += ",\"address\":" + json_quoted(instance.address);
+  out += ",\"status\":" + json_quoted(name_of(instance.status));
+  out += ",\"weight\":" + std::to_string(instance.weight);
+  if (!instance.zone.empty()) out += ",\"zone\":" + json_quoted(instance.zone);
+  if (!instance.version.empty()) out += ",\"version\":" + json_quoted(instance.version);
+  if (!instance.metadata.empty()) {
+    std::vector<std::string> pairs;
+    for (const auto& [name, value] : instance.metadata) {
+      pairs.push_back(json_quoted(name) + ":" + json_quoted(value));
+    }
+    out += ",\"metadata\":{" + joined(pairs, ",") + "}";
+  }
+  if (known.decided) out += ",\"decided\":" + decided_json(*known.decided);
+  if (known.missing) out += ",\"missing\":true";
+  return out + ",\"revision\":" + std::to_string(known.revision) + "}";
+}
+
+// Explains a state that the instance has not announced itself.
+std::string note(const KnownInstance& known) {
+  std::vector<std::string> notes;
+  if (known.missing) notes.emplace_back("missing");
+  if (known.decided) {
+    const std::string& reason = known.decided->reason;
+    notes.push_back("by an operator" + (reason.empty() ? "" : ": " + printable(reason)));
+  }
+  return joined(notes, "; ");
+}
+
+Rows rows_of(const ServiceView& service) {
+  Rows rows;
+  for (const InstancePointer& known : service.instances()) {
+    const Instance& instance = known->instance;
+    rows.push_back({printable(instance.id), instance.address, std::string(name_of(instance.status)),
+                    std::to_string(instance.weight), printable(instance.zone),
+                    printable(instance.version), note(*known)});
+  }
+  return rows;
+}
+
+// Columns as wide as their longest text, without boxes.
+std::string columns(const Rows& rows) {
+  std::vector<std::size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    std::string line;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      if (widths[i] == 0) continue;
+      line += row[i] + std::string(widths[i] - row[i].size() + 2, ' ');
+    }
+    line.erase(line.find_last_not_of(' ') + 1);
+    out += line + "\n";
+  }
+  return out;
+}
+
+}  // namespace
+
+bool is_away(const DirectoryStatus& status) {
+  return !status.live || status.age > kAgeMax;
+}
+
+std::optional<std::string> StoreAbsence::look(Instant now, const DirectoryStatus& status) {
+  if (!is_away(status)) {
+    if (std::exchange(is_told_, false)) return "the store answers again";
+    if (std::exchange(reloads_, status.reloads) != status.reloads) {
+      return "the store was restored, replaced or compacted meanwhile; all services were read "
+             "again";
+    }
+    const bool copy_fails = status.problem && status.problem->code == Errc::io;
+    if (!std::exchange(copy_fails_, copy_fails) && copy_fails) return status.problem->message;
+    return std::nullopt;
+  }
+  if (is_told_ && now < next_at_) return std::nullopt;
+  interval_ = is_told_ ? std::min<Duration>(interval_ * 2, kLongestInterval) : kFirstInterval;
+  next_at_ = now + interval_;
+  is_told_ = true;
+  return "the store does not answer; what is known of it is " + age_text(status.age) + " old";
+}
+
+Result<std::string> instances_text(const std::string& format, const std::string& service,
+                                   const DirectoryView& view, const DirectoryStatus& status) {
+  const auto shown = view.service(service);
+  if (format == "simple") return columns(rows_of(*shown));
+  if (format == "table") {
+    return draw_table({"ID", "ADDRESS", "STATUS", "WEIGHT", "ZONE", "VERSION", "NOTE"},
+                      rows_of(*shown));
+  }
+  if (format == "addr") {
+    std::string out;
+    for (const InstancePointer& known : shown->available()) out += known->instance.address + "\n";
+    return out;
+  }
+  if (format != "json") return no_format(format, "simple, table, json or addr");
+  std::vector<std::string> instances;
+  for (const InstancePointer& known : shown->instances()) {
+    instances.push_back(instance_json(*known));
+  }
+  return json_head(view, status) + ",\"service\":" + json_quoted(service) + ",\"instances\":[" +
+         joined(instances, ",") + "]}\n";
+}
+
+Result<std::string> services_text(const std::string& format, const DirectoryView& view,
+                                  const DirectoryStatus& status) {
+  std::map<std::string, std::pair<std::size_t, std::size_t>> counts;
+  for (const auto& [name, service] : view.services()) {
+    counts[name] = {service->available().size(), service->instances().size()};
+  }
+  if (format == "json") {
+    std::vector<std::string> services;
+    for (const auto& [name, count] : counts) {
+      services.push_back("{\"name\":" + json_quoted(name) +
+                         ",\"available\":" + std::to_string(count.first) +
+                         ",\"instances\":" + std::to_string(count.second) + "}");
+    }
+    return json_head(view, status) + ",\"services\":[" + joined(services, ",") + "]}\n";
+  }
+  Rows rows;
+  for (const auto& [name, count] : counts) {
+    rows.push_back({printable(name), std::to_string(count.first), std::to_string(count.second)});
+  }
+  if (format == "table") return draw_table({"SERVICE", "AVAILABLE", "INSTANCES"}, rows);
+  if (format != "simple") return no_format(format, "simple, table or json");
+  for (auto& row : rows) row = {row[0], row[1] + " of " + row[2] + " get requests"};
+  return columns(rows);
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,211 @@
+#include "conclave/cli/semaphore/semaphore_text.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <vector>
+
+#include "conclave/cli/format/text.h"
+#include "conclave/cli/turns/queue_text.h"
+
+namespace conclave::cli {
+namespace {
+
+std::string used_text(const SemaphoreState& state, std::int64_t limit) {
+  return std::to_string(state.used()) + " of " + std::to_string(limit) + " held";
+}
+std::string used_text(const SemaphoreState& state) {
+  return used_text(state, state.limit.total_weight());
+}
+
+// The id that the holder was given or, if it has only a generated one, its process.
+std::string holder_name(const PermitHolder& holder) {
+  return holder.id.starts_with('+') ? process_text(holder.info) : name_text(holder.id);
+}
+
+std::string counts_text(const SemaphoreState& state,
+                        std::optional<std::chrono::milliseconds> last_wait) {
+  std::string text = std::to_string(state.queue.size()) + " waiting";
+  if (last_wait) text += " (at this pace the last one for about " + age_text(*last_wait) + ")";
+  if (state.failures > 0) text += ", " + std::to_string(state.failures) + " failed";
+  if (!state.unfinished.empty()) {
+    text += ", " + std::to_string(state.unfinished.size()) + " unfinished";
+  }
+  if (state.frozen) text += "; frozen: " + printable(state.frozen_reason);
+  return text;
+}
+
+using Row = std::array<std::string, 4>;
+
+// In columns, each as wide as its longest text.
+std::string aligned(const std::vector<Row>& rows) {
+  std::array<std::size_t, 4> widths{};
+  for (const Row& row : rows) {
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  std::string out;
+  for (const Row& row : rows) {
+    std::string line;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      line += "  " + row[i] + std::string(widths[i] - row[i].size(), ' ');
+    }
+    out += line.substr(0, line.find_last_not_of(' ') + 1) + "\n";
+  }
+  return out;
+}
+
+std::string place_text(const std::string& zone, std::int64_t weight) {
+  std::string text;
+  if (!zone.empty()) text += ", zone " + name_text(zone);
+  if (weight != 1) text += ", weight " + std::to_string(weight);
+  return text;
+}
+
+// Removes the ", " with which the text begins.
+std::string without_comma(const std::string& text) {
+  return text.empty() ? text : text.substr(2);
+}
+
+std::string holder_notes(const PermitHolder& holder) {
+  std::string text = ", id " + name_text(holder.id) + place_text(holder.zone, holder.weight);
+  if (holder.durable) text += ", durable";
+  if (!holder.pin.machine.empty()) text += ", pinned";
+  if (holder.overdue) text += ", overdue";
+  return without_comma(text);
+}
+
+// Writes an object member by member.
+class JsonObject {
+ public:
+  JsonObject& add(const char* name, const std::string& text) {
+    return add_json(name, json_quoted(text));
+  }
+  JsonObject& add(const char* name, std::int64_t number) {
+    return add_json(name, std::to_string(number));
+  }
+  JsonObject& add_flag(const char* name, bool value) {
+    return add_json(name, value ? "true" : "false");
+  }
+  JsonObject& add_json(const char* name, const std::string& json) {
+    text_ += (text_.size() > 1 ? ",\"" : "\"") + std::string(name) + "\":" + json;
+    return *this;
+  }
+  JsonObject& add(const HolderInfo& info) {
+    return add("host", info.host).add("pid", info.pid).add("label", info.label);
+  }
+  std::string text() const { return text_ + "}"; }
+
+ private:
+  std::string text_ = "{";
+};
+
+template <class Items, class ToJson>
+std::string json_list(const Items& items, ToJson to_json) {
+  std::vector<std::string> texts;
+  for (const auto& item : items) texts.push_back(to_json(item));
+  return "[" + joined(texts, ",") + "]";
+}
+
+std::string holder_json(const PermitHolder& holder) {
+  JsonObject out;
+  out.add("id", holder.id).add("slot", holder.slot).add("weight", holder.weight);
+  out.add("zone", holder.zone).add_flag("durable", holder.durable);
+  if (!holder.pin.machine.empty()) out.add_flag("pinned", true);
+  if (holder.deadline_ms != 0) out.add("deadline_ms", holder.deadline_ms);
+  out.add_flag("overdue", holder.overdue).add(holder.info).add("age_ms", holder.age.count());
+  return out.text();
+}
+
+std::string waiter_json(const PermitWaiter& waiter) {
+  JsonObject out;
+  out.add("position", waiter.position).add("weight", waiter.weight).add("zone", waiter.zone);
+  out.add(waiter.info).add("age_ms", waiter.age.count());
+  return out.text();
+}
+
+std::string unfinished_json(const UnfinishedRun& run) {
+  return JsonObject().add("id", run.id).add("reason", run.reason).add(run.info).text();
+}
+
+std::string limit_json(const SemaphoreLimit& limit) {
+  JsonObject out;
+  out.add("total", limit.total.text()).add("total_weight", limit.total_weight());
+  if (limit.zone) out.add("zone", limit.zone->text()).add("zone_weight", *limit.zone_weight());
+  out.add("fleet", limit.fleet).add("failure_budget", limit.failure_budget);
+  return out.text();
+}
+
+}  // namespace
+
+std::string obstacle_text(const SemaphoreState& state, const PermitOptions& asked) {
+  if (state.frozen) return "frozen: " + printable(state.frozen_reason);
+  const auto namesake = std::ranges::find(state.holders, asked.id, &PermitHolder::id);
+  if (namesake != state.holders.end()) {
+    return name_text(asked.id) + " is in already, as " + process_text(namesake->info) + ", " +
+           age_text(namesake->age);
+  }
+  SemaphoreState zone = state;
+  std::erase_if(zone.holders, [&](const PermitHolder& each) { return each.zone != asked.zone; });
+  const std::optional<std::int64_t> zone_limit = state.limit.zone_weight();
+  const bool zone_full =
+      zone_limit && !asked.zone.empty() && zone.used() + asked.weight > *zone_limit;
+  const std::vector<PermitHolder>& holders = zone_full ? zone.holders : state.holders;
+  std::string text = zone_full ? used_text(zone, *zone_limit) + " in zone " + name_text(asked.zone)
+                               : used_text(state);
+  if (asked.weight > 1) text += ", and " + std::to_string(asked.weight) + " needed";
+  const auto oldest = std::ranges::max_element(holders, {}, &PermitHolder::age);
+  if (oldest == holders.end()) return text;
+  return text + ", the oldest by " + process_text(oldest->info) + ", " + age_text(oldest->age);
+}
+
+std::string waiting_text(const std::string& name, const PermitWait& wait,
+                         const PermitOptions& asked) {
+  const std::string text =
+      "waiting for " + name_text(name) + ": " +
+      (wait.store_full ? "the store is full (NOSPACE)" : obstacle_text(wait.state, asked));
+  if (wait.position <= 0) return text + "; joining the queue";
+  return text + "; you are " + ordinal(wait.position) +
+         (wait.within_zone ? " in zone " + name_text(asked.zone) : "");
+}
+
+std::string semaphore_line(const std::string& name, const SemaphoreState& state,
+                           std::optional<std::chrono::milliseconds> last_wait) {
+  std::string text = name_text(name) + ": " + used_text(state);
+  std::vector<std::string> names;
+  for (const PermitHolder& holder : state.holders) names.push_back(holder_name(holder));
+  if (!names.empty()) text += " by " + joined(names, ", ");
+  return text + "; " + counts_text(state, last_wait) + "\n";
+}
+
+std::string semaphore_text(const std::string& name, const SemaphoreState& state,
+                           std::optional<std::chrono::milliseconds> last_wait) {
+  std::vector<Row> rows;
+  for (const PermitHolder& holder : state.holders) {
+    rows.push_back({"holds slot " + std::to_string(holder.slot), process_text(holder.info),
+                    age_text(holder.age), holder_notes(holder)});
+  }
+  for (const PermitWaiter& waiter : state.queue) {
+    rows.push_back({"waits " + ordinal(waiter.position), process_text(waiter.info),
+                    age_text(waiter.age), without_comma(place_text(waiter.zone, waiter.weight))});
+  }
+  for (const UnfinishedRun& run : state.unfinished) {
+    rows.push_back({"unfinished", process_text(run.info), "-",
+                    "id " + name_text(run.id) + ": " + printable(run.reason)});
+  }
+  return name_text(name) + ": " + used_text(state) + ", " + counts_text(state, last_wait) +
+         "\n  limit " + state.limit.text() + "\n" + aligned(rows);
+}
+
+std::string semaphore_json(const std::string& name, const SemaphoreState& state) {
+  JsonObject out;
+  out.add("name", name).add("revision", state.revision);
+  out.add_json("limit", limit_json(state.limit)).add("used", state.used());
+  out.add_flag("frozen", state.frozen).add("frozen_reason", state.frozen_reason);
+  out.add("failures", state.failures);
+  out.add_json("holders", json_list(state.holders, holder_json));
+  out.add_json("queue", json_list(state.queue, waiter_json));
+  out.add_json("unfinished", json_list(state.unfinished, unfinished_json));
+  return out.text() + "\n";
+}
+
+}  // namespace conclave::cli

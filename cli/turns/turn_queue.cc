@@ -1,0 +1,62 @@
+#include "conclave/cli/turns/turn_queue.h"
+
+#include <cstdint>
+
+#include "conclave/cli/turns/queue_text.h"
+#include "conclave/lock/mutex.h"
+
+namespace conclave::cli {
+namespace {
+
+Error not_the_holder(const std::string& name, std::int64_t fence, const QueueState& queue) {
+  std::string message =
+      name_text(name) + " is not held with fence " + std::to_string(fence) + ": it is ";
+  if (queue.contenders.empty()) {
+    message += "free";
+  } else {
+    const Contender& holder = queue.contenders.front();
+    message += holder_text(holder) + ", fence " + std::to_string(holder.fence.revision);
+  }
+  return {Errc::refused, message + "; nothing was done"};
+}
+
+}  // namespace
+
+std::string obstacle_in_queue(Client& client, const std::string& name, const std::string& what) {
+  const auto queue = Mutex::list(client, name);
+  if (!queue || queue->contenders.empty()) return {};
+  return what + " is " + holder_text(queue->contenders.front());
+}
+
+int list_queue(const Arguments& arguments, const std::string& name) {
+  const std::string format = arguments.text("write-out");
+  if (format != "simple" && format != "json") {
+    return fail({Errc::invalid_argument, "--list goes with --write-out simple or json"});
+  }
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const auto queue = Mutex::list(*client, name);
+  if (!queue) return fail(of_store(queue.error()));
+  return print(format == "json" ? queue_json(name, *queue) : queue_text(name, *queue));
+}
+
+int break_holder(const Arguments& arguments, const std::string& name) {
+  const std::int64_t fence = arguments.number("break");
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const auto queue = Mutex::list(*client, name);
+  if (!queue) return fail(of_store(queue.error()));
+  if (queue->contenders.empty() || queue->contenders.front().fence.revision != fence) {
+    return fail(not_the_holder(name, fence, *queue));
+  }
+  const auto broken = Mutex::break_holder(*client, name, {.revision = fence});
+  if (!broken) {
+    Error error = of_store(broken.error());
+    if (error.code == Errc::not_held) error.code = Errc::refused;
+    return fail(error);
+  }
+  return print(name_text(name) + " taken from " + contender_text(queue->contenders.front()) +
+               ", fence " + std::to_string(fence) + "\n");
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,286 @@
+#include "conclave/client/core/caller.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/api/auth.pb.h"
+#include "conclave/api/errors.h"
+
+namespace conclave::client {
+
+using std::chrono::milliseconds;
+
+namespace {
+
+// If a call has no answer after this long, later calls go to the next endpoint, and a read is sent
+// there, too. The time doubles with each endpoint that is silent.
+constexpr Duration kPatience = milliseconds(500);
+
+// The Caller treats a server as frozen after this long without a response. An earlier timeout shows
+// only that the deadline was short.
+constexpr Duration kStallTime = milliseconds(1000);
+
+constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
+constexpr std::string_view kAuthenticationOff = "authentication is not enabled";
+
+// Returns the store's own text unchanged, and a transport's text together with the endpoint.
+std::string describe(const CallStatus& status, const std::string& endpoint,
+                     const std::string& method) {
+  if (status.message.starts_with("etcdserver: ")) return status.message;
+  if (!status.message.empty()) return endpoint + ": " + status.message;
+  // Without a text there is only the code.
+  if (status.code == static_cast<int>(api::StatusCode::unimplemented)) {
+    return endpoint + ": the server does not implement " + method;
+  }
+  return endpoint + ": no answer";
+}
+
+}  // namespace
+
+Caller::Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random& random,
+               Credentials credentials)
+    : executor_(&executor),
+      endpoints_(&endpoints),
+      dialer_(&dialer),
+      random_(&random),
+      credentials_(std::move(credentials)),
+      token_(credentials_.token) {}
+
+Caller::~Caller() {
+  for (auto& [id, call] : calls_) {
+    executor_->cancel(call.deadline_timer);
+    executor_->cancel(call.retry_timer);
+    executor_->cancel(call.silence_timer);
+    dialer_->cancel(call.connecting);
+  }
+}
+
+Caller::CallId Caller::call(Request request, Done done) {
+  return start(std::move(request), std::move(done), /*authenticates=*/false);
+}
+
+void Caller::give_up(CallId id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  found->second.request.send_until = executor_->now();
+  if (found->second.under_way.empty()) finish(id, Error{Errc::cancelled, "the call was given up"});
+}
+
+Caller::CallId Caller::start(Request request, Done done, bool authenticates) {
+  const CallId id = next_call_++;
+  Call& call = calls_[id];
+  call.request = std::move(request);
+  call.done = std::move(done);
+  call.authenticates = authenticates;
+  const Instant end = std::min(call.request.deadline, sending_ends(call));
+  call.deadline_timer =
+      executor_->run_at(end + kDeadlineGrace, [this, id] { deadline_passed(id); });
+  prepare(id);
+  return id;
+}
+
+Instant Caller::sending_ends(const Call& call) {
+  return call.request.send_until.value_or(call.request.deadline);
+}
+
+void Caller::prepare(CallId id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  if (found->second.authenticates || !needs_token()) return attempt(id);
+  with_token([this, id](const Result<std::string>& token) {
+    if (!calls_.contains(id)) return;
+    if (!token) return finish(id, token.error());
+    attempt(id);
+  });
+}
+
+void Caller::attempt(CallId id) {
+  Call& call = calls_.at(id);
+  executor_->cancel(std::exchange(call.retry_timer, 0));
+  if (call.connecting != 0) return;
+  if (call.request.endpoint) return send(id, *call.request.endpoint);
+  if (dialer_->connected()) return send(id, endpoints_->current());
+  call.connecting = dialer_->wait([this, id] {
+    calls_.at(id).connecting = 0;
+    send(id, endpoints_->current());
+  });
+}
+
+void Caller::send(CallId id, Endpoints::Index endpoint) {
+  Call& call = calls_.at(id);
+  const std::size_t number = ++call.attempts;
+  const std::string token = call.authenticates ? std::string() : token_;
+  call.under_way.push_back({number, endpoint, executor_->now(), token});
+  if (!call.request.endpoint && endpoints_->size() > 1) {
+    executor_->cancel(call.silence_timer);
+    const Duration patience =
+        kPatience * (1 << std::min<std::size_t>(call.under_way.size() - 1, 4));
+    call.silence_timer = executor_->run_at(executor_->now() + patience, [this, id] { silent(id); });
+  }
+  endpoints_->channel(endpoint).unary(call.request.method, call.request.message, token,
+                                      call.request.deadline,
+                                      [this, alive = std::weak_ptr(alive_), id, number](
+                                          const CallStatus& status, std::string_view reply) {
+                                        if (!alive.expired()) answered(id, number, status, reply);
+                                      });
+}
+
+// The endpoint may be frozen or only slow. Later calls go to another endpoint, and a read is sent
+// there, too; the first answer counts.
+void Caller::silent(CallId id) {
+  Call& call = calls_.at(id);
+  call.silence_timer = 0;
+  if (call.under_way.empty()) return;
+  endpoints_->failed(call.under_way.back().endpoint);
+  if (call.request.kind == CallKind::read) attempt(id);
+}
+
+bool Caller::is_stall(const Attempt& attempt) const {
+  return executor_->now() - attempt.began >= kStallTime;
+}
+
+void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
+                      std::string_view reply) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  Call& call = found->second;
+  const auto sent = std::ranges::find(call.under_way, number, &Attempt::number);
+  if (sent == call.under_way.end()) return;
+  const Attempt attempt = std::move(*sent);
+  call.under_way.erase(sent);
+  if (call.request.last_status) *call.request.last_status = status;
+  const Verdict verdict = judge(status);
+  Error error{verdict.code,
+              describe(status, endpoints_->name(attempt.endpoint), call.request.method)};
+  switch (verdict.fate) {
+    case Fate::succeeded:
+      // Move the streams off any endpoint that has left its attempt unanswered for kStallTime.
+      for (const Attempt& other : std::exchange(call.under_way, {})) {
+        if (is_stall(other)) endpoints_->stalled(other.endpoint);
+      }
+      return finish(id, std::string(reply));
+    case Fate::refused:
+      return finish(id, std::move(error));
+    case Fate::token_rejected:
+      if (!has_credentials() || call.token_renewed || call.authenticates) {
+        return finish(id, std::move(error));
+      }
+      call.token_renewed = true;
+      forget_token(attempt.token);
+      return prepare(id);
+    case Fate::unknown:
+      if (verdict.code == Errc::timed_out && is_stall(attempt)) {
+        endpoints_->stalled(attempt.endpoint);
+      }
+      if (call.request.kind == CallKind::write) {
+        endpoints_->failed(attempt.endpoint);
+        return finish(id, Error{Errc::unknown_outcome, std::move(error.message)});
+      }
+      break;
+    case Fate::not_carried_out:
+      break;
+  }
+  retry_or_fail(id, attempt.endpoint, std::move(error));
+}
+
+void Caller::retry_or_fail(CallId id, Endpoints::Index failed, Error error) {
+  Call& call = calls_.at(id);
+  endpoints_->failed(failed);
+  if (call.request.endpoint) return finish(id, std::move(error));
+  call.last_error = error;
+  // Back off only after every endpoint has failed once.
+  const bool tried_all = call.attempts % endpoints_->size() == 0;
+  const Instant again =
+      executor_->now() + (tried_all ? call.backoff.next(*random_) : Duration::zero());
+  if (again >= sending_ends(call)) {
+    // Another endpoint may still answer.
+    if (call.under_way.empty()) finish(id, std::move(error));
+    return;
+  }
+  executor_->cancel(call.retry_timer);
+  call.retry_timer = executor_->run_at(again, [this, id] { prepare(id); });
+}
+
+void Caller::deadline_passed(CallId id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  Call& call = found->second;
+  call.deadline_timer = 0;
+  if (!call.under_way.empty() && executor_->now() < call.request.deadline) {
+    call.deadline_timer = executor_->run_at(call.request.deadline + kDeadlineGrace,
+                                            [this, id] { deadline_passed(id); });
+    return;
+  }
+  if (call.under_way.empty()) {
+    if (call.connecting != 0) return finish(id, dialer_->failure());
+    return finish(id, call.last_error.value_or(Error{
+                          Errc::timed_out, "the deadline passed before the request was sent"}));
+  }
+  const Endpoints::Index silent = call.under_way.back().endpoint;
+  const std::string text = endpoints_->name(silent) + ": no answer before the deadline";
+  endpoints_->failed(silent);
+  const Errc code = call.request.kind == CallKind::write ? Errc::unknown_outcome : Errc::timed_out;
+  finish(id, Error{code, text});
+}
+
+void Caller::finish(CallId id, Result<std::string> result) {
+  const auto found = calls_.find(id);
+  Call call = std::move(found->second);
+  calls_.erase(found);
+  executor_->cancel(call.deadline_timer);
+  executor_->cancel(call.retry_timer);
+  executor_->cancel(call.silence_timer);
+  dialer_->cancel(call.connecting);
+  call.done(std::move(result));
+}
+
+void Caller::with_token(TokenDone done) {
+  if (!needs_token()) {
+    executor_->post([done = std::move(done), token = token_] { done(token); });
+    return;
+  }
+  token_waiters_.push_back(std::move(done));
+  if (!authenticating_) authenticate();
+}
+
+void Caller::forget_token(std::string_view token) {
+  if (token == token_) token_.clear();
+  authentication_off_ = false;
+}
+
+void Caller::authenticate() {
+  authenticating_ = true;
+  etcdserverpb::AuthenticateRequest message;
+  message.set_name(credentials_.user);
+  message.set_password(credentials_.password);
+  Request request{.method = std::string(kAuthenticate),
+                  .message = message.SerializeAsString(),
+                  .kind = CallKind::read,
+                  .deadline = executor_->now() + kAuthenticationTimeout};
+  start(
+      std::move(request), [this](Result<std::string> reply) { authenticated(std::move(reply)); },
+      /*authenticates=*/true);
+}
+
+void Caller::authenticated(Result<std::string> reply) {
+  authenticating_ = false;
+  Result<std::string> token = std::string();
+  if (reply) {
+    etcdserverpb::AuthenticateResponse message;
+    if (message.ParseFromString(*reply) && !message.token().empty()) {
+      token_ = message.token();
+      token = token_;
+    } else {
+      token = Error{Errc::refused, "the reply to Authenticate carries no token"};
+    }
+  } else if (reply.error().message.ends_with(kAuthenticationOff)) {
+    authentication_off_ = true;
+  } else {
+    token = reply.error();
+  }
+  std::vector<TokenDone> waiters;
+  waiters.swap(token_waiters_);
+  for (const TokenDone& waiter : waiters) waiter(token);
+}
+
+}  // namespace conclave::client

@@ -1,0 +1,133 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "conclave/base/random.h"
+#include "conclave/base/result.h"
+#include "conclave/client/backoff.h"
+#include "conclave/client/call_kind.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/verdict.h"
+#include "conclave/client/grpc/dialer.h"
+#include "conclave/store/executor.h"
+
+namespace conclave::client {
+
+struct Credentials {
+  std::string user{};  // empty: no authentication
+  std::string password{};
+  std::string token{};  // obtained elsewhere; without a user it is never replaced
+};
+
+// Makes unary calls, and is the only place that decides whether to retry a request. The table in
+// this directory's README gives the rules.
+//
+// Threads: the executor's tasks. Each callback is a task of its own and runs once, kDeadlineGrace
+// after the deadline at the latest. Destroying a Caller ends its calls without a callback.
+class Caller {
+ public:
+  using CallId = std::uint64_t;
+  using Done = std::function<void(Result<std::string> reply)>;
+  using TokenDone = std::function<void(Result<std::string> token)>;
+
+  // The transport gets the same deadline as the call. It then has this long to report its status,
+  // which tells whether the request was sent.
+  static constexpr Duration kDeadlineGrace = std::chrono::milliseconds(30);
+  static constexpr Duration kAuthenticationTimeout = std::chrono::seconds(5);
+
+  Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random& random,
+         Credentials credentials);
+  ~Caller();
+
+  Caller(const Caller&) = delete;
+  Caller& operator=(const Caller&) = delete;
+
+  struct Request {
+    std::string method;
+    std::string message;
+    CallKind kind = CallKind::read;
+    Instant deadline;
+    // If set, the request is sent to this endpoint only, and once.
+    std::optional<Endpoints::Index> endpoint{};
+    // If set, the Caller neither sends nor retries after this time; a request still unsent fails.
+    std::optional<Instant> send_until{};
+    // If set, it gets the status of each answer before `done` is called: for a caller that passes
+    // the status on to its own client.
+    std::shared_ptr<CallStatus> last_status{};
+  };
+  CallId call(Request request, Done done);
+  // Stops retrying the write. If no attempt is in flight, calls its callback before returning.
+  void give_up(CallId id);
+  bool is_idle() const { return calls_.empty(); }
+
+  // Calls `done` with the token for a stream, and authenticates first if there is none yet; with ""
+  // if the client needs no token.
+  void with_token(TokenDone done);
+  // To be called when a server has rejected this token: the next with_token() gets a new one.
+  void forget_token(std::string_view token);
+  bool has_credentials() const { return !credentials_.user.empty(); }
+
+ private:
+  // One attempt to send a request. The Caller also sends a slow read to another endpoint, so a read
+  // can have several attempts in flight.
+  struct Attempt {
+    std::size_t number = 0;
+    Endpoints::Index endpoint = 0;
+    Instant began;
+    std::string token;
+  };
+  struct Call {
+    Request request;
+    Done done;
+    bool authenticates = false;  // it asks for a token, and so carries none
+    bool token_renewed = false;
+    std::vector<Attempt> under_way;
+    std::size_t attempts = 0;
+    Backoff backoff;
+    std::optional<Error> last_error;
+    Dialer::WaiterId connecting = 0;
+    Executor::TimerId deadline_timer = 0;
+    Executor::TimerId retry_timer = 0;
+    Executor::TimerId silence_timer = 0;
+  };
+
+  CallId start(Request request, Done done, bool authenticates);
+  static Instant sending_ends(const Call& call);
+  void prepare(CallId id);
+  void attempt(CallId id);
+  void send(CallId id, Endpoints::Index endpoint);
+  void silent(CallId id);
+  bool is_stall(const Attempt& attempt) const;
+  void answered(CallId id, std::size_t number, const CallStatus& status, std::string_view reply);
+  void retry_or_fail(CallId id, Endpoints::Index failed, Error error);
+  void deadline_passed(CallId id);
+  void finish(CallId id, Result<std::string> result);
+  void authenticate();
+  void authenticated(Result<std::string> reply);
+  bool needs_token() const { return has_credentials() && !authentication_off_ && token_.empty(); }
+
+  Executor* executor_;
+  Endpoints* endpoints_;
+  Dialer* dialer_;
+  Random* random_;
+  Credentials credentials_;
+
+  std::unordered_map<CallId, Call> calls_;
+  CallId next_call_ = 1;
+
+  std::string token_;
+  bool authentication_off_ = false;  // the cluster has authentication switched off
+  bool authenticating_ = false;
+  std::vector<TokenDone> token_waiters_;
+  // Guards the callbacks: the endpoints may outlive the Caller and deliver late responses.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "conclave/base/random.h"
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/renewer.h"
+#include "conclave/client/core/watch_hub.h"
+#include "conclave/client/grpc/dialer.h"
+#include "conclave/store/store.h"
+
+namespace conclave::client {
+
+struct CoreOptions {
+  std::vector<std::string> endpoints{};
+  Duration dial_timeout = std::chrono::seconds(2);
+  Credentials credentials{};
+  std::uint64_t seed = 0;  // seeds the backoff jitter
+};
+
+// Implements Store, and holds all of the client's logic. It has no thread, clock or socket of its
+// own, but runs on an Executor and on channels.
+//
+// Threads: the executor's tasks; they also construct and destroy it. Destroying it ends its calls
+// without a callback.
+class StoreCore final : public Store {
+ public:
+  // Errors: invalid_argument: the endpoint that it names is malformed.
+  static Result<std::unique_ptr<StoreCore>> open(Executor& executor, ChannelFactory& factory,
+                                                 CoreOptions options);
+
+  Executor& executor() override { return *executor_; }
+  std::uint64_t cluster_id() const override { return endpoints_->cluster_id(); }
+
+  void get(Get get, Instant deadline, Done<GetResult> done) override;
+  void put(Put put, Instant deadline, Done<PutResult> done) override;
+  void erase(Delete erase, Instant deadline, Done<DeleteResult> done) override;
+  void txn(Txn txn, Instant deadline, Done<TxnResult> done) override;
+  void compact(std::int64_t revision, bool physical, Instant deadline,
+               Done<std::int64_t> done) override;
+  void grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) override;
+  void revoke(LeaseId id, Instant deadline, Done<void> done) override;
+  void renew(LeaseId id, Instant deadline, Done<Renewal> done) override;
+  void lease_info(LeaseId id, bool with_keys, Instant deadline, Done<LeaseInfo> done) override;
+  void leases(Instant deadline, Done<std::vector<LeaseId>> done) override;
+  std::unique_ptr<WatchHandle> watch(Watch watch,
+                                     std::function<void(const WatchNotice&)> sink) override;
+
+  // For RawClient, which sends whole wire messages.
+  Caller& caller() { return caller_; }
+  Endpoints& endpoints() { return *endpoints_; }
+  Dialer& dialer() { return dialer_; }
+
+ private:
+  StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, CoreOptions options);
+
+  Executor* executor_;
+  Random random_;
+  std::unique_ptr<Endpoints> endpoints_;
+  Dialer dialer_;
+  Caller caller_;
+  Renewer renewer_;
+  WatchHub watches_;
+};
+
+}  // namespace conclave::client

@@ -1,0 +1,93 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+
+#include "conclave/base/random.h"
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/client/grpc/dialer.h"
+#include "conclave/store/store.h"
+
+namespace conclave::client {
+
+// Sends the renewals of all leases of a client on one stream.
+//
+// A response names only the lease, but a server answers the renewals of one lease in order. So the
+// renewer matches each response to that lease's oldest unanswered request. An abandoned request
+// keeps its place until its response arrives or the stream ends. Otherwise the renewer would match
+// that response to a later request, and overestimate the lease's lifetime.
+//
+// Renewals are safe to repeat, so the renewer resends unanswered requests when the stream breaks.
+// The old stream delivers no more responses, so the lease's validity counts from the resend.
+//
+// Threads: the executor's tasks.
+class Renewer {
+ public:
+  using Done = std::function<void(Result<Renewal> renewal)>;
+
+  Renewer(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller, Random& random,
+          Duration dial_timeout);
+  ~Renewer();
+
+  Renewer(const Renewer&) = delete;
+  Renewer& operator=(const Renewer&) = delete;
+
+  void renew(LeaseId id, Instant deadline, Done done);
+
+ private:
+  struct Request {
+    LeaseId lease = 0;
+    Instant sent_at;
+    Duration patience{};  // how long to wait for a response before switching servers
+    Done done;            // empty: given up
+    Executor::TimerId deadline_timer = 0;
+    Executor::TimerId silence_timer = 0;
+  };
+  using RequestId = std::uint64_t;
+
+  void open_stream();
+  void connect_with(const std::string& token);
+  void open_with(const std::string& token);
+  void send(RequestId id);
+  void reopen(bool endpoint_failed);
+  void drop_stream();
+  void received(std::string_view bytes);
+  void stream_closed(const CallStatus& status);
+  void deadline_passed(RequestId id);
+  void silent(RequestId id);
+  void finish(RequestId id, const Result<Renewal>& result);
+  void fail_all(const Error& error);
+
+  Executor* executor_;
+  Endpoints* endpoints_;
+  Dialer* dialer_;
+  Caller* caller_;
+  Random* random_;
+  Duration silence_limit_;
+
+  std::map<RequestId, Request> requests_;  // in the order in which they were made
+  RequestId next_id_ = 1;
+  // The requests on the present stream, oldest first.
+  std::unordered_map<LeaseId, std::deque<RequestId>> unanswered_;
+
+  std::unique_ptr<Stream> stream_;
+  Instant stream_opened_at_;
+  Endpoints::Index stream_endpoint_ = 0;
+  std::string stream_token_;
+  bool opening_ = false;  // waiting for a token, a connection or the end of a pause
+  Dialer::WaiterId connecting_ = 0;
+  Backoff backoff_{Backoff::kLongestToConnect};  // short, because leases can expire during it
+  std::size_t failures_ = 0;                     // in a row
+  std::string last_failure_;
+  Executor::TimerId reopen_timer_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client

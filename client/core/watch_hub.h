@@ -1,0 +1,122 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/api/rpc.pb.h"
+#include "conclave/base/random.h"
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/client/grpc/dialer.h"
+#include "conclave/store/store.h"
+
+namespace conclave::client {
+
+// Runs all watches of a client on one stream. When the stream is lost, the hub creates each watch
+// again elsewhere, from the revision after the last one that the watch has delivered.
+//
+// In another cluster, or in a store that was restored from a backup, the revisions are not those
+// that a watch has seen. A watch that went on there would miss events without notice, so the hub
+// ends it as if its revisions had been compacted.
+//
+// The hub computes a watch's resume revision from its delivered events and its own progress
+// notices. It ignores responses to progress requests, because some etcd releases send them ahead of
+// events.
+//
+// Threads: the executor's tasks. Handles must not outlive the hub.
+class WatchHub {
+ public:
+  WatchHub(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller, Random& random,
+           Duration dial_timeout);
+  ~WatchHub();
+
+  WatchHub(const WatchHub&) = delete;
+  WatchHub& operator=(const WatchHub&) = delete;
+
+  using Sink = std::function<void(const WatchNotice& notice)>;
+  std::unique_ptr<WatchHandle> watch(Watch watch, Sink sink);
+
+ private:
+  using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice
+  class Handle;
+
+  enum class Phase : std::uint8_t {
+    waiting,   // there is no stream yet
+    creating,  // the request has been sent
+    standing,
+  };
+  struct Entry {
+    Watch request;
+    std::shared_ptr<Sink> sink;
+    Phase phase = Phase::waiting;
+    // The first revision that has not been delivered yet; 0: the watch begins with the next
+    // revision, which only the server's answer will tell.
+    std::int64_t next_revision = 0;
+    bool announced = false;          // the `created` notice has been delivered
+    std::uint64_t cluster_id = 0;    // of the cluster that has created it
+    std::int64_t seen_revision = 0;  // the store has surely had this revision
+    bool token_renewed = false;      // since a server last accepted the watch
+    std::vector<Event> fragments;
+  };
+
+  void end(WatchId id);
+  void open_stream();
+  void connect_with(const std::string& token);
+  void open_with(const std::string& token);
+  void create_on_stream(WatchId id, const Entry& entry);
+  // Ends the stream, if there is one, and opens another after a pause.
+  void reopen(bool endpoint_failed);
+  void drop_stream();
+  void watch_for_silence();
+
+  void received(std::string_view bytes);
+  void stream_closed(const CallStatus& status);
+  void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
+  void check_doubted();
+  void checked(const std::map<WatchId, std::int64_t>& doubted, const Result<std::string>& bytes);
+  void end_replaced(WatchId id, const ResponseHeader& header, const std::string& why);
+  void on_events(WatchId id, etcdserverpb::WatchResponse& reply);
+  void on_progress(WatchId id, const etcdserverpb::ResponseHeader& header);
+  void on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply);
+  WatchId take_creating(WatchId named);
+  void deliver(const Entry& entry, const WatchNotice& notice);
+  void finish(WatchId id, const WatchNotice& notice);
+  void fail_later(WatchId id, Error error);
+  void fail_all(const Error& error);
+
+  Executor* executor_;
+  Endpoints* endpoints_;
+  Dialer* dialer_;
+  Caller* caller_;
+  Random* random_;
+  Duration silence_limit_;
+
+  std::map<WatchId, Entry> entries_;
+  WatchId next_id_ = 1;
+
+  std::unique_ptr<Stream> stream_;
+  Endpoints::Index stream_endpoint_ = 0;
+  std::string stream_token_;
+  bool opening_ = false;  // waiting for a token, a connection or the end of a pause
+  Dialer::WaiterId connecting_ = 0;
+  std::deque<WatchId> creating_;  // in the order of their requests; replies come in the same
+  Backoff backoff_;
+  std::size_t failures_ = 0;  // in a row
+  Executor::TimerId reopen_timer_ = 0;
+  Executor::TimerId silence_timer_ = 0;
+  // Watches that have seen a newer revision than the member that accepted them, each with that
+  // revision. Either the member lags, or the store was replaced.
+  std::map<WatchId, std::int64_t> doubted_;
+  bool checking_ = false;
+
+  // Posted tasks hold this weakly, and do nothing once the hub is destroyed.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client

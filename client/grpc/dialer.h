@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "conclave/base/error.h"
+#include "conclave/base/random.h"
+#include "conclave/client/backoff.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/store/executor.h"
+
+namespace conclave::client {
+
+// Finds an endpoint that can be reached. While the endpoint in use has no connection, the dialer
+// tries all of them: that one first, each next one kStagger later or as soon as the one before has
+// failed. The first that answers becomes the one in use. Endpoints that have failed are tried again
+// as long as a request waits.
+//
+// Threads: the executor's tasks.
+class Dialer {
+ public:
+  using WaiterId = std::uint64_t;  // 0: none
+
+  // Long enough to connect within a building, and too short for a person to notice.
+  static constexpr Duration kStagger = std::chrono::milliseconds(50);
+
+  Dialer(Executor& executor, Endpoints& endpoints, Random& random);
+  ~Dialer();
+
+  Dialer(const Dialer&) = delete;
+  Dialer& operator=(const Dialer&) = delete;
+
+  // Whether the endpoint in use has a connection.
+  bool connected() const { return endpoints_->channel(endpoints_->current()).connected(); }
+  // Calls `ready` once, as a task, when the endpoint in use has a connection, however long that
+  // takes.
+  WaiterId wait(std::function<void()> ready);
+  // Does nothing if `ready` has been called already, or for 0.
+  void cancel(WaiterId waiter);
+  // The reason why there is no connection yet.
+  Error failure() const;
+
+ private:
+  struct Line {
+    bool dialing = false;
+    Executor::TimerId retry_timer = 0;
+    Backoff backoff{Backoff::kLongestToConnect};
+  };
+
+  void begin();
+  void dial_next();
+  void dial(Endpoints::Index index);
+  void answered(Endpoints::Index index, const CallStatus& status);
+  void call_waiters();
+  void stop();
+
+  Executor* executor_;
+  Endpoints* endpoints_;
+  Random* random_;
+
+  bool searching_ = false;
+  std::map<WaiterId, std::function<void()>> waiters_;
+  WaiterId next_waiter_ = 1;
+  std::vector<Line> lines_;  // by endpoint
+  Endpoints::Index first_ = 0;
+  std::size_t begun_ = 0;  // how many endpoints, from first_ on, this search has tried
+  Executor::TimerId stagger_timer_ = 0;
+  std::string last_failure_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client

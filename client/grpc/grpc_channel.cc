@@ -1,0 +1,460 @@
+#include "conclave/client/grpc/grpc_channel.h"
+
+#include <algorithm>
+#include <deque>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/grpcpp.h>
+
+#include "conclave/api/token_text.h"
+#include "conclave/client/endpoint.h"
+#include "conclave/client/grpc/tls_files.h"
+
+namespace conclave::client {
+
+namespace {
+
+// etcd closes connections that ping more often than every 5 s.
+constexpr int kPingInterval_ms = 6'000;
+constexpr int kPingTimeout_ms = 3'000;
+constexpr int kFirstReconnect_ms = 100;
+constexpr int kSlowestReconnect_ms = 1'000;
+
+// The addresses of a name are tried one after another, each for a dial timeout. A connection
+// attempt gets the time for this many.
+constexpr int kAddressesTried = 4;
+constexpr std::string_view kSignOfLife = "/grpc.health.v1.Health/Check";
+
+grpc::ByteBuffer to_buffer(const std::string& bytes) {
+  const grpc::Slice slice(bytes);
+  return {&slice, 1};
+}
+
+std::string to_string(const grpc::ByteBuffer& buffer) {
+  std::vector<grpc::Slice> slices;
+  std::string out;
+  if (!buffer.Dump(&slices).ok()) return out;
+  out.reserve(buffer.Length());
+  for (const grpc::Slice& slice : slices) {
+    out.append(reinterpret_cast<const char*>(slice.begin()), slice.size());
+  }
+  return out;
+}
+
+// A call that was never sent, because there was no connection, has no peer and ends with one of
+// these texts of gRPC's balancer and resolver. The missing peer alone proves nothing: a call that
+// timed out may have none although its request was sent.
+bool was_sent(const grpc::Status& status, const grpc::ClientContext& context) {
+  if (status.error_code() != grpc::StatusCode::UNAVAILABLE) return true;
+  const std::string peer = context.peer();
+  if (!peer.starts_with("dns:") && !peer.starts_with("unix:")) return true;
+  const std::string text = status.error_message();
+  return !text.starts_with("failed to connect to all addresses") &&
+         !text.starts_with("DNS resolution failed");
+}
+
+CallStatus to_status(const grpc::Status& status, const grpc::ClientContext& context) {
+  return {.code = static_cast<int>(status.error_code()),
+          .message = status.error_message(),
+          .sent = was_sent(status, context)};
+}
+
+// An operation that the completion queue returns when it is done. completed() runs on the queue's
+// thread.
+class Tag {
+ public:
+  virtual ~Tag() = default;
+  virtual void completed(bool ok) = 0;
+};
+
+class UnaryCall final : public Tag, public std::enable_shared_from_this<UnaryCall> {
+ public:
+  using Registry = std::unordered_set<std::shared_ptr<UnaryCall>>;
+
+  UnaryCall(Executor& executor, Registry& registry, Channel::UnaryDone done)
+      : executor_(&executor), registry_(&registry), done_(std::move(done)) {}
+
+  grpc::ClientContext& context() { return context_; }
+
+  void start(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const std::string& method,
+             const std::string& request) {
+    in_flight_ = shared_from_this();
+    reader_ = stub.PrepareUnaryCall(&context_, method, to_buffer(request), &queue);
+    reader_->StartCall();
+    reader_->Finish(&reply_, &status_, this);
+  }
+
+  void completed(bool /*ok*/) override {
+    executor_->post([self = std::move(in_flight_)] { self->deliver(); });
+  }
+
+  void abandon() {
+    done_ = nullptr;
+    context_.TryCancel();
+  }
+
+ private:
+  void deliver() {
+    if (!done_) return;
+    const Channel::UnaryDone done = std::move(done_);
+    done_ = nullptr;
+    registry_->erase(shared_from_this());
+    done(to_status(status_, context_), to_string(reply_));
+  }
+
+  Executor* executor_;
+  Registry* registry_;
+  Channel::UnaryDone done_;  // empty: the channel may be destroyed, and the registry with it
+  grpc::ClientContext context_;
+  grpc::ByteBuffer reply_;
+  grpc::Status status_;
+  std::unique_ptr<grpc::ClientAsyncResponseReader<grpc::ByteBuffer>> reader_;
+  std::shared_ptr<UnaryCall> in_flight_;
+};
+
+// One stream. It lives until the completion queue has returned its last operation. Everything but
+// completed() runs in the executor's tasks.
+class StreamCall final : public std::enable_shared_from_this<StreamCall> {
+ public:
+  StreamCall(Executor& executor, Channel::StreamSink sink)
+      : executor_(&executor), sink_(std::make_shared<Channel::StreamSink>(std::move(sink))) {}
+
+  grpc::ClientContext& context() { return context_; }
+
+  void start(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const std::string& method) {
+    stream_ = stub.PrepareCall(&context_, method, &queue);
+    stream_->StartCall(begin(start_));
+  }
+
+  void send(std::string request) {
+    outgoing_.push_back(std::move(request));
+    write_next();
+  }
+
+  void finish_sending() {
+    no_more_ = true;
+    write_next();
+  }
+
+  void pause() { paused_ = true; }
+  void resume() {
+    paused_ = false;
+    if (started_ && sink_ && !ended_) read_next();
+  }
+
+  void abandon() {
+    sink_.reset();
+    context_.TryCancel();
+  }
+
+ private:
+  enum class Step : std::uint8_t { start, read, write, finish };
+
+  struct Operation final : Tag {
+    explicit Operation(Step what) : step(what) {}
+    void completed(bool ok) override {
+      const std::shared_ptr<StreamCall> call = std::move(in_flight);
+      call->executor_->post([call, what = step, ok] { call->on(what, ok); });
+    }
+    Step step;
+    std::shared_ptr<StreamCall> in_flight;
+  };
+
+  Tag* begin(Operation& operation) {
+    operation.in_flight = shared_from_this();
+    return &operation;
+  }
+
+  void on(Step step, bool ok) {
+    if (step == Step::start) started_ = ok;
+    if (step == Step::write) writing_ = false;
+    if (step == Step::read) reading_ = false;
+    if (!sink_) return;
+    if (step == Step::finish) return closed();
+    if (step == Step::read && ok) deliver();
+    if (!sink_) return;
+    if (!ok && step != Step::write) ended_ = true;
+    if (ended_) return finish();
+    if (step != Step::write) read_next();
+    if (step != Step::read && ok) write_next();
+  }
+
+  void read_next() {
+    if (paused_ || std::exchange(reading_, true)) return;
+    stream_->Read(&incoming_, begin(read_));
+  }
+
+  void write_next() {
+    if (!started_ || writing_ || ended_ || half_closed_ || !sink_) return;
+    if (!outgoing_.empty()) {
+      writing_ = true;
+      stream_->Write(to_buffer(outgoing_.front()), begin(write_));
+      outgoing_.pop_front();
+    } else if (no_more_) {
+      writing_ = true;
+      half_closed_ = true;
+      stream_->WritesDone(begin(write_));
+    }
+  }
+
+  // Keeps the sink alive during the call: the sink may abandon the stream, which would destroy it.
+  void deliver() {
+    const std::shared_ptr<Channel::StreamSink> sink = sink_;
+    sink->message(to_string(incoming_));
+  }
+
+  void finish() {
+    if (writing_ || std::exchange(finishing_, true)) return;
+    stream_->Finish(&status_, begin(finish_));
+  }
+
+  void closed() {
+    const std::shared_ptr<Channel::StreamSink> sink = std::move(sink_);
+    sink_.reset();
+    sink->closed(to_status(status_, context_));
+  }
+
+  Executor* executor_;
+  std::shared_ptr<Channel::StreamSink> sink_;  // empty: abandoned, or closed
+  grpc::ClientContext context_;
+  std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
+  std::deque<std::string> outgoing_;
+  grpc::ByteBuffer incoming_;
+  grpc::Status status_;
+  bool started_ = false;
+  bool writing_ = false;
+  bool reading_ = false;
+  bool paused_ = false;
+  bool no_more_ = false;
+  bool half_closed_ = false;
+  bool ended_ = false;  // there is nothing more to read
+  bool finishing_ = false;
+  Operation start_{Step::start};
+  Operation read_{Step::read};
+  Operation write_{Step::write};
+  Operation finish_{Step::finish};
+};
+
+class GrpcStream final : public Stream {
+ public:
+  explicit GrpcStream(std::shared_ptr<StreamCall> call) : call_(std::move(call)) {}
+  ~GrpcStream() override { call_->abandon(); }
+  GrpcStream(const GrpcStream&) = delete;
+  GrpcStream& operator=(const GrpcStream&) = delete;
+
+  void send(std::string request) override { call_->send(std::move(request)); }
+  void finish_sending() override { call_->finish_sending(); }
+  void pause() override { call_->pause(); }
+  void resume() override { call_->resume(); }
+
+ private:
+  std::shared_ptr<StreamCall> call_;
+};
+
+class GrpcChannel final : public Channel {
+ public:
+  using Make = std::function<std::shared_ptr<grpc::Channel>()>;
+
+  // `tls` is nullptr for a channel without TLS.
+  GrpcChannel(Executor& executor, grpc::CompletionQueue& queue, Duration dial_timeout,
+              const TlsFiles* tls, Make make)
+      : executor_(&executor),
+        tls_(tls),
+        queue_(&queue),
+        connect_timeout_(kAddressesTried * dial_timeout),
+        make_(std::move(make)),
+        channel_(make_()),
+        stub_(channel_) {}
+  ~GrpcChannel() override {
+    for (const auto& call : calls_) call->abandon();
+    for (const auto& weak : streams_) {
+      if (const auto stream = weak.lock()) stream->abandon();
+    }
+  }
+  GrpcChannel(const GrpcChannel&) = delete;
+  GrpcChannel& operator=(const GrpcChannel&) = delete;
+
+  bool connected() const override { return channel_->GetState(false) == GRPC_CHANNEL_READY; }
+
+  void connect(ConnectDone done) override {
+    if (!connected()) renew();
+    unary(kSignOfLife, {}, {}, executor_->now() + connect_timeout_,
+          [tls = tls_, done = std::move(done)](CallStatus status, std::string_view) {
+            const std::string suspicion =
+                tls != nullptr && status.code != 0 ? tls->suspicion(status.message) : "";
+            if (!suspicion.empty()) status.message += "; " + suspicion;
+            done(status);
+          });
+  }
+
+  void unary(std::string_view method, std::string request, std::string_view auth_token,
+             Instant deadline, UnaryDone done) override {
+    auto call = std::make_shared<UnaryCall>(*executor_, calls_, std::move(done));
+    calls_.insert(call);
+    renew_if_lost();
+    add_token(call->context(), auth_token);
+    call->context().set_deadline(
+        std::chrono::system_clock::now() +
+        std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
+    call->start(stub_, *queue_, std::string(method), request);
+  }
+
+  std::unique_ptr<Stream> open(std::string_view method, std::string_view auth_token,
+                               StreamSink sink) override {
+    auto call = std::make_shared<StreamCall>(*executor_, std::move(sink));
+    std::erase_if(streams_, [](const auto& weak) { return weak.expired(); });
+    streams_.push_back(call);
+    renew_if_lost();
+    add_token(call->context(), auth_token);
+    // With this header a member that loses its leader closes the stream instead of going silent.
+    if (method.starts_with("/etcdserverpb.Watch/") || method.ends_with("/LeaseKeepAlive")) {
+      call->context().AddMetadata("hasleader", "true");
+    }
+    call->start(stub_, *queue_, std::string(method));
+    return std::make_unique<GrpcStream>(std::move(call));
+  }
+
+ private:
+  // Replaces the gRPC channel. The old one would back off between attempts, and would not resolve
+  // the name again for 30 s.
+  void renew() {
+    channel_ = make_();
+    stub_ = grpc::GenericStub(channel_);
+    used_ = false;
+  }
+  void renew_if_lost() {
+    const grpc_connectivity_state state = channel_->GetState(false);
+    const bool had_connection = state == GRPC_CHANNEL_IDLE && used_;
+    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || had_connection) renew();
+    used_ = true;
+  }
+
+  static void add_token(grpc::ClientContext& context, std::string_view token) {
+    if (!token.empty()) context.AddMetadata("token", std::string(api::sendable_token(token)));
+  }
+
+  Executor* executor_;
+  const TlsFiles* tls_;
+  grpc::CompletionQueue* queue_;
+  Duration connect_timeout_;
+  Make make_;
+  std::shared_ptr<grpc::Channel> channel_;
+  grpc::GenericStub stub_;
+  bool used_ = false;  // since the gRPC channel was made
+  UnaryCall::Registry calls_;
+  std::vector<std::weak_ptr<StreamCall>> streams_;
+};
+
+std::string target_of(const Endpoint& endpoint) {
+  if (!endpoint.socket_path.empty()) return "unix:" + endpoint.socket_path;
+  const bool ipv6 = endpoint.host.find(':') != std::string::npos;
+  return "dns:///" + (ipv6 ? "%5B" + endpoint.host + "%5D" : endpoint.host) + ":" +
+         std::to_string(endpoint.port);
+}
+
+grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
+                                     const GrpcOptions& options) {
+  const int dial_timeout_ms = static_cast<int>(options.dial_timeout.count());
+  grpc::ChannelArguments arguments;
+  arguments.SetMaxReceiveMessageSize(-1);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPingInterval_ms);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kPingTimeout_ms);
+  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+  arguments.SetInt(GRPC_ARG_HTTP2_MIN_SENT_PING_INTERVAL_WITHOUT_DATA_MS, kPingInterval_ms);
+  // gRPC also uses the minimum reconnect backoff as the timeout of a connection attempt.
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, dial_timeout_ms);
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kFirstReconnect_ms);
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kSlowestReconnect_ms);
+  arguments.SetInt(GRPC_ARG_DNS_ARES_QUERY_TIMEOUT_MS, dial_timeout_ms);
+  // With service configs disabled there is no retry policy, so gRPC retries only calls that HTTP/2
+  // proves the server did not process (gRFC A6, "transparent retries"). Only gRPC can tell those
+  // from calls with an unknown outcome. Caller decides about all other retries.
+  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 1);
+  arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
+  // Otherwise the clients of one process would share connections, and their failures.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  // etcd's clients expect the name of a local socket's file in its certificate.
+  std::string name = options.tls.server_name;
+  if (name.empty()) {
+    name = endpoint.socket_path.substr(endpoint.socket_path.rfind('/') + 1);
+  }
+  if (tls && !name.empty()) arguments.SetSslTargetNameOverride(name);
+  return arguments;
+}
+
+}  // namespace
+
+struct GrpcChannelFactory::Impl {
+  Executor* executor = nullptr;
+  GrpcOptions options;
+  bool tls_by_default = false;
+  TlsFiles files;
+  std::shared_ptr<grpc::ChannelCredentials> tls;
+  grpc::CompletionQueue queue;
+  std::thread thread;
+
+  explicit Impl(TlsFiles read) : files(std::move(read)) {}
+
+  // For a new connection: made of the files as they are now.
+  const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
+    if (files.refresh() || !tls) {
+      const TlsTexts& texts = files.texts();
+      tls = grpc::SslCredentials({.pem_root_certs = texts.authorities,
+                                  .pem_private_key = texts.key,
+                                  .pem_cert_chain = texts.certificate});
+    }
+    return tls;
+  }
+
+  void run() {
+    void* tag = nullptr;
+    bool ok = false;
+    while (queue.Next(&tag, &ok)) static_cast<Tag*>(tag)->completed(ok);
+  }
+};
+
+GrpcChannelFactory::GrpcChannelFactory(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
+  impl_->thread = std::thread([impl = impl_.get()] { impl->run(); });
+}
+
+GrpcChannelFactory::~GrpcChannelFactory() {
+  impl_->queue.Shutdown();
+  impl_->thread.join();
+}
+
+Result<std::unique_ptr<GrpcChannelFactory>> GrpcChannelFactory::create(Executor& executor,
+                                                                       const GrpcOptions& options) {
+  const TlsOptions& tls = options.tls;
+  Result<TlsFiles> files = TlsFiles::read(tls);
+  if (!files) return files.error();
+  auto impl = std::make_unique<Impl>(*std::move(files));
+  impl->executor = &executor;
+  impl->options = options;
+  impl->tls_by_default = !tls.ca_file.empty() || !tls.cert_file.empty();
+  return std::unique_ptr<GrpcChannelFactory>(new GrpcChannelFactory(std::move(impl)));
+}
+
+Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& endpoint) {
+  const Result<Endpoint> parsed = parse_endpoint(endpoint);
+  if (!parsed) return parsed.error();
+  const bool tls = parsed->scheme == Endpoint::Scheme::https ||
+                   (parsed->scheme == Endpoint::Scheme::none && impl_->tls_by_default);
+  const grpc::ChannelArguments arguments = arguments_for(*parsed, tls, impl_->options);
+  // Once the files were usable, the client goes on with what it has read of them.
+  if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
+  return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
+      *impl_->executor, impl_->queue, impl_->options.dial_timeout, tls ? &impl_->files : nullptr,
+      [impl = impl_.get(), target = target_of(*parsed), tls, arguments] {
+        return grpc::CreateCustomChannel(
+            target, tls ? impl->tls_credentials() : grpc::InsecureChannelCredentials(), arguments);
+      }));
+}
+
+}  // namespace conclave::client

@@ -1,0 +1,140 @@
+#include "conclave/client/grpc/tls_files.h"
+
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/saved_text.h"
+
+namespace conclave::client {
+namespace {
+
+template <class Object, void (*Free)(Object*)>
+auto parse_pem(const std::string& text, Object* (*parse)(BIO*, Object**, pem_password_cb*, void*)) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> source(
+      BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
+  // Without a callback, OpenSSL would ask for the password of a key on the terminal.
+  pem_password_cb* const no_password = [](char*, int, int, void*) { return -1; };
+  std::unique_ptr<Object, void (*)(Object*)> object(
+      parse(source.get(), nullptr, no_password, nullptr), Free);
+  ERR_clear_error();
+  return object;
+}
+
+auto first_certificate(const std::string& text) {
+  return parse_pem<X509, X509_free>(text, PEM_read_bio_X509_AUX);
+}
+
+Error unusable(const std::string& path, const std::string& why) {
+  return {Errc::io, "the TLS file " + path + " " + why};
+}
+
+// `wanted`: "certificate" or "private key".
+Error lacks(const std::string& path, const std::string& text, const std::string& wanted) {
+  const auto has = [&text](const char* part) { return text.find(part) != std::string::npos; };
+  const bool wants_key = wanted != "certificate";
+  if (!has("-----BEGIN")) {
+    return unusable(path, "is not in PEM form; convert a DER file with: openssl " +
+                              std::string(wants_key ? "pkey" : "x509") + " -inform der");
+  }
+  if (wants_key && has("ENCRYPTED")) {
+    return unusable(path, "is encrypted; take the password off with: openssl pkey");
+  }
+  if (has(wants_key ? "PRIVATE KEY-----" : "CERTIFICATE-----")) {
+    return unusable(path, "has a damaged " + wanted);
+  }
+  return unusable(path, "has no " + wanted);
+}
+
+std::optional<Error> problem_of(const TlsOptions& files, const TlsTexts& texts) {
+  if (!files.ca_file.empty() && !first_certificate(texts.authorities)) {
+    return lacks(files.ca_file, texts.authorities, "certificate");
+  }
+  if (files.cert_file.empty()) return std::nullopt;
+  const auto certificate = first_certificate(texts.certificate);
+  if (!certificate) return lacks(files.cert_file, texts.certificate, "certificate");
+  const auto key = parse_pem<EVP_PKEY, EVP_PKEY_free>(texts.key, PEM_read_bio_PrivateKey);
+  if (!key) return lacks(files.key_file, texts.key, "private key");
+  const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_client_method()),
+                                                                  SSL_CTX_free);
+  std::optional<Error> problem;
+  if (X509_check_private_key(certificate.get(), key.get()) != 1) {
+    problem = unusable(files.key_file, "is not the key of the certificate " + files.cert_file);
+  } else if (context && SSL_CTX_use_certificate(context.get(), certificate.get()) != 1) {
+    const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
+    problem = unusable(files.cert_file, "is refused by OpenSSL: " +
+                                            std::string(reason != nullptr ? reason : "too weak"));
+  }
+  ERR_clear_error();
+  return problem;
+}
+
+// `texts` has the former contents, which stay for a pipe: it can be read only once.
+Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
+  for (const auto& [path, text] :
+       {std::pair(&files.ca_file, &texts.authorities),
+        std::pair(&files.cert_file, &texts.certificate), std::pair(&files.key_file, &texts.key)}) {
+    std::error_code unknown;
+    if (path->empty() || (!text->empty() && std::filesystem::is_other(*path, unknown))) continue;
+    const Result<std::string> bytes = read_file(*path);
+    *text = bytes ? saved_text(*bytes) : "";
+    if (text->empty()) return Error{Errc::io, *path + ": cannot be read, or is empty"};
+  }
+  return texts;
+}
+
+}  // namespace
+
+Result<TlsFiles> TlsFiles::read(TlsOptions options) {
+  if (options.cert_file.empty() != options.key_file.empty()) {
+    return Error{Errc::invalid_argument,
+                 "a client certificate and its key are given both or not at all"};
+  }
+  TlsFiles files(std::move(options));
+  Result<TlsTexts> texts = read_texts(files.options_, {});
+  if (!texts) return texts.error();
+  files.read_ = *std::move(texts);
+  files.problem_ = problem_of(files.options_, files.read_);
+  if (!files.problem_) files.texts_ = files.read_;
+  return files;
+}
+
+bool TlsFiles::refresh() {
+  Result<TlsTexts> texts = read_texts(options_, read_);
+  if (!texts) {
+    problem_ = texts.error();
+    return false;
+  }
+  if (*texts == read_ && !problem_) return false;
+  read_ = *std::move(texts);
+  problem_ = problem_of(options_, read_);
+  if (problem_ || read_ == texts_) return false;
+  texts_ = read_;
+  return true;
+}
+
+std::string TlsFiles::suspicion(std::string_view failure) const {
+  if (problem_) return problem_->message;
+  if (failure.ends_with("certificate verify failed")) {
+    return "the store's certificate has expired, or is from no authority in " +
+           (options_.ca_file.empty() ? "this system's list" : options_.ca_file);
+  }
+  if (options_.cert_file.empty()) return {};
+  const auto certificate = first_certificate(texts_.certificate);
+  if (!certificate) return {};
+  if (X509_cmp_current_time(X509_get0_notAfter(certificate.get())) < 0) {
+    return "the certificate " + options_.cert_file + " has expired";
+  }
+  if (X509_cmp_current_time(X509_get0_notBefore(certificate.get())) > 0) {
+    return "the certificate " + options_.cert_file + " is not valid yet";
+  }
+  return {};
+}
+
+}  // namespace conclave::client

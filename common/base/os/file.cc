@@ -1,0 +1,182 @@
+#include "conclave/base/os/file.h"
+
+#include <cerrno>
+#include <cstdio>
+#include <random>
+#include <string>
+#include <system_error>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+namespace conclave {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr int kLinksMax = 40;  // the kernel follows no more links either
+
+Error cannot_write(const fs::path& path, const std::string& why) {
+  return {Errc::io, "cannot write " + path.string() + ": " + why};
+}
+Error cannot_write(const fs::path& path, int error) {
+  return cannot_write(path, std::generic_category().message(error));
+}
+
+int write_all(int file, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(file, bytes.data(), bytes.size());
+    if (written < 0 && errno != EINTR) return errno;
+    if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return 0;
+}
+
+// Writes and syncs the bytes, then closes the file.
+Result<void> fill(int file, const fs::path& path, std::string_view bytes) {
+  int error = write_all(file, bytes);
+  if (error == 0 && ::fdatasync(file) != 0) error = errno;
+  if (::close(file) != 0 && error == 0) error = errno;
+  if (error != 0) return cannot_write(path, error);
+  return {};
+}
+
+// Gives a file the attributes of `old` that decide, besides its mode, who may read it.
+Result<void> copy_access_lists(int file, const fs::path& old) {
+  constexpr char kPosixList[] = "system.posix_acl_access";
+  // The directory may have given the new file a list that the old one does not have.
+  if (::fremovexattr(file, kPosixList) != 0 && errno != ENODATA && errno != ENOTSUP) {
+    return cannot_write(old, errno);
+  }
+  for (const char* name : {kPosixList, "system.nfs4_acl", "security.selinux", "security.SMACK64"}) {
+    const ssize_t size = ::getxattr(old.c_str(), name, nullptr, 0);
+    if (size <= 0) continue;
+    std::string wanted(static_cast<std::size_t>(size), '\0');
+    std::string present = wanted;
+    if (::getxattr(old.c_str(), name, wanted.data(), wanted.size()) != size) {
+      return cannot_write(old, std::string("its ") + name + " is being changed");
+    }
+    if (::fgetxattr(file, name, present.data(), present.size()) == size && present == wanted) {
+      continue;
+    }
+    if (::fsetxattr(file, name, wanted.data(), wanted.size(), 0) != 0) {
+      return cannot_write(old, std::string("a new file cannot get its ") + name + ": " +
+                                   std::generic_category().message(errno));
+    }
+  }
+  return {};
+}
+
+// Gives an empty file the owner, the group, the access lists and the mode of `old`.
+Result<void> take_after(int file, const fs::path& path, const struct stat& old) {
+  struct stat fresh {};
+  if (::fstat(file, &fresh) != 0) return cannot_write(path, errno);
+  const bool same = fresh.st_uid == old.st_uid && fresh.st_gid == old.st_gid;
+  mode_t mode = old.st_mode & 0777;
+  if (!same && ::fchown(file, old.st_uid, old.st_gid) != 0) {
+    // A different owner or group would change who can read the file, so refuse unless the file is
+    // world-readable.
+    if ((mode & S_IROTH) == 0) {
+      return cannot_write(path, "it belongs to user " + std::to_string(old.st_uid) + " and group " +
+                                    std::to_string(old.st_gid) +
+                                    ", which only root can give to a new one");
+    }
+    mode &= ~static_cast<mode_t>(S_IWGRP);
+  }
+  if (Result<void> good = copy_access_lists(file, path); !good) return good;
+  if (::fchmod(file, mode) != 0) return cannot_write(path, errno);
+  return {};
+}
+
+}  // namespace
+
+Result<std::string> read_file(const fs::path& path) {
+  const auto failed = [&path](int error) {
+    return Error{error == ENOENT ? Errc::not_found : Errc::io,
+                 "cannot read " + path.string() + ": " + std::generic_category().message(error)};
+  };
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (file < 0) return failed(errno);
+  std::string text;
+  for (;;) {
+    char bytes[16'384];
+    const ssize_t size = ::read(file, bytes, sizeof(bytes));
+    const int error = errno;
+    if (size > 0) text.append(bytes, static_cast<std::size_t>(size));
+    if (size > 0 || (size < 0 && error == EINTR)) continue;
+    ::close(file);
+    if (size == 0) return text;
+    return failed(error);
+  }
+}
+
+Result<void> write_synced(const fs::path& path, std::string_view bytes) {
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+  if (file < 0) return cannot_write(path, errno);
+  return fill(file, path, bytes);
+}
+
+Result<void> rename_over(const fs::path& from, const fs::path& to) {
+  if (std::rename(from.c_str(), to.c_str()) != 0) return cannot_write(to, errno);
+  return {};
+}
+
+Result<FilePlace> find_place(const fs::path& named) {
+  struct stat there {};
+  const bool exists = ::stat(named.c_str(), &there) == 0;
+  if (exists && S_ISDIR(there.st_mode)) return cannot_write(named, EISDIR);
+  if (exists && !S_ISREG(there.st_mode)) return FilePlace{named, true};
+  fs::path path = named;
+  for (int i = 0; i < kLinksMax; ++i) {
+    std::error_code error;
+    const fs::path folder = path.has_parent_path() ? path.parent_path() : fs::path(".");
+    // A link in /proc (/dev/stdout leads to one) stands for an open file, which may have no name
+    // any more.
+    if (exists && fs::canonical(folder, error).string().starts_with("/proc/")) {
+      return FilePlace{named, true};
+    }
+    const fs::path next = fs::read_symlink(path, error);
+    if (error) return FilePlace{path, false};
+    path = path.parent_path() / next;
+  }
+  return cannot_write(named, ELOOP);
+}
+
+fs::path successor_path(const fs::path& old) {
+  // The suffix is random because containers that share a volume often have equal process ids.
+  const std::string number = std::to_string(std::random_device()());
+  return old.parent_path() / ("." + old.filename().string() + ".conclave-" + number);
+}
+
+Result<void> check_replaceable(const fs::path& old) {
+  const fs::path trial = successor_path(old);
+  const int file = ::open(trial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (file < 0) {
+    const std::string why = std::generic_category().message(errno);
+    return cannot_write(old,
+                        (old.has_parent_path() ? old.parent_path().string() : ".") + ": " + why);
+  }
+  ::close(file);
+  ::unlink(trial.c_str());
+  return {};
+}
+
+Result<void> write_successor(const fs::path& fresh, const fs::path& old, std::string_view bytes) {
+  struct stat before {};
+  const bool replaces = ::stat(old.c_str(), &before) == 0;
+  // A killed process may have left a file of this name that other users can read.
+  std::error_code ignored;
+  fs::remove(fresh, ignored);
+  const int file =
+      ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, replaces ? 0600 : 0666);
+  if (file < 0) return cannot_write(fresh, errno);
+  Result<void> good = replaces ? take_after(file, old, before) : Result<void>();
+  if (good) return fill(file, fresh, bytes);
+  ::close(file);
+  fs::remove(fresh, ignored);
+  return good;
+}
+
+}  // namespace conclave

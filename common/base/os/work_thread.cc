@@ -1,0 +1,45 @@
+#include "conclave/base/os/work_thread.h"
+
+#include <utility>
+
+namespace conclave {
+
+WorkThread::WorkThread() : thread_([this] { run(); }) {}
+
+WorkThread::~WorkThread() {
+  stop();
+}
+
+void WorkThread::stop() {
+  {
+    const std::lock_guard guard(mutex_);
+    stopping_ = true;
+  }
+  changed_.notify_one();
+  if (thread_.joinable()) thread_.join();
+}
+
+void WorkThread::run_soon(std::function<void()> work) {
+  {
+    const std::lock_guard guard(mutex_);
+    waiting_.push_back(std::move(work));
+  }
+  changed_.notify_one();
+}
+
+void WorkThread::run() {
+  std::unique_lock lock(mutex_);
+  for (;;) {
+    changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
+    if (waiting_.empty()) return;
+    {
+      const std::function<void()> work = std::move(waiting_.front());
+      waiting_.pop_front();
+      lock.unlock();
+      work();
+    }
+    lock.lock();
+  }
+}
+
+}  // namespace conclave

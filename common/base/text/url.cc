@@ -1,0 +1,137 @@
+#include "conclave/base/text/url.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <arpa/inet.h>
+
+#include "conclave/base/text/text.h"
+
+namespace conclave {
+namespace {
+
+Error malformed(std::string_view text, std::string_view what) {
+  return {Errc::invalid_argument, "\"" + std::string(text) + "\" " + std::string(what)};
+}
+
+constexpr std::string_view kForm = "is not of the form http://host:port";
+
+// In lower case; empty if there is none.
+std::string scheme_of(std::string_view text) {
+  const std::size_t end = text.find("://");
+  std::string scheme(text.substr(0, end == std::string_view::npos ? 0 : end));
+  for (char& letter : scheme) {
+    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  }
+  return scheme;
+}
+
+Result<std::vector<Url>> parse_list(std::string_view text, Result<Url> (*parse)(std::string_view)) {
+  std::vector<Url> urls;
+  std::size_t begin = 0;
+  while (true) {
+    const std::size_t comma = text.find(',', begin);
+    Result<Url> url = parse(text.substr(begin, comma - begin));
+    if (!url) return url.error();
+    urls.push_back(*std::move(url));
+    if (comma == std::string_view::npos) return urls;
+    begin = comma + 1;
+  }
+}
+
+}  // namespace
+
+std::string Url::address() const {
+  if (is_local()) return socket_path;
+  const bool is_ipv6 = host.find(':') != std::string::npos;
+  return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
+}
+
+Result<Url> parse_url(std::string_view text) {
+  text = trimmed(text);
+  const std::size_t scheme_end = text.find("://");
+  if (scheme_end == std::string_view::npos) return malformed(text, kForm);
+  Url url;
+  url.scheme = scheme_of(text);
+  if (url.scheme != "http" && url.scheme != "https") {
+    return malformed(text, "has a scheme that is neither http nor https");
+  }
+  std::string_view rest = text.substr(scheme_end + 3);
+  if (rest.ends_with('/')) rest.remove_suffix(1);
+  if (rest.find_first_of("/?#@ ") != std::string_view::npos) {
+    return malformed(text, "has more than a host and a port");
+  }
+  const std::size_t colon = rest.rfind(':');
+  if (colon == std::string_view::npos) return malformed(text, kForm);
+  std::string_view host = rest.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']')) {
+    host = host.substr(1, host.size() - 2);
+    in6_addr address{};
+    if (inet_pton(AF_INET6, std::string(host).c_str(), &address) != 1) {
+      return malformed(text, kForm);
+    }
+  } else if (host.find_first_of(":[]") != std::string_view::npos) {
+    return malformed(text, kForm);
+  }
+  if (host.empty()) return malformed(text, kForm);
+  url.host = host;
+  const std::string_view port = rest.substr(colon + 1);
+  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), url.port);
+  if (error != std::errc() || end != port.data() + port.size()) {
+    return malformed(text, "has a port that is not a number from 0 to 65535");
+  }
+  return url;
+}
+
+Result<Url> parse_client_url(std::string_view text) {
+  text = trimmed(text);
+  const std::string scheme = scheme_of(text);
+  if (scheme != "unix" && scheme != "unixs") return parse_url(text);
+  Url url{scheme, "", 0, std::string(text.substr(scheme.size() + 3))};
+  if (!url.is_local()) return malformed(text, "has no path");
+  return url;
+}
+
+Result<std::vector<Url>> parse_urls(std::string_view text) {
+  return parse_list(text, parse_url);
+}
+
+Result<std::vector<Url>> parse_client_urls(std::string_view text) {
+  return parse_list(text, parse_client_url);
+}
+
+bool is_bindable_host(const std::string& host) {
+  in6_addr address{};
+  return host == "localhost" || inet_pton(AF_INET, host.c_str(), &address) == 1 ||
+         inet_pton(AF_INET6, host.c_str(), &address) == 1;
+}
+
+bool is_wildcard_host(const std::string& host) {
+  return host == "0.0.0.0" || host == "::";
+}
+
+Url advertised_url(Url url) {
+  if (is_wildcard_host(url.host)) url.host = "localhost";
+  return url;
+}
+
+Result<std::vector<NamedUrls>> parse_named_urls(std::string_view text) {
+  std::vector<NamedUrls> all;
+  while (!text.empty()) {
+    const std::string_view part = text.substr(0, text.find(','));
+    text.remove_prefix(std::min(text.size(), part.size() + 1));
+    const std::size_t equals = part.find('=');
+    Result<Url> url = parse_url(part.substr(equals == std::string_view::npos ? 0 : equals + 1));
+    if (equals == std::string_view::npos || equals == 0 || !url) {
+      return Error{Errc::invalid_argument,
+                   "\"" + std::string(part) + "\" is not of the form NAME=http://host:port"};
+    }
+    const std::string name(part.substr(0, equals));
+    auto named = std::ranges::find(all, name, &NamedUrls::name);
+    if (named == all.end()) named = all.insert(all.end(), {name, {}});
+    named->urls.push_back(*std::move(url));
+  }
+  return all;
+}
+
+}  // namespace conclave

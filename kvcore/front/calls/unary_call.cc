@@ -1,0 +1,118 @@
+#include "conclave/front/calls/unary_call.h"
+
+#include "conclave/front/grpc/packed_ranges.h"
+
+namespace conclave::front {
+namespace {
+
+// Larger messages are freed as soon as the response is encoded, since the client may not read it.
+constexpr std::size_t kFreedEarlyBytes = 1 << 10;
+
+GrpcStatus too_large_for_account() {
+  return {api::StatusCode::resource_exhausted,
+          "etcdserver: response is too large: the ranges of a transaction may take half of "
+          "--max-client-memory; read them in separate calls"};
+}
+
+}  // namespace
+
+UnaryCallBase::UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits)
+    : GrpcCall(std::move(calls), head, Kind::answered_once),
+      hides_codes_(traits.hides_codes),
+      waits_for_turn_(traits.waits_for_turn),
+      arena_(reinterpret_cast<char*>(block_), sizeof(block_)),
+      request_(traits.request.New(&arena_)),
+      response_(traits.response.New(&arena_)),
+      space_(client().share, *response_) {
+  if (this->calls().handler.needs_credentials()) credentials_ = credentials_of(this->calls(), head);
+}
+
+void UnaryCallBase::give_up(api::Refusal reason) {
+  end(status_of(reason));
+  abandon();
+}
+
+// A client of HTTP/1.1 that closes its connection looks the same as one that only closes its side.
+// As in etcd, it is not given a lock.
+void UnaryCallBase::on_input_ended() {
+  if (!waits_for_turn_) return;
+  end({api::StatusCode::cancelled, "the client has closed its connection"});
+  abandon();
+}
+
+void UnaryCallBase::on_over() {
+  abandon();
+  if (self_ == nullptr) space_.drained();
+}
+
+void UnaryCallBase::on_message(std::string_view message) {
+  if (std::exchange(has_request_, true)) {
+    return end({api::StatusCode::internal, "grpc: a unary call with a second request"});
+  }
+  if (const auto refusal = read_request(message, *request_)) return end(*refusal);
+  request_bytes_ = decoded_bytes();
+  // The node keeps copies of the request for as long as the call waits.
+  if (waits_for_turn_) return hold(4 * request_bytes_, Use::kept);
+  hold(request_bytes_, is_long_request() ? Use::arriving : Use::kept);
+}
+
+void UnaryCallBase::on_last_message() {
+  if (!has_request_) return end(missing_request());
+  if (is_long_request() && !waits_for_turn_) hold(request_bytes_, Use::request);
+  const ResponseBounds bounds =
+      bounds_of(as_call(request_, response_, nullptr), calls().handler.asks_for_room());
+  if (bounds.may_repeat_keys) space_.limit_size();
+  reserved_bytes_ = bounds.reserved_bytes_min;
+  if (reserved_bytes_ == 0 || admit_answer()) submit();
+}
+
+void UnaryCallBase::submit() {
+  if (reserved_bytes_ > 0) reserved_bytes_ = client().window.reserve(reserved_bytes_);
+  self_ = shared_from_this();
+  // Captures a bare pointer, so that std::function allocates nothing.
+  calls().handler.submit_in(space_, as_call(request_, response_, credentials_.get()),
+                            [this](const api::Outcome& outcome) { answer(outcome); });
+}
+
+UnaryCallBase::Encoded UnaryCallBase::encode() {
+  const std::size_t size = response_->ByteSizeLong();
+  if (size < kPackedBytesMin) return {.whole = framed(*response_, size), .size = size};
+  return {.pieces = framed_pieces(*response_), .size = size};
+}
+
+// Called on any thread, which encodes and frees the response, so that a long one does not delay
+// other calls.
+void UnaryCallBase::answer(const api::Outcome& outcome) {
+  Encoded encoded = outcome.is_refused() ? Encoded() : encode();
+  if (outcome.is_refused() || encoded.size + request_bytes_ / 4 > kFreedEarlyBytes) arena_.Reset();
+  const std::shared_ptr<Mailbox>& mailbox = calls().mailbox;
+  if (mailbox->is_here()) return send_answer(std::move(encoded), outcome);
+  const bool posted = mailbox->post([this, encoded = std::move(encoded), outcome]() mutable {
+    send_answer(std::move(encoded), outcome);
+  });
+  if (!posted) std::shared_ptr<GrpcCall>().swap(self_);
+}
+
+void UnaryCallBase::send_answer(Encoded encoded, const api::Outcome& outcome) {
+  const std::shared_ptr<GrpcCall> self = std::move(self_);
+  const bool is_too_large =
+      space_.is_too_large() && outcome.is_refused() &&
+      std::optional<api::Refusal>(outcome) == api::Refusal::response_too_large;
+  if (reserved_bytes_ > 0) client().window.release(reserved_bytes_, encoded.size);
+  space_.release();
+  hold(0, Use::kept);
+  if (is_ended() || outcome.is_refused()) space_.drained();
+  if (is_too_large) return end(too_large_for_account());
+  if (!encoded.pieces.empty()) reply(std::move(encoded.pieces));
+  if (!encoded.whole.empty()) reply(std::move(encoded.whole));
+  end(hides_codes_ ? status_without_code(outcome) : status_of(outcome));
+}
+
+// Tells the handler that the client no longer waits, so that it need not complete the answer.
+void UnaryCallBase::abandon() {
+  if (self_ == nullptr || std::exchange(is_abandoned_, true)) return;
+  space_.close();
+  calls().handler.abandon(response_, [self = self_] {});
+}
+
+}  // namespace conclave::front

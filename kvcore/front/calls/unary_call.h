@@ -1,0 +1,103 @@
+#pragma once
+
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <google/protobuf/arena.h>
+
+#include "conclave/api/calls.h"
+#include "conclave/front/calls/credentials.h"
+#include "conclave/front/grpc/grpc_call.h"
+#include "conclave/front/memory/response_bounds.h"
+#include "conclave/front/memory/response_space.h"
+
+namespace conclave::front {
+
+// One unary call of the API, whatever its messages. The object embeds the first block of its
+// protobuf arena, so that a small call needs only one allocation.
+//
+// Lifetime: the handler may answer on any thread, and after the client has left. Until then the
+// call holds a pointer to itself.
+class UnaryCallBase : public GrpcCall {
+ public:
+  void give_up(api::Refusal reason) override;
+
+ protected:
+  struct Traits {
+    const google::protobuf::Message& request;  // prototypes
+    const google::protobuf::Message& response;
+    bool hides_codes;
+    bool waits_for_turn;  // and leaves a key behind unless the node learns that the client has gone
+  };
+
+  UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits);
+
+  virtual api::AnyCall as_call(const google::protobuf::Message* request,
+                               google::protobuf::Message* response,
+                               const api::Credentials* credentials) const = 0;
+
+ private:
+  // A response in its frame: in `whole` if it is short, else in `pieces`.
+  struct Encoded {
+    std::string whole{};
+    std::vector<std::string> pieces{};
+    std::size_t size = 0;
+  };
+
+  void on_message(std::string_view message) override;
+  void on_last_message() override;
+  void on_input_ended() override;
+  void on_answer_admitted() override { submit(); }
+  void on_over() override;
+
+  void submit();
+  void answer(const api::Outcome& outcome);
+  Encoded encode();
+  void send_answer(Encoded encoded, const api::Outcome& outcome);
+  void abandon();
+
+  const bool hides_codes_;
+  const bool waits_for_turn_;
+  std::unique_ptr<const api::Credentials> credentials_;
+  bool has_request_ = false;
+  bool is_abandoned_ = false;
+  std::uint64_t request_bytes_ = 0;
+  std::uint64_t reserved_bytes_ = 0;  // in the connection's AnswerWindow
+  std::shared_ptr<GrpcCall> self_;    // while the handler has the request
+  alignas(std::max_align_t) std::byte block_[1024];
+  google::protobuf::Arena arena_;
+  // Both lie in block_, so their addresses stay this call's own after answer() has freed them.
+  google::protobuf::Message* const request_;
+  google::protobuf::Message* const response_;
+  ResponseSpace space_;
+};
+
+template <class ApiCall>
+class UnaryCall final : public UnaryCallBase {
+ public:
+  UnaryCall(std::shared_ptr<Calls> calls, const Fields& head)
+      : UnaryCallBase(
+            std::move(calls), head,
+            {Request::default_instance(), Response::default_instance(), ApiCall::kHidesCodes,
+             std::same_as<ApiCall, api::LockCall> || std::same_as<ApiCall, api::CampaignCall>}) {}
+
+ private:
+  using Request = typename ApiCall::Request;
+  using Response = typename ApiCall::Response;
+
+  api::AnyCall as_call(const google::protobuf::Message* request,
+                       google::protobuf::Message* response,
+                       const api::Credentials* credentials) const override {
+    return ApiCall{
+        {static_cast<const Request*>(request), static_cast<Response*>(response), credentials}};
+  }
+};
+
+}  // namespace conclave::front

@@ -1,0 +1,119 @@
+#include "conclave/front/connections/connections.h"
+
+#include <utility>
+
+namespace conclave::front {
+namespace {
+
+constexpr std::chrono::milliseconds kCarePause{500};
+constexpr std::chrono::milliseconds kClosePause{5};
+// Memory that another thread frees does not wake the loop, so waiting calls look for it this often.
+constexpr std::chrono::milliseconds kAdmissionPause{5};
+// Clients need a moment to move to another member. So they are served until no call has come for
+// kQuiet, or at the latest until after kQuietPatience.
+constexpr std::chrono::milliseconds kQuiet{30};
+constexpr std::chrono::milliseconds kQuietPatience{500};
+// How long clients may take to read their last answers.
+constexpr std::chrono::milliseconds kReadPatience{500};
+
+}  // namespace
+
+void Connections::start() {
+  loop_.after_each_turn([this] { return after_turn(); });
+  look_after_regularly();
+}
+
+void Connections::look_after_regularly() {
+  loop_.timers().at(loop_.timers().now() + kCarePause, [this] {
+    look_after();
+    look_after_regularly();
+  });
+}
+
+void Connections::look_after() {
+  calls_->sweep();
+  for (auto next = open_.begin(); next != open_.end();) (next++)->look_after();
+  const Tally& held = calls_->account->held();
+  calls_->counts.held_bytes = held.counted() + held.overdrawn();
+  if (calls_->account->take_demand()) evict(in_the_way);
+}
+
+Time Connections::after_turn() {
+  // The first of many watchers that share a response was charged before the others had it.
+  if (calls_->account->is_exceeded()) {
+    for (Connection& connection : open_) connection.recount();
+  }
+  const bool has_evicted = calls_->account->is_exceeded() && evict(beyond_the_account);
+  if (calls_->admission.begin_turn() || has_evicted) return {};
+  return calls_->admission.has_waiters() ? loop_.timers().now() + kAdmissionPause : Time::max();
+}
+
+bool Connections::evict(Choice choose) {
+  std::vector<Connection*> connections;
+  std::vector<Holder> holders;
+  for (Connection& connection : open_) {
+    if (connection.is_over()) continue;
+    connections.push_back(&connection);
+    holders.push_back(connection.holder());
+  }
+  const std::vector<std::size_t> chosen = choose(holders, calls_->account->bytes_max());
+  for (const std::size_t position : chosen) connections[position]->evict();
+  return !chosen.empty();
+}
+
+void Connections::add(std::unique_ptr<Socket> socket, const Service& service) {
+  if (calls_->counts.open() >= open_max_) return calls_->counts.cut(Cut::too_many);
+  const int fd = socket->fd();
+  auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts,
+                                                 calls_->account);
+  open_.push_back(*connection);
+  loop_.watch(fd, std::move(connection));
+}
+
+void Connections::close(std::chrono::milliseconds patience, Closed closed) {
+  closed_ = std::move(closed);
+  patience_ = patience;
+  closing_ = Closing::sending_away;
+  last_call_at_ = loop_.timers().now();
+  step_ends_ = last_call_at_ + kQuietPatience;
+  for (auto next = open_.begin(); next != open_.end();) (next++)->send_away();
+  close_on();
+}
+
+void Connections::close_on() {
+  while (is_step_done()) {
+    if (closing_ == Closing::closing_connections) {
+      for (auto next = open_.begin(); next != open_.end();) (next++)->end();
+      return closed_.entirely();
+    }
+    begin_next_step();
+  }
+  loop_.timers().at(loop_.timers().now() + kClosePause, [this] { close_on(); });
+}
+
+bool Connections::is_step_done() {
+  const Time now = loop_.timers().now();
+  if (now >= step_ends_) return true;
+  if (closing_ == Closing::answering_calls) return calls_->empty();
+  if (closing_ == Closing::closing_connections) return open_.empty();
+  if (calls_received_ != calls_->received()) last_call_at_ = now;
+  calls_received_ = calls_->received();
+  return now - last_call_at_ >= kQuiet;
+}
+
+void Connections::begin_next_step() {
+  const Time now = loop_.timers().now();
+  if (closing_ == Closing::sending_away) {
+    closing_ = Closing::answering_calls;
+    if (closed_.to_clients) closed_.to_clients();
+    calls_->end_all();
+    step_ends_ = now + patience_;
+  } else {
+    closing_ = Closing::closing_connections;
+    calls_->give_up_all();
+    for (auto next = open_.begin(); next != open_.end();) (next++)->go_away();
+    step_ends_ = now + kReadPatience;
+  }
+}
+
+}  // namespace conclave::front

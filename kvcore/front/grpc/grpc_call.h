@@ -1,0 +1,141 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <google/protobuf/message.h>
+
+#include "conclave/api/errors.h"
+#include "conclave/front/calls/calls.h"
+#include "conclave/front/grpc/grpc_frame.h"
+#include "conclave/front/http/fields.h"
+#include "conclave/front/http/http2_session.h"
+#include "conclave/front/pages/method_counts.h"
+
+namespace conclave::front {
+
+struct GrpcStatus {
+  api::StatusCode code = api::StatusCode::ok;
+  std::string message{};
+};
+
+GrpcStatus status_of(const api::Outcome& outcome);
+// The same for calls that hide the codes of refusals (api/calls.h): the code becomes UNKNOWN,
+// unless it makes clients try another member.
+GrpcStatus status_without_code(const api::Outcome& outcome);
+
+// The status for what a connection may not add to its share (Share::keeps_too_much).
+GrpcStatus too_much_kept();
+// The status for a call that needs a request and has ended without one.
+GrpcStatus missing_request();
+
+// Decodes a message. Protobuf's default refuses messages nested deeper than 100 levels, but nested
+// transactions may be deeper.
+bool decode(std::string_view bytes, google::protobuf::MessageLite& message);
+
+// A gRPC call: receives messages from the client, and sends it messages and a status.
+//
+// Lifetime: the session keeps the call until on_over(). Whatever uses the call for longer holds a
+// shared pointer.
+class GrpcCall : public Exchange,
+                 public OpenCall,
+                 private Waiter,
+                 public std::enable_shared_from_this<GrpcCall> {
+ public:
+  // Call it before on_begin(). The counts must live as long as the front does.
+  void count_in(MethodCounts& counts) { counts_ = &counts; }
+
+  // The carrier has already waited for Need::input for the next message, which has this size.
+  void take_over_reservation(std::size_t bytes) { reserved_.set(bytes, Use::request); }
+
+  void on_begin() final;
+  void on_body(std::string_view bytes) final;
+  void on_end() final;
+  void on_close() final;
+
+ protected:
+  enum class Kind { answered_once, endless };
+  GrpcCall(std::shared_ptr<Calls> calls, const Fields& head, Kind kind);
+
+  // Called first, unless the call is refused.
+  virtual void on_open() {}
+  virtual void on_message(std::string_view message) = 0;
+  // The client has sent its last message.
+  virtual void on_last_message() = 0;
+  // The call has ended for its client, answered or not.
+  virtual void on_over() {}
+
+  // See admit_answer().
+  virtual void on_answer_admitted() {}
+
+  Calls& calls() const { return *calls_; }
+  Client& client() const { return *client_; }
+
+  // For on_message(): decodes the request, unless that would cost too much. Returns the status with
+  // which to refuse it.
+  std::optional<GrpcStatus> read_request(std::string_view message,
+                                         google::protobuf::Message& request);
+  // About the last request: the memory that it takes decoded, and whether it waited for that.
+  std::uint64_t decoded_bytes() const { return decoded_bytes_; }
+  bool is_long_request() const { return is_long_request_; }
+  // Sets the memory that this call holds for its requests. Little of it counts as none.
+  void hold(std::uint64_t bytes, Use use) { held_.set(bytes < kUncountedBytes ? 0 : bytes, use); }
+  // Asks for a place in the connection's AnswerWindow. False: on_answer_admitted() follows, unless
+  // the call ends before.
+  bool admit_answer() { return calls_->admission.admit(client_, *this, Need::answer); }
+
+  // Pauses reading until read_on(). Flow control then stops the client once its window is full.
+  void hold_back() { is_held_back_ = true; }
+  void read_on();
+  bool is_held_back() const { return is_held_back_; }
+
+  // Sends a framed message. The second form takes the end of the frame by reference, since many
+  // calls may send the same bytes.
+  void reply(std::string frame);
+  void reply(std::string frame_and_part, std::shared_ptr<const std::string> rest);
+  // The same for a frame in pieces.
+  void reply(std::vector<std::string> pieces);
+  // Ends the call after its replies. If called again, it does nothing: the first status counts.
+  void end(const GrpcStatus& status);
+  bool is_ended() const { return is_ended_; }
+
+ private:
+  enum class Encoding { identity, inflatable, unknown };
+  static Encoding encoding_of(const Fields& head);
+
+  // The session counts this much for every stream, and more: bytes_of_stream().
+  static constexpr std::uint64_t kUncountedBytes = 1024;
+
+  void on_admitted(Need need) final;
+
+  void count(api::StatusCode code);
+  void go_on();
+  bool may_take_next();
+  void reserve_next();
+  void take_messages();
+  void take_compressed(std::string_view message);
+
+  const std::shared_ptr<Calls> calls_;
+  const std::shared_ptr<Client> client_;
+  Charge buffered_;  // what deframer_ has beyond reserved_
+  Charge reserved_;  // for the long message that comes next
+  Charge held_;
+  std::uint64_t decoded_bytes_ = 0;
+  bool is_long_request_ = false;
+  bool has_time_ = false;  // for the next long message
+  Deframer deframer_;
+  const Encoding encoding_;  // of compressed messages
+  std::size_t unconsumed_bytes_ = 0;
+  bool is_held_back_ = false;
+  bool is_complete_ = false;  // the client has sent its last message
+  bool has_replied_ = false;
+  bool is_ended_ = false;
+  MethodCounts* counts_;
+  const Time begun_ = calls_->timers.now();
+};
+
+}  // namespace conclave::front

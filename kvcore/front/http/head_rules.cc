@@ -1,0 +1,85 @@
+#include "conclave/front/http/head_rules.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace conclave::front {
+namespace {
+
+enum Pseudo : std::uint8_t { method = 1, scheme = 2, path = 4, authority = 8 };
+
+bool is_name(std::string_view text) {
+  return !text.empty() && std::none_of(text.begin(), text.end(), [](unsigned char byte) {
+    return byte <= ' ' || byte == ':' || byte >= 127 || (byte >= 'A' && byte <= 'Z');
+  });
+}
+
+bool is_value(std::string_view text) {
+  return std::none_of(text.begin(), text.end(),
+                      [](char byte) { return byte == '\0' || byte == '\r' || byte == '\n'; });
+}
+
+}  // namespace
+
+void HeadRules::add(std::string_view name, std::string_view value) {
+  if (name.starts_with(':')) {
+    add_pseudo(name, value);
+  } else {
+    has_regular_ = true;
+    if (!is_name(name) || !allows(name, value)) is_broken_ = true;
+  }
+  if (!is_value(value)) is_broken_ = true;
+}
+
+void HeadRules::add_pseudo(std::string_view name, std::string_view value) {
+  std::uint8_t field = 0;
+  if (name == ":method") {
+    field = method;
+    is_connect_ = value == "CONNECT";
+  } else if (name == ":scheme") {
+    field = scheme;
+  } else if (name == ":path") {
+    field = path;
+  } else if (name == ":authority") {
+    field = authority;
+  }
+  const bool is_fine = field != 0 && (pseudo_ & field) == 0 && !has_regular_ &&
+                       (!value.empty() || field == authority);
+  if (!is_fine) is_broken_ = true;
+  pseudo_ |= field;
+}
+
+// HTTP/2 forbids fields that describe the connection, since they could mislead a proxy that passes
+// the request on by HTTP/1.1.
+bool HeadRules::allows(std::string_view name, std::string_view value) {
+  switch (name.size()) {
+    case 2:
+      return name != "te" || value == "trailers";
+    case 7:
+      return name != "upgrade";
+    case 10:
+      return name != "connection" && name != "keep-alive";
+    case 14: {
+      if (name != "content-length") return true;
+      std::uint64_t length = 0;
+      const auto read = std::from_chars(value.data(), value.data() + value.size(), length);
+      const bool is_number = read.ec == std::errc() && read.ptr == value.data() + value.size();
+      if (!is_number || content_length_.value_or(length) != length) return false;
+      content_length_ = length;
+      return true;
+    }
+    case 16:
+      return name != "proxy-connection";
+    case 17:
+      return name != "transfer-encoding";
+    default:
+      return true;
+  }
+}
+
+bool HeadRules::is_kept() const {
+  const int needed = is_connect_ ? method | authority : method | scheme | path;
+  return !is_broken_ && (pseudo_ & needed) == needed;
+}
+
+}  // namespace conclave::front

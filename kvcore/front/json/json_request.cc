@@ -1,0 +1,301 @@
+#include "conclave/front/json/json_request.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <utility>
+
+#include <google/protobuf/unknown_field_set.h>
+#include <nlohmann/json.hpp>
+
+#include "conclave/base/check.h"
+#include "conclave/base/text/base64.h"
+
+namespace conclave::front {
+namespace {
+
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
+
+struct WholeNumber {
+  bool is_negative = false;
+  std::uint64_t magnitude = 0;
+};
+
+template <class Integer>
+std::optional<Integer> integer_in(std::string_view text) {
+  Integer value = 0;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (read.ec != std::errc() || read.ptr != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+// Reads a number of JSON that is whole, such as 15, 15.0 or 1.5e1. A double would round it.
+std::optional<WholeNumber> whole_number_in(std::string_view text) {
+  const bool is_negative = text.starts_with('-');
+  if (is_negative) text.remove_prefix(1);
+  std::optional<std::int16_t> exponent = 0;
+  if (const std::size_t mark = text.find_first_of("eE"); mark != std::string_view::npos) {
+    const bool has_plus = text.substr(mark + 1).starts_with('+');
+    exponent = integer_in<std::int16_t>(text.substr(mark + (has_plus ? 2 : 1)));
+    text = text.substr(0, mark);
+  }
+  const std::size_t point = std::min(text.find('.'), text.size());
+  if (!exponent || point == 0 || point + 1 == text.size()) return std::nullopt;
+  std::string digits(text.substr(0, point));
+  if (point < text.size()) digits += text.substr(point + 1);
+  // How many of the digits stand before the point. Beyond 20 more, only zero fits.
+  const auto whole = static_cast<std::size_t>(
+      std::clamp<std::int64_t>(static_cast<std::int64_t>(point) + *exponent, 0,
+                               static_cast<std::int64_t>(digits.size()) + 20));
+  if (digits.find_first_not_of('0', whole) != std::string::npos) return std::nullopt;
+  digits.resize(whole, '0');
+  const auto magnitude = integer_in<std::uint64_t>("0" + digits);
+  if (!magnitude) return std::nullopt;
+  return WholeNumber{is_negative, *magnitude};
+}
+
+bool fits(const WholeNumber& number, FieldDescriptor::Type type) {
+  const std::uint64_t lower = number.is_negative ? 1 : 0;
+  switch (type) {
+    case FieldDescriptor::TYPE_INT64:
+      return number.magnitude <= std::uint64_t{INT64_MAX} + lower;
+    case FieldDescriptor::TYPE_INT32:
+    case FieldDescriptor::TYPE_ENUM:
+      return number.magnitude <= std::uint64_t{INT32_MAX} + lower;
+    case FieldDescriptor::TYPE_UINT64:
+      return !number.is_negative || number.magnitude == 0;
+    case FieldDescriptor::TYPE_UINT32:
+      return number.magnitude <= (number.is_negative ? 0 : UINT32_MAX);
+    default:
+      return false;
+  }
+}
+
+std::optional<std::string> bytes_in_base64(std::string text) {
+  std::erase_if(text, [](char each) { return each == '\r' || each == '\n'; });
+  const std::size_t size = text.find_last_not_of('=') + 1;
+  const std::size_t padding = (4 - size % 4) % 4;
+  if (size % 4 == 1 || (text.size() != size && text.size() != size + padding)) return std::nullopt;
+  text.resize(size);
+  const auto has = [&text](char each) { return text.find(each) != std::string::npos; };
+  if (has('=')) return std::nullopt;
+  if (has('-') || has('_')) {
+    if (has('+') || has('/')) return std::nullopt;
+    std::ranges::replace(text, '-', '+');
+    std::ranges::replace(text, '_', '/');
+  }
+  if (padding > 0) {
+    // The last digit has bits to spare, which some encoders do not clear.
+    const std::optional<std::string> last =
+        from_base64(text.substr(size + padding - 4) + std::string(padding, 'A'));
+    if (!last) return std::nullopt;
+    text.replace(size + padding - 4, 4, base64(last->substr(0, 3 - padding)));
+  }
+  return from_base64(text);
+}
+
+std::optional<WholeNumber> enum_value_in(const google::protobuf::EnumDescriptor& type,
+                                         std::string name) {
+  if (const auto* value = type.FindValueByName(name)) {
+    return WholeNumber{false, static_cast<std::uint64_t>(value->number())};
+  }
+  if (const auto number = integer_in<std::uint32_t>(name)) return WholeNumber{false, *number};
+  // etcd reads every unknown name as the first value. For that value's name, such as "none", this
+  // is what the client means.
+  for (char& each : name) {
+    if (each >= 'a' && each <= 'z') each = static_cast<char>(each - 'a' + 'A');
+  }
+  return name == type.value(0)->name() ? std::optional(WholeNumber()) : std::nullopt;
+}
+
+// Gets the parts of a JSON text from the parser, and encodes the message. A function that returns
+// false stops the parser.
+class RequestEncoder final : public nlohmann::json::json_sax_t {
+ public:
+  RequestEncoder(const Descriptor& type, std::size_t fields_max)
+      : type_(type), fields_max_(fields_max) {}
+
+  std::string take_message() { return std::move(message_); }
+  const std::string& error() const { return error_; }
+
+  bool null() override {
+    if (is_ignored()) return true;
+    return (!levels_.empty() && !levels_.back().is_in_list) || wrong_value();
+  }
+  bool boolean(bool value) override {
+    if (is_ignored()) return true;
+    if (!expects(FieldDescriptor::TYPE_BOOL)) return wrong_value();
+    return add_varint(value ? 1 : 0);
+  }
+  bool number_integer(std::int64_t value) override {
+    const auto bits = static_cast<std::uint64_t>(value);
+    return is_ignored() || add_number(WholeNumber{value < 0, value < 0 ? 0 - bits : bits});
+  }
+  bool number_unsigned(std::uint64_t value) override {
+    return is_ignored() || add_number(WholeNumber{false, value});
+  }
+  bool number_float(double, const std::string& text) override {
+    return is_ignored() || add_number(whole_number_in(text));
+  }
+  bool binary(nlohmann::json::binary_t&) override { return wrong_value(); }
+
+  bool string(std::string& text) override {
+    if (is_ignored()) return true;
+    if (expects(FieldDescriptor::TYPE_STRING)) return add_bytes(std::move(text));
+    if (expects(FieldDescriptor::TYPE_ENUM)) {
+      return add_number(enum_value_in(*levels_.back().field->enum_type(), std::move(text)));
+    }
+    if (!expects(FieldDescriptor::TYPE_BYTES)) return add_number(whole_number_in(text));
+    std::optional<std::string> bytes = bytes_in_base64(std::move(text));
+    return bytes ? add_bytes(*std::move(bytes)) : wrong_value();
+  }
+
+  bool start_object(std::size_t) override {
+    if (!descend()) return false;
+    if (is_ignored()) return ignore_level();
+    if (!levels_.empty() && !expects(FieldDescriptor::TYPE_MESSAGE)) return wrong_value();
+    const Descriptor* type = levels_.empty() ? &type_ : levels_.back().field->message_type();
+    levels_.emplace_back().type = type;
+    return true;
+  }
+  bool end_object() override {
+    if (ascend()) return true;
+    std::string message;
+    levels_.back().values.SerializeToString(&message);
+    levels_.pop_back();
+    if (!levels_.empty()) return add_bytes(std::move(message));
+    message_ = std::move(message);
+    return true;
+  }
+  bool start_array(std::size_t) override {
+    if (!descend()) return false;
+    if (is_ignored()) return ignore_level();
+    if (levels_.empty() || !levels_.back().field->is_repeated()) return wrong_value();
+    return !std::exchange(levels_.back().is_in_list, true) || wrong_value();
+  }
+  bool end_array() override {
+    if (!ascend()) levels_.back().is_in_list = false;
+    return true;
+  }
+
+  bool key(std::string& name) override {
+    if (ignored_levels_ > 0) return true;
+    Level& level = levels_.back();
+    level.field = nullptr;
+    for (int i = 0; i < level.type->field_count() && level.field == nullptr; ++i) {
+      const FieldDescriptor* field = level.type->field(i);
+      if (field->name() == name || field->json_name() == name) level.field = field;
+    }
+    if (level.field == nullptr || is_first(level.named, level.field->index())) return true;
+    return fail("the field \"" + level.field->name() + "\" is given twice");
+  }
+
+  // The parser's own text would quote any amount of the request.
+  bool parse_error(std::size_t position, const std::string&,
+                   const nlohmann::json::exception&) override {
+    return fail("the request is not valid JSON, at byte " + std::to_string(position));
+  }
+
+ private:
+  // An object that is open.
+  struct Level {
+    const Descriptor* type = nullptr;
+    google::protobuf::UnknownFieldSet values;
+    const FieldDescriptor* field = nullptr;  // of the next value; null: an unknown one
+    bool is_in_list = false;
+    std::uint64_t named = 0;   // a bit for each field
+    std::uint64_t chosen = 0;  // a bit for each oneof
+  };
+
+  static bool is_first(std::uint64_t& bits, int index) {
+    CONCLAVE_CHECK(index < 64, "a message with more fields than bits");
+    const std::uint64_t bit = std::uint64_t{1} << index;
+    return (std::exchange(bits, bits | bit) & bit) == 0;
+  }
+
+  bool is_ignored() const { return !levels_.empty() && levels_.back().field == nullptr; }
+  bool ignore_level() {
+    ++ignored_levels_;
+    return true;
+  }
+  bool descend() {
+    return ++depth_ <= kJsonDepthMax || fail("the request is nested more than " +
+                                             std::to_string(kJsonDepthMax) + " levels deep");
+  }
+  // Returns whether the level that ends was ignored.
+  bool ascend() {
+    --depth_;
+    if (ignored_levels_ == 0) return false;
+    --ignored_levels_;
+    return true;
+  }
+
+  bool expects(FieldDescriptor::Type type) const {
+    if (levels_.empty()) return false;
+    const Level& level = levels_.back();
+    return level.field->type() == type && level.field->is_repeated() == level.is_in_list;
+  }
+
+  bool add_number(std::optional<WholeNumber> number) {
+    if (!number || levels_.empty()) return wrong_value();
+    const FieldDescriptor::Type type = levels_.back().field->type();
+    if (!expects(type) || !fits(*number, type)) return wrong_value();
+    return add_varint(number->is_negative ? 0 - number->magnitude : number->magnitude);
+  }
+  bool add_varint(std::uint64_t value) {
+    levels_.back().values.AddVarint(levels_.back().field->number(), value);
+    return count_value();
+  }
+  bool add_bytes(std::string bytes) {
+    *levels_.back().values.AddLengthDelimited(levels_.back().field->number()) = std::move(bytes);
+    return count_value();
+  }
+  bool count_value() {
+    Level& level = levels_.back();
+    const auto* choice = level.field->containing_oneof();
+    if (choice != nullptr && !is_first(level.chosen, choice->index())) {
+      return fail("the field \"" + level.field->name() + "\" excludes one that is given before it");
+    }
+    return ++fields_ <= fields_max_ ||
+           fail("the request has more than " + std::to_string(fields_max_) +
+                " fields (--max-txn-ops)");
+  }
+
+  bool wrong_value() {
+    if (levels_.empty()) return fail("the request is not a JSON object");
+    const FieldDescriptor& field = *levels_.back().field;
+    std::string wanted = field.type_name();
+    if (field.type() == FieldDescriptor::TYPE_BYTES) wanted = "base64";
+    if (field.type() == FieldDescriptor::TYPE_MESSAGE) wanted = "{...}";
+    if (field.type() == FieldDescriptor::TYPE_ENUM) wanted = field.enum_type()->name();
+    return fail("invalid value for the field \"" + field.name() + "\": expected " +
+                (field.is_repeated() ? "a list of " : "") + wanted);
+  }
+  bool fail(std::string why) {
+    error_ = std::move(why);
+    return false;
+  }
+
+  const Descriptor& type_;
+  const std::size_t fields_max_;
+  std::deque<Level> levels_;
+  std::size_t depth_ = 0;           // objects and arrays
+  std::size_t ignored_levels_ = 0;  // of those, within an unknown field
+  std::size_t fields_ = 0;
+  std::string message_;
+  std::string error_;
+};
+
+}  // namespace
+
+Result<std::string> message_of_json(std::string_view json, const Descriptor& type,
+                                    std::size_t fields_max) {
+  RequestEncoder encoder(type, fields_max);
+  if (nlohmann::json::sax_parse(json, &encoder)) return encoder.take_message();
+  return Error{Errc::invalid_argument, encoder.error()};
+}
+
+}  // namespace conclave::front

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+#include <google/protobuf/descriptor.h>
+
+#include "conclave/base/result.h"
+#include "conclave/front/memory/request_cost.h"
+
+namespace conclave::front {
+
+// The most objects and arrays that may be open at once: fifty nested transactions.
+inline constexpr std::size_t kJsonDepthMax = 152;
+
+// Returns the encoded message that `json` stands for, by the rules of etcd 3.7's gateway: a field
+// has the name of the .proto file or its camelCase form, an integer may be a string, and bytes are
+// base64 in either alphabet, with or without padding and line breaks. Fields that the type does not
+// have are ignored, and so are those that are null. A field that is given twice, a null in a list
+// and a value of another type are errors. Unlike in etcd, so is an unknown name of an enum's value,
+// which would turn a compare into another one.
+//
+// Takes time in proportion to the text that it reads, and stops at the first error.
+//
+// Errors: Errc::invalid_argument, in one line that names the field or the limit.
+Result<std::string> message_of_json(std::string_view json, const google::protobuf::Descriptor& type,
+                                    std::size_t fields_max = fields_max_for(128));
+
+}  // namespace conclave::front

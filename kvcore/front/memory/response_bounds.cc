@@ -1,0 +1,65 @@
+#include "conclave/front/memory/response_bounds.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "conclave/base/overloaded.h"
+
+namespace conclave::front {
+namespace {
+
+// With the default account, a connection then has 4096, 256 and 16 such calls under way at most.
+constexpr std::uint64_t kBytesOfFewKeys = 16 << 10;
+constexpr std::uint64_t kBytesOfPrevious = 256 << 10;
+constexpr std::uint64_t kBytesOfList = 4 << 20;
+
+// The parts of a response that have records.
+struct RecordParts {
+  int ranges = 0;
+  bool has_list = false;  // a range of any number of keys
+  bool has_previous = false;
+
+  void add(const etcdserverpb::RangeRequest& range) {
+    constexpr std::int64_t kFewKeys = 1000;
+    if (range.count_only()) return;
+    ++ranges;
+    const bool is_limited = range.limit() > 0 && range.limit() <= kFewKeys;
+    has_list = has_list || (!range.range_end().empty() && !is_limited);
+  }
+  void add(const etcdserverpb::TxnRequest& txn) {
+    for (const auto* branch : {&txn.success(), &txn.failure()}) {
+      for (const etcdserverpb::RequestOp& each : *branch) {
+        if (each.has_request_range()) add(each.request_range());
+        if (each.has_request_txn()) add(each.request_txn());
+        has_previous = has_previous || (each.has_request_put() && each.request_put().prev_kv()) ||
+                       (each.has_request_delete_range() && each.request_delete_range().prev_kv());
+      }
+    }
+  }
+};
+
+}  // namespace
+
+ResponseBounds bounds_of(const api::AnyCall& call, bool asks_for_room) {
+  RecordParts parts;
+  std::visit(
+      Overloaded{
+          [&](const api::RangeCall& each) { parts.add(*each.request); },
+          [&](const api::TxnCall& each) { parts.add(*each.request); },
+          [&](const api::PutCall& each) { parts.has_previous = each.request->prev_kv(); },
+          [&](const api::DeleteRangeCall& each) { parts.has_previous = each.request->prev_kv(); },
+          [&](const api::LeaseTimeToLiveCall& each) {
+            parts.ranges = each.request->keys() ? 1 : 0;
+          },
+          [&](const api::LeaseLeasesCall&) { parts.ranges = 1; },
+          // The node reads the leader by a call of its own, which has no room.
+          [&](const api::LeaderCall&) { parts.has_previous = true; }, [](const auto&) {}},
+      call);
+  std::uint64_t bytes = parts.has_previous ? kBytesOfPrevious : 0;
+  if (parts.ranges > 0 && (!asks_for_room || api::writes(call))) {
+    bytes = std::max(bytes, parts.has_list && !asks_for_room ? kBytesOfList : kBytesOfFewKeys);
+  }
+  return {bytes, parts.ranges > 1};
+}
+
+}  // namespace conclave::front

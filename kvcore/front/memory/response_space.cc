@@ -1,0 +1,49 @@
+#include "conclave/front/memory/response_space.h"
+
+#include <google/protobuf/arena.h>
+
+#include "conclave/front/grpc/packed_ranges.h"
+
+namespace conclave::front {
+
+std::uint64_t ResponseSpace::object_bytes() const {
+  const google::protobuf::Arena* arena = response_.GetArena();
+  return arena != nullptr ? arena->SpaceAllocated() : 0;
+}
+
+ResponseSpace::Verdict ResponseSpace::ask() const {
+  if (is_closed_.load(std::memory_order_relaxed) || is_too_large()) return Verdict::refuse;
+  return share_.may_grow(this) ? Verdict::go : Verdict::wait;
+}
+
+void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
+  if (!is_complete && response_.GetArena() != nullptr) {
+    is_packed_ =
+        is_packed_ || (bytes >= kPackedBytesMin && response_.ByteSizeLong() >= kPackedBytesMin);
+    if (is_packed_) pack_ranges(response_);
+  }
+  // After its first part, the response of a write may have to queue behind others of its client.
+  // If it overdrew the account meanwhile, they would wait for it, and it for them.
+  const bool may_queue = !is_complete && charge_.bytes() == 0;
+  charge_.set(bytes + object_bytes());
+  if (bytes >= kShortBytes && !may_queue) share_.note_growth(this, charge_.bytes());
+}
+
+void ResponseSpace::start_over() {
+  free_ranges(response_);
+  is_packed_ = false;
+  charge_.set(object_bytes());
+  share_.end_overdraft(this);
+}
+
+bool ResponseSpace::is_long() const {
+  constexpr std::uint64_t kLongBytes = 1 << 20;
+  return charge_.bytes() >= kLongBytes || object_bytes() >= kLongBytes;
+}
+
+void ResponseSpace::release() {
+  share_.note_completion(this);
+  charge_.set(0);
+}
+
+}  // namespace conclave::front

@@ -1,0 +1,196 @@
+#include "conclave/front/pages/health_page.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+
+#include "conclave/api/calls.h"
+#include "conclave/front/calls/question.h"
+#include "conclave/front/json/json_message.h"
+
+namespace conclave::front {
+namespace {
+
+struct Probe {
+  std::string_view path;
+  std::vector<Check> checks;
+};
+
+const std::array<Probe, 2>& probes() {
+  static const std::array<Probe, 2> kProbes{{
+      {"/livez", {Check::serializable_read}},
+      {"/readyz",
+       {Check::non_learner, Check::corruption, Check::serializable_read, Check::linearizable_read}},
+  }};
+  return kProbes;
+}
+
+std::string_view name_of(Check check) {
+  switch (check) {
+    case Check::leader:
+      return "leader";
+    case Check::no_space:
+      return "NOSPACE";
+    case Check::corruption:
+      return "data_corruption";
+    case Check::non_learner:
+      return "non_learner";
+    case Check::serializable_read:
+      return "serializable_read";
+    case Check::linearizable_read:
+      return "linearizable_read";
+  }
+  return "";
+}
+
+bool has_parameter(std::string_view query, std::string_view parameter) {
+  while (!query.empty()) {
+    const std::string_view next = query.substr(0, query.find('&'));
+    if (next == parameter) return true;
+    query.remove_prefix(std::min(query.size(), next.size() + 1));
+  }
+  return false;
+}
+
+bool is_excluded(std::string_view query, std::string_view name) {
+  return has_parameter(query, "exclude=" + std::string(name));
+}
+
+bool is_verbose(std::string_view query) {
+  return has_parameter(query, "verbose") || has_parameter(query, "verbose=true");
+}
+
+// The probe that a path names, and the single check if the path ends with its name.
+struct Asked {
+  const Probe* probe = nullptr;
+  std::optional<Check> check{};
+};
+
+Asked asked_by(std::string_view path) {
+  for (const Probe& probe : probes()) {
+    if (path == probe.path) return {&probe};
+    for (const Check check : probe.checks) {
+      if (path == std::string(probe.path) + "/" + std::string(name_of(check))) {
+        return {&probe, check};
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+void Checkup::run(std::shared_ptr<Calls> calls, std::vector<Check> checks, Done done) {
+  const std::shared_ptr<Checkup> checkup(
+      new Checkup(std::move(calls), std::move(checks), std::move(done)));
+  ask<api::StatusCall>(
+      checkup->calls_, {},
+      [checkup](std::optional<api::Refusal> refusal, const etcdserverpb::StatusResponse& status) {
+        checkup->status_ = status;
+        // A member that refuses Status is about to end or has failed, and also refuses all reads.
+        if (refusal) checkup->status_.add_errors(std::string(api::text_of(*refusal).text));
+        checkup->next();
+      });
+}
+
+void Checkup::next() {
+  while (findings_.size() < checks_.size()) {
+    const Check check = checks_[findings_.size()];
+    if (check == Check::serializable_read) return read(true);
+    if (check == Check::linearizable_read) return read(false);
+    findings_.push_back({check, failure_of(check)});
+  }
+  done_(findings_);
+}
+
+void Checkup::read(bool is_serializable) {
+  etcdserverpb::RangeRequest request;
+  request.set_key("health");
+  request.set_keys_only(true);
+  request.set_limit(1);
+  request.set_serializable(is_serializable);
+  ask<api::RangeCall>(calls_, std::move(request),
+                      [self = shared_from_this()](std::optional<api::Refusal> refusal,
+                                                  const etcdserverpb::RangeResponse&) {
+                        const Check check = self->checks_[self->findings_.size()];
+                        const std::string failure =
+                            refusal ? "RANGE ERROR:" + std::string(api::text_of(*refusal).text)
+                                    : "";
+                        self->findings_.push_back({check, failure});
+                        self->next();
+                      });
+}
+
+std::string Checkup::failure_of(Check check) const {
+  const auto has_alarm = [this](std::string_view name) {
+    return std::any_of(
+        status_.errors().begin(), status_.errors().end(),
+        [name](const std::string& error) { return error.find(name) != std::string::npos; });
+  };
+  switch (check) {
+    case Check::leader:
+      return status_.leader() == 0 ? "RAFT NO LEADER" : "";
+    case Check::no_space:
+      return has_alarm("alarm:NOSPACE") ? "ALARM NOSPACE" : "";
+    case Check::corruption:
+      return has_alarm("alarm:CORRUPT") ? "ALARM CORRUPT" : "";
+    case Check::non_learner:
+      return status_.islearner() ? "not supported for learner" : "";
+    default:
+      return "";
+  }
+}
+
+bool HealthPage::has(std::string_view path) {
+  return path == "/health" || asked_by(path).probe != nullptr;
+}
+
+void HealthPage::on_end() {
+  const auto self = shared_from_this();
+  if (path_ == "/health") {
+    return Checkup::run(calls_, health_checks(),
+                        [self](const auto& findings) { self->answer_health(findings); });
+  }
+  const Asked asked = asked_by(path_);
+  std::vector<Check> checks = asked.check ? std::vector{*asked.check} : asked.probe->checks;
+  std::erase_if(checks, [this](Check check) { return is_excluded(query_, name_of(check)); });
+  Checkup::run(calls_, std::move(checks),
+               [self](const auto& findings) { self->answer_probe(findings); });
+}
+
+std::vector<Check> HealthPage::health_checks() const {
+  std::vector<Check> checks;
+  if (!is_excluded(query_, "NOSPACE")) checks.push_back(Check::no_space);
+  if (!is_excluded(query_, "CORRUPT")) checks.push_back(Check::corruption);
+  // With this parameter the answer is about this member alone, whether or not there is a leader.
+  const bool is_alone = has_parameter(query_, "serializable=true");
+  if (!is_alone) checks.push_back(Check::leader);
+  checks.push_back(is_alone ? Check::serializable_read : Check::linearizable_read);
+  return checks;
+}
+
+void HealthPage::answer_health(const std::vector<Checkup::Finding>& findings) {
+  const auto failed = std::ranges::find_if(
+      findings, [](const Checkup::Finding& finding) { return !finding.failure.empty(); });
+  const bool is_fine = failed == findings.end();
+  ++(is_fine ? calls_->counts.found_healthy : calls_->counts.found_unhealthy);
+  answer(is_fine ? "200" : "503", kPlainText,
+         std::string(R"({"health":")") + (is_fine ? "true" : "false") + R"(","reason":)" +
+             quoted_json(is_fine ? "" : failed->failure) + "}");
+}
+
+void HealthPage::answer_probe(const std::vector<Checkup::Finding>& findings) {
+  std::string lines;
+  bool is_fine = true;
+  for (const Checkup::Finding& finding : findings) {
+    const std::string name(name_of(finding.check));
+    is_fine = is_fine && finding.failure.empty();
+    lines += finding.failure.empty() ? "[+]" + name + " ok\n"
+                                     : "[-]" + name + " failed: " + finding.failure + "\n";
+  }
+  if (is_fine && !is_verbose(query_)) lines.clear();
+  answer(is_fine ? "200" : "503", kPlainText, lines + (is_fine ? "ok\n" : "failed\n"));
+}
+
+}  // namespace conclave::front

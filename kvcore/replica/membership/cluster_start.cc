@@ -1,0 +1,108 @@
+#include "conclave/replica/membership/cluster_start.h"
+
+#include <algorithm>
+#include <string>
+
+#include "conclave/replica/membership/cluster_level.h"
+#include "conclave/replica/writes/proposal.h"
+#include "conclave/replica/writes/state_machine.h"
+
+namespace conclave::replica {
+namespace {
+
+Error unreadable(const raft::Entry& entry) {
+  return {Errc::corrupt, "log entry " + std::to_string(entry.index) + " cannot be read"};
+}
+
+Result<void> apply_change_of_members(StateMachine& state, const raft::Entry& entry) {
+  const Result<raft::ConfigChange> change = raft::decode_config_change(entry.payload);
+  Proposal proposal;
+  if (!change || !parse_proposal(change->context, proposal)) return unreadable(entry);
+  const raft::ConfigState before = state.membership().config();
+  const Result<raft::ConfigState> after = raft::apply_change(before, *change);
+  const bool changes_members = after && proposal.has_member_change();
+  state.apply_config(entry, after ? *after : before,
+                     changes_members ? &proposal.member_change() : nullptr);
+  return {};
+}
+
+Result<void> apply(StateMachine& state, const raft::Entry& entry) {
+  if (entry.index != state.applied_index() + 1) {
+    return Error{Errc::corrupt, "log: entry " + std::to_string(entry.index) +
+                                    " follows, but the store has applied only " +
+                                    std::to_string(state.applied_index())};
+  }
+  if (entry.kind == raft::EntryKind::config_change) return apply_change_of_members(state, entry);
+  if (entry.payload.empty()) {
+    state.skip(entry);
+    return {};
+  }
+  Proposal proposal;
+  if (!parse_proposal(entry.payload, proposal)) return unreadable(entry);
+  const Result<StateMachine::Outcome> outcome = state.apply(entry, proposal, nullptr);
+  if (!outcome) return outcome.error();
+  if (!proposal.has_alone()) return {};
+  // The stored description is newer than the options that the member was first started with.
+  const Member given = member_of_record(proposal.alone().self());
+  const Member* known = state.membership().find(given.id);
+  const Member self = known != nullptr ? *known : given;
+  state.keep_only(self, proposal.alone().revision_bump());
+  return {};
+}
+
+// The index of the last alone_entry() after `applied`; 0: there is none.
+raft::Index last_alone_index(std::span<const raft::Entry> log, raft::Index applied) {
+  constexpr std::size_t kAloneEntryBytesMax = 64 << 10;
+  Proposal proposal;
+  for (auto entry = log.rbegin(); entry != log.rend() && entry->index > applied; ++entry) {
+    if (entry->kind == raft::EntryKind::normal && entry->payload.size() <= kAloneEntryBytesMax &&
+        parse_proposal(entry->payload, proposal) && proposal.has_alone()) {
+      return entry->index;
+    }
+  }
+  return 0;
+}
+
+}  // namespace
+
+Result<void> apply_log(StateMachine& state, std::span<const raft::Entry> log, raft::Index last) {
+  for (const raft::Entry& entry : log) {
+    if (entry.index <= state.applied_index() || entry.index > last) continue;
+    if (Result<void> applied = apply(state, entry); !applied) return applied;
+  }
+  return {};
+}
+
+Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& storage,
+                                                         const std::vector<Member>& founders,
+                                                         std::span<const raft::Entry> log,
+                                                         raft::Index committed) {
+  StateMachine state(storage);
+  if (Result<void> loaded = state.load(); !loaded) return loaded.error();
+  state.begin(Membership(founders), kFounding.index, kFounding.term);
+  if (Result<void> applied = apply_log(state, log, committed); !applied) return applied.error();
+  return state.take_batch();
+}
+
+// All members, which is this one, have its level. The entry's version also keeps older programs
+// from passing over it.
+raft::Entry alone_entry(raft::LogPosition last, const Member& self, std::int64_t revision_bump) {
+  Proposal proposal = level_proposal(kOwnLevel);
+  *proposal.mutable_alone()->mutable_self() = record_of(self);
+  proposal.mutable_alone()->set_revision_bump(revision_bump);
+  return {.term = last.term + 1, .index = last.index + 1, .payload = proposal.SerializeAsString()};
+}
+
+Result<std::shared_ptr<const mvcc::Batch>> go_on_alone(const mvcc::Storage& storage,
+                                                       std::span<const raft::Entry> log) {
+  const Result<raft::Index> stored = StateMachine::stored_index(storage);
+  if (!stored) return stored.error();
+  const raft::Index last = last_alone_index(log, *stored);
+  if (last == 0) return std::shared_ptr<const mvcc::Batch>();
+  StateMachine state(storage);
+  if (Result<void> loaded = state.load(); !loaded) return loaded.error();
+  if (Result<void> applied = apply_log(state, log, last); !applied) return applied.error();
+  return state.take_batch();
+}
+
+}  // namespace conclave::replica

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/mvcc/storage.h"
+#include "conclave/raft/log.h"
+#include "conclave/raft/types.h"
+#include "conclave/replica/membership/membership.h"
+
+namespace conclave::replica {
+
+class StateMachine;
+
+// How a cluster begins, or begins anew, before its member runs. The caller must commit and sync the
+// batches that it gets here before the member talks to others: from then on the store defines the
+// membership, whatever the options of a later start say.
+
+// Added to the revisions when a cluster begins anew with old data. It is more than a cluster makes
+// in a year at 30,000 changes a second, and small enough that revisions stay exact in JSON after
+// some thousand such starts.
+inline constexpr std::int64_t kRevisionBump = 1'000'000'000'000;
+
+// The log of a founder begins after this position, as if after a snapshot of the founders.
+inline constexpr raft::LogPosition kFounding{1, 1};
+
+// Returns the state of a cluster of `founders` after the entries of `log` up to `committed`. The
+// storage must be empty. At the first start so is the log. Errors: as of apply_log().
+Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& storage,
+                                                         const std::vector<Member>& founders,
+                                                         std::span<const raft::Entry> log,
+                                                         raft::Index committed);
+
+// The entry with which `self` goes on alone, when the other members are lost for good. The member
+// keeps all entries before it, whether the lost members had committed them or not: some may have
+// been acknowledged, and no other member can tell. `last`: the end of the log, with the highest
+// term that the member knows.
+//
+// Caveat: changes that this member had not received are lost. Clients may have seen their
+// revisions, so the new ones begin `revision_bump` higher and everything older counts as compacted:
+// fences go on growing, and watchers are told.
+raft::Entry alone_entry(raft::LogPosition last, const Member& self, std::int64_t revision_bump);
+
+// Applies `log` up to its last alone_entry(); null if the store has that already, or there is none.
+// Call it at each start, since raft cannot apply such an entry. Errors: as of apply_log().
+Result<std::shared_ptr<const mvcc::Batch>> go_on_alone(const mvcc::Storage& storage,
+                                                       std::span<const raft::Entry> log);
+
+// Applies the entries of `log` that `state` lacks, up to `last`. Errors: Errc::corrupt: an entry
+// cannot be read, or the log does not go on where the state ends; those of the store.
+Result<void> apply_log(StateMachine& state, std::span<const raft::Entry> log, raft::Index last);
+
+}  // namespace conclave::replica

@@ -1,0 +1,51 @@
+#include "conclave/replica/membership/recovery.h"
+
+#include <utility>
+
+#include "conclave/base/planted_bugs.h"
+
+namespace conclave::replica {
+
+bool Recovery::accepts(const raft::Message& message, Instant now) {
+  const bool is_heartbeat = message.kind == raft::MessageKind::heartbeat;
+  if (!is_heartbeat && message.kind != raft::MessageKind::append) return true;
+  const raft::Index presumed = is_heartbeat ? message.commit : message.log_index;
+  const bool is_here = core_.raft.log().last_index() >= presumed;
+  if (!core_.raft.voteless()) {
+    // Only a heartbeat proves a loss: its commit index is never beyond what this member has
+    // acknowledged, while an append may begin beyond the end of a sound log.
+    log_lost_ = log_lost_ || (is_heartbeat && !is_here);
+    return !log_lost_;
+  }
+  if (is_here) return true;
+  const Duration pause = core_.options.election_timeout();
+  if (told_leader_ != Instant{} && now - told_leader_ < pause) return true;
+  told_leader_ = now;
+  core_.output.to_peers.push_back({message.from, LogLost{}});
+  return true;
+}
+
+void Recovery::proceed(Instant now) {
+  if (!core_.raft.voteless()) return;
+  propose_entry(now);
+  if (!core_.has_leader()) return;
+  const raft::Log& log = core_.raft.log();
+  const bool has_caught_up = log.applied() > 0 && log.applied() == log.committed();
+  if (own_entry_applied_ || (CONCLAVE_PLANTED(vote_back_too_early) && has_caught_up)) {
+    core_.raft.regain_vote();
+  }
+}
+
+void Recovery::propose_entry(Instant now) {
+  if (own_entry_applied_ || !core_.may_send() ||
+      !core_.raft.config().contains(core_.options.self.id)) {
+    return;
+  }
+  if (proposed_ != Instant{} && now - proposed_ < core_.options.election_timeout()) return;
+  proposed_ = now;
+  Proposal nothing;
+  nothing.mutable_lease_renew();  // of no lease
+  proposals_.propose_own(std::move(nothing), now);
+}
+
+}  // namespace conclave::replica

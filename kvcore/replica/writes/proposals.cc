@@ -1,0 +1,292 @@
+#include "conclave/replica/writes/proposals.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "conclave/base/planted_bugs.h"
+#include "conclave/replica/membership/cluster_level.h"
+
+namespace conclave::replica {
+namespace {
+
+using api::Refusal;
+
+std::string serialized(const Proposal& proposal) {
+  std::string payload;
+  proposal.SerializeToString(&payload);
+  return payload;
+}
+
+}  // namespace
+
+std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Message* response,
+                                          Proposal& proposal, Instant now,
+                                          std::optional<Instant> deadline) {
+  if (proposal.ByteSizeLong() > core_.options.max_request_bytes) return Refusal::request_too_large;
+  if (auto refusal = core_.state.alarms().refusal_of(proposal)) return refusal;
+  if (auto refusal = refuse_for_level(core_, proposal)) return refusal;
+  const Instant until = deadline.value_or(now + core_.options.request_timeout);
+  return send({id, response, proposal, until}, now);
+}
+
+// The member's own proposals bypass the request size limit and the alarms, because leases must be
+// renewed and expire however small the limit is.
+std::optional<std::uint64_t> Proposals::propose_own(Proposal proposal, Instant now) {
+  const std::uint64_t sequence = next_sequence_;
+  proposal.set_by_member(cluster_level(core_.state) >= kAccountsLevel);
+  if (send({0, nullptr, proposal, now + core_.options.request_timeout}, now)) {
+    return std::nullopt;
+  }
+  return sequence;
+}
+
+void Proposals::await(std::uint64_t sequence, RequestId id, Instant now) {
+  pending_.add(sequence, {id, nullptr, now + core_.options.request_timeout, core_.raft.term(), {}});
+}
+
+std::optional<Refusal> Proposals::refuse_for_growth() const {
+  const std::uint64_t bytes_max = core_.options.max_uncommitted_bytes;
+  if (core_.state.store().uncommitted_growth_bytes() >= bytes_max) {
+    return Refusal::too_many_requests;
+  }
+  // Entries that change nothing take no room in a batch for the store, but stay in the log until a
+  // batch has committed their index.
+  if (core_.raft.log().payload_bytes() >= 2 * bytes_max) return Refusal::too_many_requests;
+  return std::nullopt;
+}
+
+// Waiting helps only if the log holds committed entries, since the store frees no others. If
+// uncommitted entries alone fill the memory, the follower needs the leader's next append to commit
+// or replace them.
+bool Proposals::must_wait_for_store() const {
+  const raft::Log& log = core_.raft.log();
+  return refuse_for_growth() && log.committed() > log.compacted().index;
+}
+
+void Proposals::begin_to_lead() {
+  forwarded_once_.clear();
+  led_term_ = core_.raft.term();
+}
+
+// Appends the write to the log if this member leads. Otherwise forwards it to the leader or, while
+// there is none, parks it.
+std::optional<Refusal> Proposals::send(Write write, Instant now) {
+  const WriteCosts::Cost cost = costs_.of(write.proposal);
+  if (const auto refusal = costs_.refusal_of(cost)) return refusal;
+  if (write.response != nullptr && !costs_.admits(cost.work, pending_.work())) {
+    delay(write, cost.work);
+    return std::nullopt;
+  }
+  const std::uint64_t sequence = next_sequence_++;
+  write.proposal.set_version(format_version(write.proposal.level()));
+  write.proposal.set_member(core_.options.self.id);
+  write.proposal.set_incarnation(core_.options.incarnation);
+  write.proposal.set_sequence(sequence);
+  PendingCalls::Pending pending{write.id, write.response, write.deadline, core_.raft.term(), {}};
+  pending.work = cost.work;
+  std::optional<Refusal> refusal = Refusal::no_leader;
+  std::string payload;
+  if (core_.leads()) {
+    refusal = append(write.proposal, cost, payload, now);
+  } else {
+    payload = serialized(write.proposal);
+    if (core_.may_send()) {
+      forward(sequence, payload);
+      refusal = std::nullopt;
+    }
+  }
+  if (refusal && (*refusal != Refusal::no_leader || write.response == nullptr)) return refusal;
+  if (write.response == nullptr) return std::nullopt;
+  // In a group of one no entry can be lost.
+  if (core_.is_grouped()) pending.proposal = std::move(payload);
+  if (refusal) {
+    if (pending.proposal.empty()) return refusal;
+    park(std::move(pending));
+  } else {
+    pending_.add(sequence, std::move(pending));
+  }
+  return std::nullopt;
+}
+
+void Proposals::delay(const Write& write, std::size_t work) {
+  PendingCalls::Pending call{write.id, write.response, write.deadline, core_.raft.term(),
+                             serialized(write.proposal)};
+  call.work = work;
+  (work < costs_.long_work() ? delayed_ : delayed_long_).add(next_parked_++, std::move(call));
+}
+
+// send() estimates the work anew, since the entries in between may have changed it.
+void Proposals::send_admitted(Instant now) {
+  if (!core_.may_send()) return;
+  const auto is_admitted = [this](const PendingCalls::Pending& call) {
+    return !refuse_for_growth() && costs_.admits(call.work, pending_.work());
+  };
+  for (PendingCalls* queue : {&delayed_long_, &delayed_}) {
+    while (const auto call = queue->take_oldest_if(is_admitted)) send_kept(*call, now);
+  }
+}
+
+void Proposals::send_kept(const PendingCalls::Pending& call, Instant now) {
+  Proposal proposal;
+  const bool readable = parse_proposal(call.proposal, proposal);
+  CONCLAVE_CHECK(readable, "a proposal of this member's own");
+  const auto refusal = send({call.id, call.response, proposal, call.deadline}, now);
+  if (refusal) core_.answer(call.id, refusal);
+}
+
+void Proposals::forward(std::uint64_t sequence, std::string proposal) {
+  core_.output.to_peers.push_back(
+      {core_.raft.leader(),
+       Forward{core_.raft.term(), core_.options.incarnation, sequence, std::move(proposal),
+               std::min(pending_.oldest(sequence), sequence)}});
+}
+
+// Sets `payload` to the entry's bytes, which the caller keeps, to propose them again if the entry
+// is lost.
+std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::Cost& cost,
+                                         std::string& payload, Instant now) {
+  if (const auto refusal = costs_.refuse_for_memory(cost)) return refusal;
+  core_.clock.advance(now);
+  proposal.set_cluster_time_ms(core_.clock.now_ms());
+  payload = serialized(proposal);
+  if (proposal.has_member_change()) {
+    // The leader checks rights here: the follower may not know yet that authentication is on.
+    if (const auto refusal = core_.state.refuse_for_rights(proposal)) return refusal;
+    return members_.propose(proposal.member_change(), payload, now);
+  }
+  std::vector<std::string> payloads;
+  payloads.push_back(core_.is_grouped() ? payload : std::move(payload));
+  if (const auto proposed = core_.raft.propose(std::move(payloads)); !proposed) {
+    return proposed.error() == raft::Refusal::too_many_uncommitted ? Refusal::too_many_requests
+                                                                   : Refusal::no_leader;
+  }
+  costs_.appended(cost);
+  return std::nullopt;
+}
+
+void Proposals::send_parked(Instant now) {
+  if (!core_.may_send()) return;
+  for (PendingCalls::Pending& call : parked_.take_before(std::numeric_limits<raft::Term>::max())) {
+    send_kept(call, now);
+  }
+}
+
+// Forwards the writes again that the leader should have appended by now. They may have been lost
+// with a broken link, and without this nobody would notice until there is a new leader. The leader
+// appends no write of its term twice.
+void Proposals::send_again(Instant now) {
+  constexpr Duration kPatience = std::chrono::seconds(1);
+  constexpr std::uint64_t kBytesAtOnce = 1 << 20;
+  if (now < send_again_at_) return;
+  send_again_at_ = now + std::max<Duration>(kPatience, core_.options.election_timeout());
+  const std::uint64_t before = std::exchange(sent_before_, next_sequence_);
+  if (core_.leads() || !core_.may_send()) return;
+  for (const RequestId id : pending_.take_lost()) core_.answer(id, Refusal::timeout);
+  std::uint64_t bytes = 0;
+  pending_.visit_older(before, core_.raft.term(),
+                       [&](std::uint64_t sequence, const std::string& sent) {
+                         forward(sequence, sent);
+                         bytes += sent.size();
+                         return bytes < kBytesAtOnce;
+                       });
+}
+
+void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
+  const auto refuse = [&](Refusal refusal) {
+    core_.output.to_peers.push_back(
+        {from, ForwardRefused{forward.incarnation, forward.sequence, refusal}});
+  };
+  // A follower may retry a refused write under a new sequence number, so refusing a duplicate of an
+  // appended write could apply it twice. This member recognizes duplicates only for the last term
+  // in which it led. It ignores requests for other terms: their senders learn the outcome from the
+  // next leader's first entry.
+  if (forward.term != led_term_ ||
+      (!forwarded_once_.first(from, forward.incarnation, forward.sequence, forward.awaited) &&
+       !CONCLAVE_PLANTED(forward_appended_twice))) {
+    return;
+  }
+  if (!core_.leads() || forward.term != core_.raft.term()) return refuse(Refusal::no_leader);
+  Proposal proposal;
+  if (!parse_proposal(forward.proposal, proposal) || proposal.version() != kProposalVersion ||
+      proposal.member() != from || proposal.request_case() == Proposal::REQUEST_NOT_SET) {
+    return refuse(Refusal::corrupt);
+  }
+  if (const auto refusal = core_.state.alarms().refusal_of(proposal)) return refuse(*refusal);
+  if (const auto refusal = refuse_for_level(core_, proposal)) return refuse(*refusal);
+  // Only client writes are throttled. Members' own proposals are few, and leases depend on them.
+  if (is_client_write(proposal)) {
+    if (const auto refusal = refuse_for_growth()) return refuse(*refusal);
+  }
+  // The follower cannot know the values that entries of other members are about to put.
+  const WriteCosts::Cost cost = costs_.of(proposal);
+  if (const auto refusal = costs_.refusal_of(cost)) return refuse(*refusal);
+  std::string payload;
+  if (const auto refusal = append(proposal, cost, payload, now)) refuse(*refusal);
+}
+
+void Proposals::receive(const ForwardRefused& refused) {
+  std::optional<PendingCalls::Pending> call = pending_.take(refused.sequence);
+  if (!call) return;
+  if (refused.refusal == Refusal::no_leader && !call->proposal.empty()) {
+    park(*std::move(call));
+  } else {
+    core_.answer(call->id, refused.refusal);
+  }
+}
+
+bool Proposals::is_own(const Proposal& proposal) const {
+  return proposal.member() == core_.options.self.id &&
+         (proposal.incarnation() == core_.options.incarnation ||
+          CONCLAVE_PLANTED(entry_before_restart_answers));
+}
+
+void Proposals::lose_before(raft::Term term) {
+  for (PendingCalls::Pending& call : pending_.take_before(term)) {
+    if (call.rounds_left) {
+      core_.answer(call.id, Refusal::no_leader);  // its client has gone: not proposed again
+    } else if (call.proposal.empty()) {
+      core_.answer(call.id, Refusal::no_space);  // waited for the alarm to be raised
+    } else {
+      park(std::move(call));
+    }
+  }
+}
+
+// A follower drops an abandoned write after kRounds resend rounds. The write may have no deadline,
+// and while it is pending the leader must remember all later writes of this follower
+// (forwarded_once.h). Rounds without a leader do not count, since the entry may still arrive.
+void Proposals::give_up(const google::protobuf::Message* response) {
+  constexpr int kRounds = 60;  // of send_again(), at least a second each
+  for (PendingCalls* unsent : {&parked_, &delayed_, &delayed_long_}) {
+    if (const auto call = unsent->take(response)) return core_.answer(call->id, Refusal::no_leader);
+  }
+  pending_.forget_proposal(response, kRounds);
+}
+
+void Proposals::expire(Instant now) {
+  const Refusal late =
+      CONCLAVE_PLANTED(timeout_reported_as_refusal) ? Refusal::no_leader : Refusal::timeout;
+  const std::size_t waiting = callers();
+  for (const RequestId id : pending_.take_expired(now)) core_.answer(id, late);
+  for (const RequestId id : parked_.take_expired(now)) core_.answer(id, Refusal::no_leader);
+  const Refusal busy = core_.has_leader() ? Refusal::too_many_requests : Refusal::no_leader;
+  for (PendingCalls* queue : {&delayed_, &delayed_long_}) {
+    for (const RequestId id : queue->take_expired(now)) core_.answer(id, busy);
+  }
+  timed_out_ += waiting - callers();
+}
+
+void Proposals::abandon(Refusal refusal) {
+  abandon_sent(refusal);
+  // These writes are in no log, so `no_leader` tells their clients that a retry is safe.
+  for (PendingCalls* unsent : {&parked_, &delayed_, &delayed_long_}) {
+    for (const RequestId id : unsent->take_all()) core_.answer(id, Refusal::no_leader);
+  }
+}
+
+void Proposals::abandon_sent(Refusal refusal) {
+  for (const RequestId id : pending_.take_all()) core_.answer(id, refusal);
+}
+
+}  // namespace conclave::replica

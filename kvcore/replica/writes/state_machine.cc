@@ -1,0 +1,316 @@
+#include "conclave/replica/writes/state_machine.h"
+
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/planted_bugs.h"
+#include "conclave/replica/peer_message.h"
+
+namespace conclave::replica {
+namespace {
+
+constexpr std::string_view kAppliedKey = "applied";  // index, term, cluster time: three u64/i64 LE
+constexpr std::string_view kAlarmsKey = "alarms";    // alarms.cc
+constexpr std::string_view kAccountsKey = "accounts";     // auth/accounts_record.cc
+constexpr std::string_view kMembersKey = "members";       // membership.cc
+constexpr std::string_view kTimesKey = "revision_times";  // revision_times.cc
+
+mvcc::LeaseChecker checker_of(const lease::Lessor& lessor) {
+  return [&lessor](std::int64_t id) { return lessor.exists(id); };
+}
+
+std::string position(raft::Index index, raft::Term term, std::int64_t cluster_time_ms) {
+  std::string bytes;
+  append_le<std::uint64_t>(bytes, index);
+  append_le<std::uint64_t>(bytes, term);
+  append_le<std::int64_t>(bytes, cluster_time_ms);
+  return bytes;
+}
+
+}  // namespace
+
+StateMachine::StateMachine(const mvcc::Storage& storage)
+    : storage_(&storage), store_(std::make_unique<mvcc::Store>(storage)) {}
+
+Result<raft::Index> StateMachine::stored_index(const mvcc::Storage& storage) {
+  StateMachine position(storage);
+  if (Result<void> loaded = position.load_position(); !loaded) return loaded.error();
+  return position.applied_index_;
+}
+
+Result<Membership> StateMachine::stored_membership(const mvcc::Storage& storage) {
+  StateMachine state(storage);
+  if (Result<void> loaded = state.load_membership(); !loaded) return loaded.error();
+  return std::move(state.membership_);
+}
+
+template <class Part>
+Result<void> StateMachine::load_part(std::string_view key, Part& part) {
+  const Result<std::optional<std::string>> stored = storage_->get(mvcc::Table::meta, key);
+  if (!stored) return stored.error();
+  return *stored ? part.restore(**stored) : Result<void>();
+}
+
+Result<void> StateMachine::load_membership() {
+  return load_part(kMembersKey, membership_);
+}
+
+Result<void> StateMachine::load_position() {
+  Result<std::optional<std::string>> applied = storage_->get(mvcc::Table::meta, kAppliedKey);
+  if (!applied) return applied.error();
+  if (!*applied) return {};
+  ByteReader reader(**applied);
+  const auto index = reader.le<std::uint64_t>();
+  const auto term = reader.le<std::uint64_t>();
+  const auto time_ms = reader.le<std::int64_t>();
+  if (!time_ms) return Error{Errc::corrupt, "store: the record of the applied index is cut short"};
+  applied_index_ = *index;
+  applied_term_ = *term;
+  cluster_time_ms_ = *time_ms;
+  return {};
+}
+
+Result<void> StateMachine::load() {
+  if (Result<void> loaded = load_position(); !loaded) return loaded;
+  if (Result<void> loaded = store_->load(); !loaded) return loaded;
+  if (Result<void> loaded = load_part(kAccountsKey, accounts_); !loaded) return loaded;
+  if (Result<void> loaded = load_part(kAlarmsKey, alarms_); !loaded) return loaded;
+  if (Result<void> loaded = load_part(kTimesKey, revision_times_); !loaded) return loaded;
+  if (Result<void> loaded = load_membership(); !loaded) return loaded;
+  Result<void> restored;
+  const Result<void> scanned = storage_->scan(mvcc::Table::leases, "", "",
+                                              [&](std::string_view key, std::string_view value) {
+                                                restored = lessor_.restore(key, value);
+                                                return restored.has_value();
+                                              });
+  if (!scanned) return scanned;
+  if (!restored) return restored;
+  if (CONCLAVE_PLANTED(keys_lose_lease_at_start)) return {};
+  store_->visit_attached(
+      [this](std::int64_t id, std::string_view key) { lessor_.attach(id, key); });
+  return {};
+}
+
+Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
+                                                  const Proposal& proposal,
+                                                  google::protobuf::Message* response) {
+  CONCLAVE_CHECK(entry.index == applied_index_ + 1, "entries are applied in order, each once");
+  if (!is_known_format(proposal.version())) {
+    return Error{Errc::corrupt, "log entry " + std::to_string(entry.index) + " has version " +
+                                    std::to_string(proposal.version()) +
+                                    ", which this program does not know"};
+  }
+  membership_.raise_level(proposal.level());
+  // The cluster time never runs backwards along the log.
+  cluster_time_ms_ = std::max(cluster_time_ms_, proposal.cluster_time_ms());
+  Result<Outcome> outcome = apply_request(proposal, response);
+  if (!outcome) return outcome;
+  if (store_->failure()) return *store_->failure();
+  revision_times_.note(cluster_time_ms_, store_->current_revision());
+  applied_index_ = entry.index;
+  applied_term_ = entry.term;
+  return outcome;
+}
+
+void StateMachine::apply_config(const raft::Entry& entry, const raft::ConfigState& config,
+                                const MemberChange* change) {
+  if (change != nullptr) {
+    membership_.apply(*change, config);
+    if (change->kind() == MemberChange::REMOVE) alarms_.forget(change->member().id());
+  } else {
+    membership_.set_config(config);
+  }
+  skip(entry);
+}
+
+void StateMachine::skip(const raft::Entry& entry) {
+  CONCLAVE_CHECK(entry.index == applied_index_ + 1, "entries are applied in order, each once");
+  applied_index_ = entry.index;
+  applied_term_ = entry.term;
+}
+
+void StateMachine::begin(const Membership& membership, raft::Index index, raft::Term term) {
+  CONCLAVE_CHECK(applied_index_ <= index, "a state that has gone on does not begin again");
+  membership_ = membership;
+  applied_index_ = index;
+  applied_term_ = term;
+}
+
+void StateMachine::keep_only(const Member& self, std::int64_t revision_bump) {
+  for (const Member& member : membership_.all()) {
+    if (member.id != self.id) alarms_.forget(member.id);
+  }
+  membership_.keep_only(self);
+  store_->skip_revisions(revision_bump);
+  revision_times_.forget_before(store_->compact_revision());
+}
+
+Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& proposal,
+                                                          google::protobuf::Message* response) {
+  if (takes_steps(proposal)) return conclude(proposal, response);
+  Outcome outcome;
+  outcome.refusal = refusal_of(proposal);
+  if (outcome.refusal) return outcome;
+  if (concerns_accounts(proposal)) return apply_to_accounts(proposal, response);
+  switch (proposal.request_case()) {
+    case Proposal::kPut:
+      return apply_put(proposal.put(), response);
+    case Proposal::kCompact: {
+      auto compacted = store_->compact(proposal.compact());
+      if (!compacted) {
+        outcome.refusal = compacted.error();
+        return outcome;
+      }
+      revision_times_.forget_before(store_->compact_revision());
+      if (response != nullptr) response->CopyFrom(*compacted);
+      return outcome;
+    }
+    case Proposal::kLeaseGrant:
+      return apply_lease_grant(proposal.lease_grant(), response);
+    case Proposal::kLeaseRenew: {
+      const auto& ids = proposal.lease_renew().ids();
+      outcome.renewed = lessor_.renew(std::span(ids.data(), static_cast<std::size_t>(ids.size())),
+                                      cluster_time_ms_);
+      return outcome;
+    }
+    case Proposal::kAlarmChange:
+      return apply_alarm_change(proposal.alarm_change(), response);
+    case Proposal::kMemberPublish:
+      outcome.refusal = membership_.apply(proposal.member_publish());
+      return outcome;
+    default:  // a member_change comes in entries of kind config_change
+      break;
+  }
+  return Error{Errc::corrupt, "log entry " + std::to_string(applied_index_ + 1) +
+                                  " is of a kind that this program does not know"};
+}
+
+std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) const {
+  if (accounts_.enabled()) {
+    if (const auto refusal = refuse_for_rights(proposal)) return refusal;
+  }
+  return alarms_.refusal_of(proposal);
+}
+
+StateMachine::Outcome StateMachine::apply_put(const etcdserverpb::PutRequest& request,
+                                              google::protobuf::Message* response) {
+  Outcome outcome;
+  auto applied = store_->put(request, checker_of(lessor_));
+  if (!applied) {
+    outcome.refusal = applied.error();
+    return outcome;
+  }
+  move_keys(applied->lease_changes);
+  keep(std::move(applied->events), outcome);
+  if (response == nullptr) return outcome;
+  // Swap() would copy both ways, since the caller's response is on an arena.
+  *static_cast<etcdserverpb::PutResponse*>(response) = std::move(applied->response);
+  return outcome;
+}
+
+void StateMachine::keep(mvcc::SharedEvents events, Outcome& outcome) {
+  if (events == nullptr) return;
+  totals_.puts += events->put_count;
+  totals_.deletes += events->delete_count;
+  outcome.events.push_back(std::move(events));
+}
+
+StateMachine::Outcome StateMachine::apply_lease_grant(
+    const etcdserverpb::LeaseGrantRequest& request, google::protobuf::Message* response) {
+  Outcome outcome;
+  auto granted = lessor_.grant(request.id(), request.ttl(), cluster_time_ms_);
+  if (!granted) {
+    outcome.refusal = granted.error();
+  } else if (response != nullptr) {
+    auto* answer = static_cast<etcdserverpb::LeaseGrantResponse*>(response);
+    answer->set_id(granted->id);
+    answer->set_ttl(granted->ttl_s);
+    answer->mutable_header()->set_revision(store_->current_revision());
+  }
+  return outcome;
+}
+
+// A request that exceeded the quota may wait for this entry, so raising the alarm yields no_space.
+StateMachine::Outcome StateMachine::apply_alarm_change(const AlarmChange& change,
+                                                       google::protobuf::Message* response) {
+  Outcome outcome;
+  auto* answer = static_cast<etcdserverpb::AlarmResponse*>(response);
+  alarms_.apply(change, answer);
+  const bool raises = change.request().action() == etcdserverpb::AlarmRequest::ACTIVATE;
+  if (change.by_quota() && raises) outcome.refusal = api::Refusal::no_space;
+  if (answer != nullptr) answer->mutable_header()->set_revision(store_->current_revision());
+  return outcome;
+}
+
+void StateMachine::take_over(StateMachine&& other) {
+  work_.reset();
+  storage_ = other.storage_;
+  store_->take_over(std::move(*other.store_));
+  lessor_ = std::move(other.lessor_);
+  accounts_ = std::move(other.accounts_);
+  alarms_ = std::move(other.alarms_);
+  membership_.take_over(std::move(other.membership_));
+  revision_times_ = std::move(other.revision_times_);
+  applied_index_ = other.applied_index_;
+  applied_term_ = other.applied_term_;
+  cluster_time_ms_ = std::max(cluster_time_ms_, other.cluster_time_ms_);
+}
+
+SnapshotState StateMachine::snapshot_state(std::uint64_t cluster_id) const {
+  SnapshotState state;
+  state.head.set_version(format_version(membership_.level()));
+  state.head.set_cluster_id(cluster_id);
+  state.head.mutable_place()->set_index(applied_index_);
+  state.head.mutable_place()->set_term(applied_term_);
+  encode(membership_.config(), *state.head.mutable_place()->mutable_config());
+  state.head.set_cluster_time_ms(cluster_time_ms_);
+  state.head.set_revision(store_->current_revision());
+  state.head.set_compact_revision(store_->compact_revision());
+  state.head.set_compaction_hashes(store_->compaction_hashes().encode());
+  state.head.set_membership(membership_.encode());
+  if (!CONCLAVE_PLANTED(snapshot_lacks_accounts)) state.head.set_accounts(accounts_.encode());
+  state.head.set_alarms(alarms_.encode());
+  state.head.set_revision_times(revision_times_.encode());
+  if (!CONCLAVE_PLANTED(snapshot_lacks_leases)) state.leases = lessor_.records();
+  return state;
+}
+
+std::vector<mvcc::Write> StateMachine::position_of(const SnapshotHead& head) {
+  std::vector<mvcc::Write> writes = mvcc::Store::writes_for_new_store(
+      head.revision(), head.compact_revision(), head.compaction_hashes());
+  const auto add = [&](std::string_view key, std::string value) {
+    writes.push_back({mvcc::Table::meta, std::string(key), std::move(value)});
+  };
+  add(kAppliedKey, position(head.place().index(), head.place().term(), head.cluster_time_ms()));
+  add(kMembersKey, head.membership());
+  add(kAlarmsKey, head.alarms());
+  if (!head.accounts().empty()) add(kAccountsKey, head.accounts());
+  if (!head.revision_times().empty()) add(kTimesKey, head.revision_times());
+  return writes;
+}
+
+std::shared_ptr<const mvcc::Batch> StateMachine::take_batch() {
+  if (std::optional<std::string> alarms = alarms_.take_write()) {
+    store_->add_write({mvcc::Table::meta, std::string(kAlarmsKey), std::move(alarms)});
+  }
+  if (std::optional<std::string> accounts = accounts_.take_write()) {
+    store_->add_write({mvcc::Table::meta, std::string(kAccountsKey), std::move(accounts)});
+  }
+  if (std::optional<std::string> times = revision_times_.take_write()) {
+    store_->add_write({mvcc::Table::meta, std::string(kTimesKey), std::move(times)});
+  }
+  if (std::optional<std::string> members = membership_.take_write()) {
+    store_->add_write({mvcc::Table::meta, std::string(kMembersKey), std::move(members)});
+  }
+  for (lease::RecordWrite& write : lessor_.take_writes()) {
+    store_->add_write({mvcc::Table::leases, std::move(write.key), std::move(write.value)});
+  }
+  if (!store_->pending_batch().writes.empty() && CONCLAVE_PLANTED(applied_index_apart)) {
+    return store_->take_batch();
+  }
+  store_->add_write({mvcc::Table::meta, std::string(kAppliedKey),
+                     position(applied_index_, applied_term_, cluster_time_ms_)});
+  return store_->take_batch();
+}
+
+}  // namespace conclave::replica

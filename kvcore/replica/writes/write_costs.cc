@@ -1,0 +1,187 @@
+#include "conclave/replica/writes/write_costs.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "conclave/base/planted_bugs.h"
+
+namespace conclave::replica {
+namespace {
+
+constexpr std::uint64_t kBytesPerWork = 128;
+// Reading a value from the storage, and looking at its key here.
+constexpr std::size_t kWorkOfComparedValue = 32;
+// Shorter values in the log are not looked up: any key may be about to get one.
+constexpr std::uint64_t kShortValueBytes = 1024;
+
+}  // namespace
+
+std::size_t WriteCosts::long_work() const {
+  return 2 * std::max(core_.options.apply_slice.work, mvcc::WalkBudget::kWorkOfChange);
+}
+
+WriteCosts::Cost WriteCosts::of(const Proposal& proposal) {
+  Cost cost;
+  std::size_t weighed = 0;
+  if (proposal.has_put()) {
+    cost = of(proposal.put());
+  } else if (proposal.has_txn()) {
+    cost = of(proposal.txn(), weighed);
+  } else if (proposal.has_delete_range()) {
+    cost.work = work_of(proposal.delete_range(), weighed);
+  } else if (proposal.has_lease_revoke()) {
+    const lease::Lessor::Keys* keys = core_.state.lessor().keys(proposal.lease_revoke().id());
+    if (keys != nullptr) cost.work = keys->size() * mvcc::WalkBudget::kWorkOfChange;
+  }
+  if (cost.work == 0 && cost.copied_bytes == 0) return cost;
+  cost.work = std::min<std::size_t>(cost.work + cost.copied_bytes / kBytesPerWork, long_work());
+  return cost;
+}
+
+// Only one of the branches is carried out. The work counts both, since it only delays.
+WriteCosts::Cost WriteCosts::of(const etcdserverpb::TxnRequest& txn, std::size_t& weighed) {
+  Cost cost;
+  for (const etcdserverpb::Compare& compare : txn.compare()) cost.work += work_of(compare, weighed);
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    std::uint64_t copied_bytes = 0;
+    for (const etcdserverpb::RequestOp& operation : *branch) {
+      Cost part;
+      if (operation.has_request_put()) part = of(operation.request_put());
+      if (operation.has_request_txn()) part = of(operation.request_txn(), weighed);
+      if (operation.has_request_delete_range()) {
+        part.work = work_of(operation.request_delete_range(), weighed);
+      }
+      cost.work += part.work;
+      copied_bytes += part.copied_bytes;
+    }
+    cost.copied_bytes = std::max(cost.copied_bytes, copied_bytes);
+  }
+  return cost;
+}
+
+// The value that is copied may be one that an entry ahead is still to put.
+WriteCosts::Cost WriteCosts::of(const etcdserverpb::PutRequest& put) {
+  if (!put.ignore_value() || CONCLAVE_PLANTED(copies_are_free)) return {};
+  const std::uint64_t stored = core_.state.store().value_bytes({put.key(), {}});
+  return {0, std::max(stored, value_bytes_under_way(put.key()))};
+}
+
+std::size_t WriteCosts::work_of(const etcdserverpb::Compare& compare, std::size_t& weighed) const {
+  const mvcc::KeyRange range(compare.key(), compare.range_end());
+  if (compare.target() != etcdserverpb::Compare::VALUE) return weigh(range, 1, weighed);
+  const std::size_t work = weigh(range, kWorkOfComparedValue, weighed);
+  if (weighed >= long_work()) return work;
+  return work + core_.state.store().value_bytes(range) / kBytesPerWork;
+}
+
+std::size_t WriteCosts::work_of(const etcdserverpb::DeleteRangeRequest& erase,
+                                std::size_t& weighed) const {
+  return weigh({erase.key(), erase.range_end()}, mvcc::WalkBudget::kWorkOfChange, weighed);
+}
+
+// The work for a range whose keys cost `each`. `weighed` adds it up for the request, so that the
+// estimate ends once the entry is known to be long.
+std::size_t WriteCosts::weigh(const mvcc::KeyRange& range, std::size_t each,
+                              std::size_t& weighed) const {
+  if (range.is_single() || weighed >= long_work()) return 0;
+  const std::size_t work = each * core_.state.store().weigh(range, long_work() / each + 1);
+  weighed += work;
+  return work;
+}
+
+std::uint64_t WriteCosts::value_bytes_under_way(const std::string& key) {
+  const raft::Log& log = core_.raft.log();
+  const raft::Index applied = std::max(core_.state.applied_index(), log.compacted().index);
+  if (applied >= log.last_index()) {
+    long_values_.clear();
+    read_ = {};
+    return 0;
+  }
+  read_log();
+  const auto found = long_values_.find(key);
+  if (found != long_values_.end() && found->second.index > applied) return found->second.bytes;
+  return std::min(kShortValueBytes, log.payload_bytes());
+}
+
+void WriteCosts::read_log() {
+  const raft::Log& log = core_.raft.log();
+  const raft::Index applied = std::max(core_.state.applied_index(), log.compacted().index);
+  // Another leader may have replaced the entries that were read.
+  if (read_.index <= applied || log.term_at(read_.index) != read_.term) {
+    long_values_.clear();
+    read_.index = applied;
+  }
+  for (raft::Index index = read_.index + 1; index <= log.last_index(); ++index) {
+    const raft::Entry& entry = log.at(index);
+    if (entry.kind != raft::EntryKind::normal || entry.payload.size() <= kShortValueBytes) continue;
+    Proposal proposal;
+    if (!parse_proposal(entry.payload, proposal)) continue;
+    note_put(proposal.put(), index);
+    note_puts(proposal.txn(), index);
+  }
+  read_ = {log.last_term(), log.last_index()};
+  if (long_values_.size() <= prune_at_) return;
+  std::erase_if(long_values_, [&](const auto& each) { return each.second.index <= applied; });
+  prune_at_ = 2 * long_values_.size();
+}
+
+void WriteCosts::note_puts(const etcdserverpb::TxnRequest& txn, raft::Index index) {
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& operation : *branch) {
+      note_put(operation.request_put(), index);
+      if (operation.has_request_txn()) note_puts(operation.request_txn(), index);
+    }
+  }
+}
+
+void WriteCosts::note_put(const etcdserverpb::PutRequest& put, raft::Index index) {
+  if (put.value().size() <= kShortValueBytes) return;
+  Sized& known = long_values_[put.key()];
+  if (known.index <= core_.state.applied_index()) known.bytes = 0;
+  known = {index, std::max<std::uint64_t>(known.bytes, put.value().size())};
+}
+
+// Short writes have more room, so that they pass a row of longer ones. A long one also waits until
+// the store has taken in most of what the last one made: else other clients' writes were refused.
+bool WriteCosts::admits(std::size_t work, std::size_t in_flight) const {
+  const std::size_t limit = long_work();
+  if (work <= limit / 64) return work == 0 || in_flight < 16 * limit;
+  if (in_flight + work >= 2 * limit) return false;
+  return work < limit ||
+         core_.state.store().uncommitted_growth_bytes() <= core_.options.max_uncommitted_bytes / 4;
+}
+
+std::optional<api::Refusal> WriteCosts::refusal_of(const Cost& cost) const {
+  if (cost.copied_bytes == 0) return std::nullopt;
+  const Options& options = core_.options;
+  if (cost.copied_bytes / 2 > std::max(options.max_uncommitted_bytes, options.max_request_bytes)) {
+    return api::Refusal::request_too_large;
+  }
+  return has_room_(cost.copied_bytes) ? std::nullopt : std::optional(api::Refusal::no_space);
+}
+
+// As with other writes, one may exceed the bound.
+std::optional<api::Refusal> WriteCosts::refuse_for_memory(const Cost& cost) const {
+  if (cost.copied_bytes == 0) return std::nullopt;
+  const std::uint64_t ahead = copies_under_way() + core_.state.store().uncommitted_growth_bytes();
+  if (ahead < core_.options.max_uncommitted_bytes) return std::nullopt;
+  return api::Refusal::too_many_requests;
+}
+
+void WriteCosts::appended(const Cost& cost) {
+  if (cost.copied_bytes == 0) return;
+  const raft::Index index = core_.raft.log().last_index();
+  // Entries of an earlier leadership may have been cut off.
+  while (!copies_.empty() && copies_.back().index >= index) copies_.pop_back();
+  while (copies_.size() > 1 && copies_[1].index <= core_.state.applied_index()) copies_.pop_front();
+  copies_.push_back({index, (copies_.empty() ? 0 : copies_.back().bytes) + cost.copied_bytes});
+}
+
+std::uint64_t WriteCosts::copies_under_way() const {
+  const raft::Index applied = core_.state.applied_index();
+  if (copies_.empty() || copies_.back().index <= applied || !core_.leads()) return 0;
+  const auto first = std::ranges::upper_bound(copies_, applied, {}, &Sized::index);
+  return copies_.back().bytes - (first == copies_.begin() ? 0 : std::prev(first)->bytes);
+}
+
+}  // namespace conclave::replica

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "conclave/transport/event_loop.h"
+#include "conclave/transport/peer.pb.h"
+#include "conclave/transport/snapshots/snapshot_stream.h"
+#include "conclave/transport/worker.h"
+
+namespace conclave::transport {
+
+// Passes chunks from the loop's thread to a snapshot's sink, which is used and destroyed on the
+// disk thread. Used on the loop's thread.
+class SinkFeeder {
+ public:
+  using Then = std::function<void(const Result<void>&)>;
+
+  SinkFeeder(EventLoop& loop, Worker& disk) : loop_(loop), disk_(disk) {}
+  ~SinkFeeder() { drop(); }
+  SinkFeeder(const SinkFeeder&) = delete;
+  SinkFeeder& operator=(const SinkFeeder&) = delete;
+
+  void begin(std::unique_ptr<SnapshotSink> sink) { sink_ = std::move(sink); }
+  // Writes a chunk, which must live until `then` is called on the loop's thread.
+  void feed(const SnapshotChunk& chunk, Then then) {
+    disk_.post([&chunk, sink = sink_, &loop = loop_, then = std::move(then)] {
+      Result<void> result;
+      if (!chunk.data().empty()) result = sink->write(chunk.data());
+      if (result && chunk.is_last()) result = sink->finish();
+      loop.post([then, result] { then(result); });
+    });
+  }
+  void drop() {
+    if (sink_ != nullptr) disk_.post([sink = std::move(sink_)] {});
+  }
+
+ private:
+  EventLoop& loop_;
+  Worker& disk_;
+  std::shared_ptr<SnapshotSink> sink_;
+};
+
+}  // namespace conclave::transport

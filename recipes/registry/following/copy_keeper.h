@@ -1,0 +1,42 @@
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <thread>
+
+#include "conclave/base/result.h"
+#include "conclave/registry/following/directory_core.h"
+
+namespace conclave::registry {
+
+// Writes a directory's copy to disk from a background thread: every few seconds while the directory
+// changes, and otherwise every minute to refresh the copy's timestamp.
+class CopyKeeper {
+ public:
+  CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path);
+  // Writes the last state, too.
+  ~CopyKeeper();
+
+  std::optional<Error> problem() const;
+
+ private:
+  void keep(const std::stop_token& stop);
+  void write(const DirectoryCore::State& state);
+
+  std::shared_ptr<DirectoryCore> core_;
+  std::filesystem::path path_;
+  mutable std::mutex mutex_;
+  std::optional<Error> problem_;  // under mutex_
+  std::jthread thread_;
+};
+
+// Errors: io: `path` is a directory or a device, or no file can be made beside it.
+Result<void> check_copy_path(const std::filesystem::path& path);
+
+// The time since the copy was up to date, by the wall clock; never below 0.
+Duration age_of(const DirectoryCopy& copy);
+
+}  // namespace conclave::registry

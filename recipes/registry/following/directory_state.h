@@ -1,0 +1,105 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+#include <unordered_map>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/registry/directory_view.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/following/missing_instances.h"
+#include "conclave/store/types.h"
+
+namespace conclave::registry {
+
+// The conditions under which a directory goes on showing instances that have vanished from the
+// store.
+struct KeepRule {
+  std::int64_t percent = 50;
+  std::int64_t min = 1;
+  Duration keep_for{};
+};
+
+// Holds the keys of a directory's range at one revision, and builds the views from them.
+//
+// An instance is missing if it got requests until its key vanished: neither it nor an operator had
+// said before that it would leave. It counts as missing for KeepRule::keep_for, or until an
+// instance with its id or its address is announced. The missing ones of a service are kept in the
+// views if at least KeepRule::min are missing, and KeepRule::percent of those that got requests
+// before the first of them vanished. From then on each is kept for as long as it is missing, even
+// if others come back.
+class DirectoryState {
+ public:
+  explicit DirectoryState(KeepRule rule) : rule_(rule) {}
+
+  // All keys at `revision`, which replace those that were known. While the store is in doubt, an
+  // instance also goes missing if its key is back at an older value by which it gets no requests,
+  // as in a backup that was made while it was starting.
+  void load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs);
+  void apply(Instant now, std::int64_t revision, const std::vector<Event>& events);
+  // Keeps every instance that goes missing before `end`. Live instances may lose their leases after
+  // a store outage, and their keys in a restore.
+  void doubt_until(Instant end) { doubts_until_ = end; }
+  // Drops instances that have been missing for KeepRule::keep_for.
+  void expire(Instant now);
+  Instant next_expiry() const;  // Instant::max(): nothing is missing
+
+  std::int64_t revision() const { return revision_; }
+  std::int64_t key_count() const { return std::ssize(keys_); }
+  std::vector<KeyValue> sorted_keys() const;
+
+  // Whether the last view() is out of date.
+  bool changed() const { return changed_; }
+  std::shared_ptr<const DirectoryView> view();
+  // What the last view() has cost: its services, and the instances of the largest changed one.
+  std::size_t view_cost() const { return view_cost_; }
+
+ private:
+  struct Entry {
+    std::optional<Instance> announced{};
+    std::optional<InstanceOverride> decided{};
+    std::int64_t revision = 0;
+
+    bool gets_requests() const;
+  };
+  // All by instance id. The work for a change depends on what changed, so nothing iterates over
+  // `entries`.
+  struct Service {
+    std::unordered_map<std::string, Entry> entries;
+    MissingInstances missing;
+    std::int64_t available = 0;  // how many announced instances get requests
+    std::shared_ptr<const ServiceView> shown = std::make_shared<const ServiceView>();
+    std::set<std::string> stale;  // the instances for which `shown` is out of date
+
+    bool empty() const { return entries.empty() && missing.count() == 0; }
+    InstancePointer known(const std::string& id) const;  // nullptr: the views do not show it
+  };
+
+  // `is_rolled_back`: the key had a newer value before.
+  void put(Instant now, const KeyValue& kv, bool is_rolled_back = false);
+  void erase(Instant now, const std::string& key);
+  // Lets `change` edit the entry, and updates what depends on it.
+  template <class Change>
+  void update(Instant now, const EntryName& name, bool is_rolled_back, Change change);
+  void forget_missing(Service& service, const std::string& id);
+  bool keeps_missing(const Service& service) const;
+  void refresh(Service& service) const;
+
+  KeepRule rule_;
+  Instant doubts_until_ = Instant::min();
+  std::int64_t revision_ = 0;
+  std::unordered_map<std::string, KeyValue> keys_;
+  std::map<std::string, std::string> unreadable_;  // the parse error of each key
+  std::map<std::string, Service> services_;
+  std::set<std::tuple<Instant, std::string, std::string>> missing_since_;  // with service and id
+  std::size_t view_cost_ = 0;
+  bool changed_ = true;
+};
+
+}  // namespace conclave::registry

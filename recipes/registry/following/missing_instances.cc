@@ -1,0 +1,47 @@
+#include "conclave/registry/following/missing_instances.h"
+
+#include <algorithm>
+
+namespace conclave::registry {
+
+void MissingInstances::add(Missing missing, std::int64_t available) {
+  const std::string id = missing.instance.id;
+  const std::int64_t expected = available + count() + left_;
+  expected_.insert(expected);
+  not_kept_.insert(id);
+  by_address_.emplace(missing.instance.address, id);
+  by_id_.emplace(id, Row{std::move(missing), expected});
+}
+
+void MissingInstances::remove(const std::string& id) {
+  const Row& row = by_id_.at(id);
+  expected_.erase(expected_.find(row.expected));
+  not_kept_.erase(id);
+  by_address_.erase({row.missing.instance.address, id});
+  by_id_.erase(id);
+}
+
+void MissingInstances::one_has_left() {
+  // Never below the number of missing ones: an instance may leave, come back and leave again.
+  if (expected() > count()) ++left_;
+}
+
+const MissingInstances::Missing* MissingInstances::find(const std::string& id) const {
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : &found->second.missing;
+}
+
+std::vector<std::string> MissingInstances::ids_at(const std::string& address) const {
+  std::vector<std::string> ids;
+  for (auto at = by_address_.lower_bound({address, ""});
+       at != by_address_.end() && at->first == address; ++at) {
+    ids.push_back(at->second);
+  }
+  return ids;
+}
+
+std::int64_t MissingInstances::expected() const {
+  return expected_.empty() ? 0 : std::max(*expected_.rbegin() - left_, count());
+}
+
+}  // namespace conclave::registry

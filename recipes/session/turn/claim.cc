@@ -1,0 +1,150 @@
+#include "conclave/session/turn/claim.h"
+
+#include <utility>
+
+namespace conclave::session {
+namespace {
+
+// A claim delays reporting a failed wait by up to this long, so that it can remove its keys first.
+constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
+
+}  // namespace
+
+Claim::Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine)
+    : Driver(session->store()),
+      session_(std::move(session)),
+      make_machine_(std::move(make_machine)) {}
+
+void Claim::start(Done done, std::function<void()> waiting) {
+  wait_done_ = std::move(done);
+  waiting_ = std::move(waiting);
+  machine_ = make_machine_(session_->lease(), session_->draw_nonce());
+  key_ = machine_->key();
+  outlives_session_ = machine_->outlives_session();
+  session_->enlist(shared_from_this());
+  machine_->start(session_->moment());
+  run();
+}
+
+Instant Claim::valid_until() const {
+  if (!held_.load()) return Instant::min();
+  return outlives_session_ ? Instant::max() : session_->valid_until();
+}
+
+void Claim::cancel() {
+  if (!machine_) return;
+  machine_->cancel();
+  run();
+}
+
+void Claim::release(Instant deadline, Done done) {
+  if (!machine_ || machine_->phase() != ClaimMachine::Phase::holding) {
+    if (const auto reason = std::exchange(loss_, std::nullopt)) return done(*reason);
+    return done({});
+  }
+  held_ = false;
+  release_done_ = std::move(done);
+  grace_timer_ = executor().run_at(deadline, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) {
+      self->grace_timer_ = 0;
+      const std::string effect = self->outlives_session_ ? self->key_ + " may still be held"
+                                                         : "the key goes with the session";
+      self->finish_release(Error{Errc::unknown_outcome, "no answer to the release; " + effect});
+    }
+  });
+  machine_->release();
+  run();
+}
+
+void Claim::on_session_lost(const Error& reason) {
+  if (!machine_) return;
+  machine_->on_session_lost(reason);
+  run();
+  if (remover_) return;
+  // A session that has ended removes nothing.
+  removals_ = 0;
+  if (ended_) finish_wait(*std::exchange(ended_, std::nullopt));
+  if (release_done_) finish_release(Error{Errc::session_lost, reason.message});
+}
+
+void Claim::after_actions() {
+  finish_wait_if_clean();
+  leave_session_if_done();
+}
+
+void Claim::report(RemoveKey remove) {
+  ++removals_;
+  auto removed = [weak = weak_from_this(), own_key = remove.key == key_](bool found) {
+    if (const auto self = weak.lock()) self->on_removed(own_key, found);
+  };
+  if (!remove.outlives_session) {
+    return session_->remove_key(std::move(remove), std::move(removed));
+  }
+  remover_ = std::make_shared<KeyRemover>(store(), std::move(remove), std::move(removed), [] {});
+  remover_->start();
+}
+
+void Claim::report(const Waiting&) {
+  if (waiting_) waiting_();
+}
+
+void Claim::report(const Granted& granted) {
+  fence_ = granted.fence;
+  held_ = true;
+  finish_wait({});
+}
+
+void Claim::report(Ended ended) {
+  ended_ = std::move(ended.error);
+  grace_timer_ = executor().run_at(executor().now() + kRemovalGrace, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->grace_timer_ = 0;
+    if (self->ended_) self->finish_wait(*std::exchange(self->ended_, std::nullopt));
+    self->leave_session_if_done();
+  });
+}
+
+void Claim::report(ClaimLost lost) {
+  held_ = false;
+  loss_ = std::move(lost.reason);
+  lost_.request_stop();
+}
+
+void Claim::on_removed(bool own_key, bool found) {
+  if (removals_ > 0) --removals_;
+  if (own_key) own_key_found_ = found;
+  if (release_done_ && removals_ == 0) {
+    finish_release(own_key_found_ ? Result<void>{}
+                                  : Error{Errc::not_held, "somebody else had deleted " + key_});
+  }
+  finish_wait_if_clean();
+  leave_session_if_done();
+}
+
+void Claim::finish_wait_if_clean() {
+  if (!ended_ || removals_ > 0 || machine_->phase() == ClaimMachine::Phase::abandoned) return;
+  finish_wait(*std::exchange(ended_, std::nullopt));
+}
+
+void Claim::finish_wait(Result<void> result) {
+  executor().cancel(std::exchange(grace_timer_, 0));
+  waiting_ = nullptr;
+  if (const Done done = std::exchange(wait_done_, nullptr)) done(std::move(result));
+}
+
+void Claim::finish_release(Result<void> result) {
+  executor().cancel(std::exchange(grace_timer_, 0));
+  if (const Done done = std::exchange(release_done_, nullptr)) done(std::move(result));
+  leave_session_if_done();
+}
+
+void Claim::leave_session_if_done() {
+  if (machine_->phase() != ClaimMachine::Phase::ended || ended_ || release_done_) return;
+  if (remover_ && removals_ > 0) return;
+  // Stop the watches here, on the executor: the user may destroy the claim on another thread.
+  stop();
+  session_->dismiss(shared_from_this());
+}
+
+}  // namespace conclave::session

@@ -1,0 +1,95 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/machine/driver.h"
+#include "conclave/session/fence.h"
+#include "conclave/session/session_core.h"
+#include "conclave/session/turn/claim_machine.h"
+#include "conclave/store/executor.h"
+
+namespace conclave::session {
+
+// A lock or a leadership: a user waits for it, holds it and releases it, and it ends with its
+// session. Runs the recipe's ClaimMachine and tells its user about each step. No call blocks.
+//
+// Threads: call the methods from start() to on_session_lost() only in the executor's tasks. Any
+// thread may call those from valid() to session(), and also key(), fence() and guard() once start()
+// has reported success. Lifetime: shared. The session keeps the claim alive while it has work left,
+// so the user may drop it at any time.
+class Claim final : public machine::Driver<Claim>, public SessionMember {
+ public:
+  using Done = std::function<void(Result<void>)>;
+  // `nonce` is never the same for two claims; keys that contain it are used once.
+  using MakeMachine =
+      std::function<std::unique_ptr<ClaimMachine>(LeaseId lease, std::uint64_t nonce)>;
+
+  Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine);
+
+  // Calls `done` once: with success when the claim is granted, otherwise with the error, as soon as
+  // the claim's keys are removed or half a second has passed. The session then goes on removing
+  // them. `waiting` (may be empty) is called whenever another claim comes first.
+  void start(Done done, std::function<void()> waiting);
+  void cancel();
+  void release(Instant deadline, Done done);
+  void on_session_lost(const Error& reason) override;
+
+  bool valid() const { return held_.load() && (outlives_session_ || session_->valid()); }
+  Instant valid_until() const;
+  std::stop_token lost() const { return lost_.get_token(); }
+  SessionCore& session() const { return *session_; }
+
+  const std::string& key() const { return key_; }
+  Fence fence() const { return fence_; }
+  Guard guard() const { return {key_, fence_}; }
+
+ private:
+  friend Driver;
+  ClaimMachine& machine() { return *machine_; }
+  Moment present() const { return session_->moment(); }
+  void before_answer() { session_->check_cluster(); }
+  void after_actions();
+
+  void report(RemoveKey remove);
+  void report(const Waiting& waiting);
+  void report(const Granted& granted);
+  void report(Ended ended);
+  void report(ClaimLost lost);
+
+  void on_removed(bool own_key, bool found);
+  void finish_wait_if_clean();
+  void finish_wait(Result<void> result);
+  void finish_release(Result<void> result);
+  void leave_session_if_done();
+
+  std::shared_ptr<SessionCore> session_;
+  MakeMachine make_machine_;
+  std::unique_ptr<ClaimMachine> machine_;  // created by start()
+  Done wait_done_;
+  Done release_done_;
+  std::function<void()> waiting_;
+  std::optional<Error> ended_;           // why the wait failed; reported after key removal
+  std::optional<Error> loss_;            // why the claim was lost; release() reports it
+  int removals_ = 0;                     // keys that are being removed
+  bool own_key_found_ = true;            // whether the removal found our key
+  std::shared_ptr<KeyRemover> remover_;  // removes a key that outlives the session
+  // Limits how long the user waits for keys to be removed.
+  Executor::TimerId grace_timer_ = 0;
+
+  std::atomic<bool> held_ = false;
+  bool outlives_session_ = false;  // read once `held_` is set
+  std::stop_source lost_;
+
+  std::string key_;
+  Fence fence_;
+};
+
+}  // namespace conclave::session

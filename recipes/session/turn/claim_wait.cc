@@ -1,0 +1,54 @@
+#include "conclave/session/turn/claim_wait.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+#include "conclave/session/await.h"
+
+namespace conclave::session {
+
+Duration status_lifetime(std::int64_t keys) {
+  constexpr std::int64_t kShortQueue = 64;
+  if (keys <= kShortQueue) return Duration(0);
+  return std::min<Duration>(keys * std::chrono::milliseconds(100), std::chrono::minutes(10));
+}
+
+Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options) {
+  Executor& executor = claim->executor();
+  if (!executor.runs_here()) return forked_child_error();
+  const auto completion = std::make_shared<Completion<Result<void>>>();
+  const Instant started = executor.now();
+  const auto moved = std::make_shared<std::atomic<bool>>(false);
+  executor.post([claim, completion, moved] {
+    claim->start([completion](Result<void> result) { completion->set(std::move(result)); },
+                 [completion, moved] {
+                   *moved = true;
+                   completion->nudge();
+                 });
+  });
+  const std::stop_callback on_stop(
+      options.stop, [claim, &executor] { executor.post([claim] { claim->cancel(); }); });
+  if (options.on_status) {
+    // The first nudge says that somebody else comes first.
+    bool waiting = false;
+    Instant stale_at = Instant::min();
+    while (!completion->wait_for(waiting ? options.status_interval : std::chrono::hours(1))) {
+      waiting = true;
+      const Instant now = executor.now();
+      const bool stale = moved->exchange(false) || now >= stale_at;
+      const std::int64_t keys = options.on_status(now - started, stale);
+      if (stale) stale_at = now + status_lifetime(keys);
+    }
+  }
+  return completion->wait();
+}
+
+Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
+  Executor& executor = claim->executor();
+  return await<Result<void>>(executor, [claim, timeout, &executor](Claim::Done done) {
+    claim->release(executor.now() + timeout, std::move(done));
+  });
+}
+
+}  // namespace conclave::session

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/machine/actions.h"
+#include "conclave/session/turn/claim_machine.h"
+#include "conclave/store/store.h"
+
+namespace conclave::session {
+
+// The store has acknowledged that the key is gone. `found`: this removal deleted it, or an earlier
+// attempt whose answer was lost may have.
+struct Removed {
+  bool found = false;
+};
+
+using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
+
+// Deletes one key of a claim, and retries until the store acknowledges the deletion. If a request
+// that creates the key may still be in flight, the machine then watches the key and deletes it
+// whenever it reappears. It runs until done() is true or the session ends; the store deletes the
+// session's keys with its lease.
+//
+// Retries are safe because the transaction compares the create revision. If that revision is
+// unknown or the key may reappear, it checks only that the key exists: the key contains our nonce,
+// so it cannot be another client's.
+class KeyRemoval {
+ public:
+  explicit KeyRemoval(RemoveKey what) : what_(std::move(what)) {}
+
+  void start(Instant now);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_watch(Instant now, const WatchNotice& notice);
+  void on_timer(Instant now);
+
+  std::vector<KeyRemovalAction> take_actions();
+  Instant timer() const { return retry_at_; }
+  // The key is gone and cannot come back.
+  bool done() const { return done_; }
+
+ private:
+  void remove(Instant now);
+
+  RemoveKey what_;
+  bool done_ = false;
+  bool acknowledged_ = false;
+  bool maybe_removed_ = false;  // some attempt was sent and not answered
+  std::uint64_t request_ = 0;
+  Instant retry_at_ = Instant::max();
+  Backoff backoff_;
+  std::vector<KeyRemovalAction> actions_;
+};
+
+}  // namespace conclave::session

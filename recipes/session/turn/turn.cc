@@ -1,0 +1,83 @@
+#include "conclave/session/turn/turn.h"
+
+#include <utility>
+
+#include "conclave/session/await.h"
+#include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/queue_place.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::session {
+namespace {
+
+// How long a try waits for the store's answer.
+constexpr Duration kTryTimeout = std::chrono::seconds(5);
+
+}  // namespace
+
+std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
+  return std::make_shared<Claim>(std::move(session),
+                                 [config = std::move(config)](LeaseId lease, std::uint64_t nonce) {
+                                   TurnConfig own = config;
+                                   own.lease = lease;
+                                   own.nonce = nonce;
+                                   return std::make_unique<TurnMachine>(std::move(own));
+                                 });
+}
+
+Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>& session,
+                                             TurnConfig config, const AcquireOptions& options) {
+  if (options.stop.stop_requested()) {
+    return Error{Errc::cancelled, "the wait for " + config.name + " was cancelled"};
+  }
+  if (options.deadline) config.deadline = *options.deadline;
+  const std::string name = config.name;
+  const std::shared_ptr<Claim> turn = make_turn(session, std::move(config));
+  ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
+  QueuePlace place;
+  Duration read_after{};
+  if (options.on_wait) {
+    wait.on_status = [&](Duration waited, bool stale) -> std::int64_t {
+      using std::chrono::duration_cast;
+      if (stale) {
+        Result<QueuePlace> read =
+            read_place(turn->store(), name, turn->key(), place.status.position);
+        if (!read) return 0;
+        place = *std::move(read);
+        read_after = waited;
+      }
+      WaitStatus status = place.status;
+      status.waited = duration_cast<std::chrono::milliseconds>(waited);
+      if (status.holder && status.holder->age) {
+        *status.holder->age += duration_cast<std::chrono::milliseconds>(waited - read_after);
+      }
+      // The read may show this contender as the holder before its machine knows. Call on_wait only
+      // if the contender is still behind another.
+      if (status.position > 1) options.on_wait(status);
+      return place.keys;
+    };
+  }
+  const Result<void> result = wait_for(turn, wait);
+  if (!result) return result.error();
+  return turn;
+}
+
+Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& session,
+                                        TurnConfig config) {
+  config.only_if_free = true;
+  AcquireOptions options;
+  options.deadline = session->executor().now() + kTryTimeout;
+  return wait_for_turn(session, std::move(config), options);
+}
+
+Result<QueueState> read_queue_state(Store& store, const std::string& name, Duration timeout) {
+  const Result<GetResult> read = await<Result<GetResult>>(
+      store.executor(), [&store, &name, timeout](Store::Done<GetResult> done) {
+        store.get(read_queue(name, SortOrder::ascending, 0), store.executor().now() + timeout,
+                  std::move(done));
+      });
+  if (!read) return read.error();
+  return queue_state(name, *read);
+}
+
+}  // namespace conclave::session
