@@ -1,19 +1,43 @@
+# The sources of a folder are compiled together, so that a change of one verb compiles little else.
+macro(cli_folder folder)
+  set(files ${ARGN})
+  list(TRANSFORM files PREPEND ${folder}/)
+  conclave_batch(batched conclave_cli_${folder} ${files})
+  list(APPEND sources ${batched})
+endmacro()
+
+cli_folder(args account_requests.cc help.cc input_rules.cc member_requests.cc numbers.cc parse.cc requests.cc
+  run_access.cc secrets.cc semaphore_flags.cc txn_script.cc unread_variables.cc)
+
+cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc member_text.cc printer.cc
+  simple.cc table.cc text.cc)
+
+cli_folder(verbs context.cc recipe_rights.cc repeated_command.cc verb_table.cc)
+
+cli_folder(keys kv.cc lease.cc watch.cc watch_handler.cc)
+
+cli_folder(cluster alarm.cc cluster.cc hash_agreement.cc leader.cc member.cc snapshot.cc snapshot_file.cc
+  snapshot_restore.cc)
+
+cli_folder(accounts accounts.cc)
+
+cli_folder(turns holding.cc queue_pace.cc queue_text.cc turn_queue.cc turn_verbs.cc turn_wait.cc)
+
+cli_folder(lock lock.cc)
+
+cli_folder(election elect.cc)
+
+cli_folder(once once.cc once_text.cc)
+
+cli_folder(semaphore checkpoint.cc command_permit.cc permit_wait.cc semaphore.cc semaphore_operator.cc
+  semaphore_text.cc semaphore_watch.cc settling.cc)
+
+cli_folder(registry discover.cc health_check.cc probe.cc register.cc registry_text.cc registry_verbs.cc)
+
+cli_folder(bridges dns.cc mirror.cc render.cc render_source.cc rendered_file.cc)
+
 conclave_room(cli
-  SOURCES args/account_requests.cc args/help.cc args/input_rules.cc args/member_requests.cc args/numbers.cc args/parse.cc args/requests.cc
-          args/run_access.cc args/secrets.cc args/semaphore_flags.cc args/txn_script.cc args/unread_variables.cc
-          exit_status.cc signals.cc
-          format/account_text.cc format/endpoint_rows.cc format/fields.cc format/json.cc format/json_text.cc
-          format/member_text.cc format/printer.cc format/simple.cc format/table.cc format/text.cc
-          accounts/accounts.cc cluster/alarm.cc semaphore/checkpoint.cc cluster/cluster.cc semaphore/command_permit.cc verbs/context.cc
-          election/elect.cc cluster/hash_agreement.cc
-          turns/holding.cc keys/kv.cc cluster/leader.cc keys/lease.cc lock/lock.cc cluster/member.cc bridges/mirror.cc
-          once/once.cc once/once_text.cc turns/queue_pace.cc turns/queue_text.cc verbs/repeated_command.cc
-          semaphore/semaphore.cc semaphore/semaphore_operator.cc semaphore/semaphore_text.cc semaphore/semaphore_watch.cc
-          semaphore/permit_wait.cc semaphore/settling.cc cluster/snapshot.cc cluster/snapshot_file.cc cluster/snapshot_restore.cc
-          registry/discover.cc bridges/dns.cc registry/health_check.cc registry/probe.cc verbs/recipe_rights.cc registry/register.cc
-          bridges/render.cc bridges/render_source.cc bridges/rendered_file.cc registry/registry_text.cc registry/registry_verbs.cc
-          turns/turn_queue.cc turns/turn_verbs.cc turns/turn_wait.cc verbs/verb_table.cc keys/watch.cc
-          keys/watch_handler.cc
+  SOURCES ${sources} exit_status.cc signals.cc
   DEPENDS base api client session lock election once registry semaphore runner node mirror render dns
   LIBRARIES Boost::program_options OpenSSL::Crypto)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")

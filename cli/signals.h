@@ -6,8 +6,8 @@
 #include <stop_token>
 #include <thread>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/runner/guardian/message.h"
-#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 

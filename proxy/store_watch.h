@@ -6,9 +6,9 @@
 #include <string_view>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/client/backoff.h"
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/channel.h"
+#include "conclave/client/core/retry_delays.h"
 #include "conclave/proxy/lines.h"
 
 namespace conclave::proxy {
@@ -102,7 +102,7 @@ class StoreWatch {
   client::Dialer::WaiterId connecting_ = 0;
   Executor::TimerId silence_timer_ = 0;  // while a creation is not answered
   Executor::TimerId reopen_timer_ = 0;
-  client::Backoff backoff_;
+  Backoff backoff_ = client::kRequestBackoff;
   std::size_t failures_ = 0;  // in a row
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

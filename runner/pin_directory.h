@@ -6,8 +6,8 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
-#include "conclave/runner/guardian/unique_fd.h"
 #include "conclave/runner/pinned_run.h"
 
 namespace conclave::runner {

@@ -12,6 +12,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "conclave/base/os/resolver.h"
+
 namespace conclave::dns {
 namespace {
 
@@ -39,25 +41,21 @@ std::uint16_t port_of(const Socket& socket) {
 }
 
 Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST | AI_PASSIVE;
-  hints.ai_socktype = type;
-  addrinfo* found = nullptr;
-  const int error = ::getaddrinfo(at.host.c_str(), std::to_string(at.port).c_str(), &hints, &found);
-  if (error != 0) return cannot_listen(at, ::gai_strerror(error));
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> address(found, ::freeaddrinfo);
-  const int fd = ::socket(address->ai_family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  const auto found = resolve_host(at.host, at.port, AI_NUMERICHOST | AI_PASSIVE);
+  if (!found) return cannot_listen(at, found.error().message);
+  const SocketAddress& address = found->front();
+  const int fd = ::socket(address.family(), type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return cannot_listen(at, std::generic_category().message(errno));
   auto socket = std::make_unique<Socket>(fd);
   const int on = 1;
   if (type == SOCK_STREAM) {
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-  } else if (address->ai_family == AF_INET6) {
+  } else if (address.family() == AF_INET6) {
     ::setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof(on));
   } else {
     ::setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof(on));
   }
-  if (::bind(fd, address->ai_addr, address->ai_addrlen) != 0 ||
+  if (::bind(fd, address.get(), address.size) != 0 ||
       (type == SOCK_STREAM && ::listen(fd, SOMAXCONN) != 0)) {
     return cannot_listen(at, std::generic_category().message(errno));
   }

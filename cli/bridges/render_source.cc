@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/resolver.h"
 #include "conclave/cli/registry/followed_directory.h"
 
 namespace conclave::cli {
@@ -182,18 +183,13 @@ struct HostLookup::Book {
       waiting.pop_back();
       lock.unlock();
       // With the hints that nginx uses, so that both get the same answer.
-      addrinfo hints{};
-      hints.ai_socktype = SOCK_STREAM;
-      hints.ai_flags = AI_ADDRCONFIG;
-      addrinfo* found = nullptr;
-      const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
-      if (error == 0) ::freeaddrinfo(found);
+      const auto found = resolve_host(host, 0, AI_ADDRCONFIG);
       lock.lock();
       Entry& entry = entries[host];
       entry.is_asked = false;
       entry.answered_at = BootClock::now();
-      if (error == 0 || error == EAI_NONAME) {
-        entry.has_address = error == 0;
+      if (found || found.error().code == Errc::not_found) {
+        entry.has_address = static_cast<bool>(found);
         has_answer = true;
       }
       changed.notify_all();

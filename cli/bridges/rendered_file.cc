@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/cli/verbs/repeated_command.h"
-#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 namespace {

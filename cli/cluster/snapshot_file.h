@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
 #include "conclave/node/sha256.h"
-#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 

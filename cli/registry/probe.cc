@@ -9,8 +9,9 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "conclave/base/os/resolver.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/registry/instance.h"
-#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave::cli {
 namespace {
@@ -28,10 +29,10 @@ bool wait_for(int fd, short events, Instant deadline) {
   return left.count() > 0 && ::poll(&source, 1, static_cast<int>(left.count())) > 0;
 }
 
-Result<UniqueFd> connect_to(const addrinfo& address, Instant deadline) {
-  UniqueFd fd(::socket(address.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+Result<UniqueFd> connect_to(const SocketAddress& address, Instant deadline) {
+  UniqueFd fd(::socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (fd.get() < 0) return system_failure();
-  if (::connect(fd.get(), address.ai_addr, address.ai_addrlen) != 0) {
+  if (::connect(fd.get(), address.get(), address.size) != 0) {
     if (errno != EINPROGRESS) return system_failure();
     if (!wait_for(fd.get(), POLLOUT, deadline)) return Error{Errc::io, "no connection in time"};
     int error = 0;
@@ -43,15 +44,11 @@ Result<UniqueFd> connect_to(const addrinfo& address, Instant deadline) {
 }
 
 Result<UniqueFd> connect_to(const ProbeTarget& target, Instant deadline) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int error = ::getaddrinfo(target.host.c_str(), target.port.c_str(), &hints, &found);
-  if (error != 0) return Error{Errc::io, ::gai_strerror(error)};
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> all(found, ::freeaddrinfo);
+  const auto all = resolve_host(target.host, static_cast<std::uint16_t>(std::stoi(target.port)));
+  if (!all) return Error{Errc::io, all.error().message};
   Result<UniqueFd> last = Error{Errc::io, "the name has no address"};
-  for (const addrinfo* one = all.get(); one != nullptr; one = one->ai_next) {
-    last = connect_to(*one, deadline);
+  for (const SocketAddress& one : *all) {
+    last = connect_to(one, deadline);
     if (last) break;
   }
   return last;

@@ -11,9 +11,9 @@
 
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
-#include "conclave/client/backoff.h"
 #include "conclave/client/call_kind.h"
 #include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/retry_delays.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/client/grpc/dialer.h"
 #include "conclave/store/executor.h"
@@ -90,7 +90,7 @@ class Caller {
     bool token_renewed = false;
     std::vector<Attempt> under_way;
     std::size_t attempts = 0;
-    Backoff backoff;
+    Backoff backoff = kRequestBackoff;
     std::optional<Error> last_error;
     Dialer::WaiterId connecting = 0;
     Executor::TimerId deadline_timer = 0;

@@ -83,7 +83,7 @@ class Renewer {
   std::string stream_token_;
   bool opening_ = false;  // waiting for a token, a connection or the end of a pause
   Dialer::WaiterId connecting_ = 0;
-  Backoff backoff_{Backoff::kLongestToConnect};  // short, because leases can expire during it
+  Backoff backoff_ = kConnectBackoff;            // short, because leases can expire during it
   std::size_t failures_ = 0;                     // in a row
   std::string last_failure_;
   Executor::TimerId reopen_timer_ = 0;

@@ -106,7 +106,7 @@ class WatchHub {
   bool opening_ = false;  // waiting for a token, a connection or the end of a pause
   Dialer::WaiterId connecting_ = 0;
   std::deque<WatchId> creating_;  // in the order of their requests; replies come in the same
-  Backoff backoff_;
+  Backoff backoff_ = kRequestBackoff;
   std::size_t failures_ = 0;  // in a row
   Executor::TimerId reopen_timer_ = 0;
   Executor::TimerId silence_timer_ = 0;

@@ -10,8 +10,8 @@
 
 #include "conclave/base/error.h"
 #include "conclave/base/random.h"
-#include "conclave/client/backoff.h"
 #include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/retry_delays.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::client {
@@ -49,7 +49,7 @@ class Dialer {
   struct Line {
     bool dialing = false;
     Executor::TimerId retry_timer = 0;
-    Backoff backoff{Backoff::kLongestToConnect};
+    Backoff backoff = kConnectBackoff;
   };
 
   void begin();

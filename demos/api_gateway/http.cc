@@ -16,7 +16,6 @@ namespace {
 using conclave::Errc;
 using conclave::Error;
 using conclave::Result;
-using play::Descriptor;
 
 // The most requests that are answered at a time.
 constexpr int kThreads = 16;
@@ -76,7 +75,7 @@ std::vector<std::string> tried_in(std::string_view head) {
 }  // namespace
 
 Result<HttpServer> HttpServer::listen() {
-  Descriptor listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  conclave::UniqueFd listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address = loopback(0);
   socklen_t size = sizeof(address);
   auto* const generic = reinterpret_cast<sockaddr*>(&address);
@@ -93,7 +92,8 @@ void HttpServer::serve(const std::function<std::string()>& answer) const {
   for (int i = 0; i < kThreads; ++i) {
     threads.emplace_back([this, &answer] {
       for (;;) {
-        const Descriptor connection(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
+        const conclave::UniqueFd connection(
+            ::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
         if (!connection) return;
         answer_one(connection.get(), answer);
       }
@@ -107,7 +107,7 @@ void HttpServer::stop() const {
 }
 
 HttpAnswer post(const std::string& address, std::chrono::milliseconds timeout) {
-  const Descriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const conclave::UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const timeval limit{timeout.count() / 1000, (timeout.count() % 1000) * 1000};
   ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
   const sockaddr_in peer = loopback(number_in(address.substr(address.rfind(':') + 1)));

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
-#include "conclave/play/descriptor.h"
 
 namespace api_gateway {
 
@@ -28,10 +28,10 @@ class HttpServer {
   void stop() const;
 
  private:
-  HttpServer(play::Descriptor listener, std::string address)
+  HttpServer(conclave::UniqueFd listener, std::string address)
       : listener_(std::move(listener)), address_(std::move(address)) {}
 
-  play::Descriptor listener_;
+  conclave::UniqueFd listener_;
   std::string address_;
 };
 

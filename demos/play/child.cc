@@ -31,10 +31,11 @@ conclave::Result<Child> Child::start(std::string name, const std::vector<std::st
   if (::pipe2(ends, O_CLOEXEC) != 0) {
     return conclave::Error{conclave::Errc::io, "cannot make a pipe for " + name};
   }
-  Descriptor output(ends[0]);
-  const Descriptor input(ends[1]);
+  conclave::UniqueFd output(ends[0]);
+  const conclave::UniqueFd input(ends[1]);
   ::fcntl(output.get(), F_SETFL, O_NONBLOCK);
-  const Descriptor log_file(::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  const conclave::UniqueFd log_file(
+      ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!log_file) return conclave::Error{conclave::Errc::io, "cannot write " + log.string()};
 
   std::vector<char*> arguments;

@@ -6,8 +6,8 @@
 
 #include <sys/types.h>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
-#include "conclave/play/descriptor.h"
 #include "conclave/play/lines.h"
 
 namespace play {
@@ -45,7 +45,7 @@ class Child {
   int exit_status() const { return exit_status_; }
 
  private:
-  Child(std::string name, pid_t pid, Descriptor output)
+  Child(std::string name, pid_t pid, conclave::UniqueFd output)
       : name_(std::move(name)), pid_(pid), output_(std::move(output)) {}
 
   // Collects the exit status with waitpid(). Returns false if the process has not ended.
@@ -54,7 +54,7 @@ class Child {
   std::string name_;
   pid_t pid_;  // 0: ended and waited for, or moved away
   int exit_status_ = 0;
-  Descriptor output_;
+  conclave::UniqueFd output_;
   LineBuffer lines_;
 };
 

@@ -41,11 +41,11 @@ int port_of(std::string_view address) {
   return port;
 }
 
-Descriptor connected_to(const std::string& address) {
-  Descriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+conclave::UniqueFd connected_to(const std::string& address) {
+  conclave::UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const sockaddr_in peer = loopback(port_of(address));
   if (!socket || ::connect(socket.get(), reinterpret_cast<const sockaddr*>(&peer), sizeof(peer))) {
-    return Descriptor();
+    return conclave::UniqueFd();
   }
   const int on = 1;
   ::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
@@ -102,12 +102,12 @@ Result<std::string> LineClient::ask(std::string_view question, milliseconds time
   if (send_line(socket_.get(), std::string(question))) {
     if (auto answer = receive_line(socket_.get(), deadline)) return std::move(*answer);
   }
-  socket_ = Descriptor();
+  socket_ = conclave::UniqueFd();
   return Error{Errc::unknown_outcome, "no answer from " + address_};
 }
 
 Result<LineServer> LineServer::listen() {
-  Descriptor listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  conclave::UniqueFd listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   sockaddr_in own = loopback(0);
   socklen_t size = sizeof(own);
   if (!listener || ::bind(listener.get(), reinterpret_cast<const sockaddr*>(&own), size) != 0 ||
@@ -120,7 +120,7 @@ Result<LineServer> LineServer::listen() {
 
 void LineServer::serve(const Handler& handler, const std::stop_token& stop) {
   struct Connection {
-    Descriptor socket;
+    conclave::UniqueFd socket;
     LineBuffer buffer;
   };
   std::vector<Connection> connections;
@@ -139,7 +139,7 @@ void LineServer::serve(const Handler& handler, const std::stop_token& stop) {
       if (!open) connections.erase(connections.begin() + static_cast<std::ptrdiff_t>(i));
     }
     if (waiting[0].revents != 0) {
-      Descriptor accepted(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
+      conclave::UniqueFd accepted(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
       if (accepted) connections.push_back({std::move(accepted), {}});
     }
   }

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
-#include "conclave/play/descriptor.h"
 
 namespace play {
 
@@ -41,7 +41,7 @@ class LineClient {
 
  private:
   std::string address_;
-  Descriptor socket_;
+  conclave::UniqueFd socket_;
 };
 
 class LineServer {
@@ -57,10 +57,10 @@ class LineServer {
   void serve(const Handler& handler, const std::stop_token& stop);
 
  private:
-  LineServer(Descriptor listener, std::string address)
+  LineServer(conclave::UniqueFd listener, std::string address)
       : listener_(std::move(listener)), address_(std::move(address)) {}
 
-  Descriptor listener_;
+  conclave::UniqueFd listener_;
   std::string address_;
 };
 

@@ -48,10 +48,6 @@ Result<void> write_version(MDB_env* environment, const std::string& path) {
 
 }  // namespace
 
-Descriptor::~Descriptor() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
 bool disk_is_full(const std::string& path) {
   constexpr std::uint64_t kNoRoomBytes = 1 << 20;
   struct statvfs room {};
@@ -101,14 +97,14 @@ Result<Transaction> begin(MDB_env* environment, unsigned flags, const std::strin
   return Transaction(transaction);
 }
 
-Result<Descriptor> open_directory(const std::string& directory) {
-  Descriptor descriptor(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+Result<UniqueFd> open_directory(const std::string& directory) {
+  UniqueFd descriptor(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (descriptor.get() < 0) return system_error("cannot open the directory", directory);
   return descriptor;
 }
 
 Result<void> sync_directory(const std::string& directory) {
-  Result<Descriptor> descriptor = open_directory(directory);
+  Result<UniqueFd> descriptor = open_directory(directory);
   if (!descriptor) return descriptor.error();
   if (::fsync(descriptor->get()) != 0) return system_error("cannot sync the directory", directory);
   return {};

@@ -8,6 +8,7 @@
 
 #include <lmdb.h>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
 
 // Owning types for the handles of LMDB and the system, and their errors as Error. Only for the
@@ -33,18 +34,6 @@ struct CloseEnvironment {
 };
 using EnvironmentHandle = std::unique_ptr<MDB_env, CloseEnvironment>;
 
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&&) = delete;
-  ~Descriptor();
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
-
 // Whether the file system that holds `path` has practically no room left.
 bool disk_is_full(const std::string& path);
 // Whether the process has `bytes` of contiguous address space left.
@@ -61,7 +50,7 @@ inline std::string_view bytes_of(const MDB_val& value) {
 }
 
 Result<Transaction> begin(MDB_env* environment, unsigned flags, const std::string& path);
-Result<Descriptor> open_directory(const std::string& directory);
+Result<UniqueFd> open_directory(const std::string& directory);
 Result<void> sync_directory(const std::string& directory);
 // Also removes LMDB's lock file. A missing file is no error.
 void remove_file(const std::string& file);

@@ -314,7 +314,7 @@ struct Unmap {
 }  // namespace
 
 Result<void> check_pages(const std::string& file) {
-  const Descriptor descriptor(::open(file.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd descriptor(::open(file.c_str(), O_RDONLY | O_CLOEXEC));
   struct stat status {};
   if (descriptor.get() < 0 || ::fstat(descriptor.get(), &status) != 0) {
     return system_error("cannot open", file);

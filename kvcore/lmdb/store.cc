@@ -49,7 +49,7 @@ std::optional<std::string_view> checked_value(std::string_view key, std::string_
 
 // One open file. The reads share ownership, so that it stays open until the last of them ends.
 struct Store::Environment {
-  Environment(std::shared_ptr<Descriptor> directory_lock, std::string directory_name)
+  Environment(std::shared_ptr<UniqueFd> directory_lock, std::string directory_name)
       : lock(std::move(directory_lock)), directory(std::move(directory_name)) {}
   ~Environment() {
     for (MDB_txn* idle : idle_reads) mdb_txn_abort(idle);
@@ -69,7 +69,7 @@ struct Store::Environment {
   void leave();
   MDB_dbi table(Table which) const { return tables[static_cast<std::size_t>(which)]; }
 
-  std::shared_ptr<Descriptor> lock;  // first member, so released last
+  std::shared_ptr<UniqueFd> lock;  // first member, so released last
   const std::string directory;
   std::string path;
   EnvironmentHandle handle;
@@ -146,7 +146,7 @@ Result<void> Store::Environment::open(std::uint64_t map_bytes) {
 }
 
 Result<void> Store::Environment::copy_to(const std::string& file) {
-  const Descriptor descriptor(::open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  const UniqueFd descriptor(::open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (descriptor.get() < 0) return system_error("cannot create", file);
   enter();
   const int rc = mdb_env_copyfd2(handle.get(), descriptor.get(), MDB_CP_COMPACT);
@@ -188,13 +188,13 @@ Result<void> Store::Environment::read_all() {
 
 Result<std::unique_ptr<Store>> Store::open(const std::string& directory, const Options& options) {
   if (Result<void> made = make_directory(directory); !made) return made.error();
-  Result<Descriptor> lock = open_directory(directory);
+  Result<UniqueFd> lock = open_directory(directory);
   if (!lock) return lock.error();
   if (::flock(lock->get(), LOCK_EX | LOCK_NB) != 0) {
     return Error{Errc::unavailable, directory + " is in use by another process"};
   }
   auto environment =
-      std::make_shared<Environment>(std::make_shared<Descriptor>(*std::move(lock)), directory);
+      std::make_shared<Environment>(std::make_shared<UniqueFd>(*std::move(lock)), directory);
   const Result<void> opened = environment->open(options.map_size_bytes);
   if (!opened) return opened.error();
   return std::unique_ptr<Store>(new Store(std::move(environment)));

@@ -30,18 +30,9 @@ void close_fd(int& fd) {
 }  // namespace
 
 std::optional<SocketAddress> socket_address(const Url& url) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(url.host.c_str(), std::to_string(url.port).c_str(), &hints, &found) != 0) {
-    return std::nullopt;
-  }
-  SocketAddress address;
-  address.size = found->ai_addrlen;
-  std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
-  freeaddrinfo(found);
-  return address;
+  const auto found = resolve_host(url.host, url.port, AI_NUMERICHOST);
+  if (!found) return std::nullopt;
+  return found->front();
 }
 
 std::optional<SocketAddress> socket_address(const std::string& grpc_peer) {

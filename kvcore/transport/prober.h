@@ -8,17 +8,10 @@
 #include <thread>
 #include <vector>
 
-#include <sys/socket.h>
-
+#include "conclave/base/os/resolver.h"
 #include "conclave/base/text/url.h"
 
 namespace conclave::transport {
-
-// A numeric address.
-struct SocketAddress {
-  sockaddr_storage storage{};
-  socklen_t size = 0;
-};
 
 // Empty if the host is a name.
 std::optional<SocketAddress> socket_address(const Url& url);

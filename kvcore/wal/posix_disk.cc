@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/wal/disk.h"
 
 namespace conclave::wal {
@@ -20,24 +21,9 @@ Error error_of(const char* what, const std::string& path, int number) {
                std::string(what) + " " + path + ": " + std::generic_category().message(number)};
 }
 
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&&) = delete;
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  int get() const { return fd_; }
-  bool is_open() const { return fd_ >= 0; }
-
- private:
-  int fd_;
-};
-
 class PosixFile final : public File {
  public:
-  PosixFile(Descriptor descriptor, std::string path)
+  PosixFile(UniqueFd descriptor, std::string path)
       : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
 
   Result<std::string> read(std::uint64_t offset, std::size_t size) override {
@@ -88,21 +74,21 @@ class PosixFile final : public File {
   }
 
  private:
-  Descriptor descriptor_;
+  UniqueFd descriptor_;
   const std::string path_;
 };
 
 class PosixLock final : public DirectoryLock {
  public:
-  explicit PosixLock(Descriptor descriptor) : descriptor_(std::move(descriptor)) {}
+  explicit PosixLock(UniqueFd descriptor) : descriptor_(std::move(descriptor)) {}
 
  private:
-  Descriptor descriptor_;
+  UniqueFd descriptor_;
 };
 
 Result<std::unique_ptr<File>> open_file(const std::string& path, int flags) {
-  Descriptor descriptor(::open(path.c_str(), O_RDWR | O_CLOEXEC | flags, 0600));
-  if (!descriptor.is_open()) {
+  UniqueFd descriptor(::open(path.c_str(), O_RDWR | O_CLOEXEC | flags, 0600));
+  if (!descriptor.valid()) {
     return error_of(flags == 0 ? "cannot open" : "cannot create", path, errno);
   }
   return std::unique_ptr<File>(new PosixFile(std::move(descriptor), path));
@@ -128,8 +114,8 @@ Result<void> PosixDisk::make_directory(const std::string& path) {
 }
 
 Result<std::unique_ptr<DirectoryLock>> PosixDisk::lock_directory(const std::string& path) {
-  Descriptor descriptor(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!descriptor.is_open()) return error_of("cannot open the directory", path, errno);
+  UniqueFd descriptor(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!descriptor.valid()) return error_of("cannot open the directory", path, errno);
   if (::flock(descriptor.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return error_of("cannot lock the directory", path, errno);
     return Error{Errc::unavailable, path + " is in use by another process"};
@@ -151,8 +137,8 @@ Result<std::vector<std::string>> PosixDisk::list(const std::string& directory) {
 }
 
 Result<void> PosixDisk::sync_directory(const std::string& path) {
-  Descriptor descriptor(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!descriptor.is_open()) return error_of("cannot open the directory", path, errno);
+  UniqueFd descriptor(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!descriptor.valid()) return error_of("cannot open the directory", path, errno);
   if (::fsync(descriptor.get()) != 0) return error_of("cannot sync the directory", path, errno);
   return {};
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
 #include "conclave/base/error.h"
 #include "conclave/store/types.h"
@@ -67,18 +68,7 @@ inline bool is_store_full(const Error& error) {
          error.message.find("database space exceeded") != std::string::npos;
 }
 
-// Exponential backoff between attempts: 100 ms, doubled up to 1.6 s.
-class Backoff {
- public:
-  Duration next() {
-    const Duration delay = std::chrono::milliseconds(100) * (1 << step_);
-    if (step_ < 4) ++step_;
-    return delay;
-  }
-  void reset() { step_ = 0; }
-
- private:
-  int step_ = 0;
-};
+// The delays between the attempts of a machine.
+constexpr Backoff kRetryBackoff(std::chrono::milliseconds(100), std::chrono::milliseconds(1600));
 
 }  // namespace conclave::machine

@@ -96,7 +96,7 @@ class Mirror {
   std::int64_t revision_ = 0;     // the owner knows every change up to this one
   std::uint64_t request_ = 0;     // the id of the latest request
   Instant retry_at_ = Instant::max();
-  Backoff backoff_;
+  Backoff backoff_ = kRetryBackoff;
   std::vector<MirrorAction> actions_;
 };
 

@@ -135,7 +135,7 @@ class RegistrationMachine {
   bool may_come_back_ = false;
 
   Instant retry_at_ = Instant::max();
-  machine::Backoff backoff_;
+  Backoff backoff_ = machine::kRetryBackoff;
   std::optional<Error> problem_;
   RegistrationStatus reported_;
   std::vector<RegistrationAction> actions_;

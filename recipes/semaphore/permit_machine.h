@@ -159,7 +159,7 @@ class PermitMachine final : public session::ClaimMachine {
   Error last_error_{Errc::unavailable, "no answer from the store"};
   Instant retry_at_ = Instant::max();
   Instant overdue_at_ = Instant::max();  // the next deadline of a holder, for the first at the gate
-  machine::Backoff backoff_;
+  Backoff backoff_ = machine::kRetryBackoff;
   std::vector<session::ClaimAction> actions_;
 };
 

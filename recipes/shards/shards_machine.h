@@ -144,7 +144,7 @@ class ShardsMachine {
   std::int64_t done_at_ = 0;
   Instant wait_until_ = Instant::min();
   Instant reload_at_ = Instant::max();
-  machine::Backoff backoff_;
+  Backoff backoff_ = machine::kRetryBackoff;
   std::vector<ShardsAction> actions_;
 };
 

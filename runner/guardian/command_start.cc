@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/runner/guardian/unique_fd.h"
+#include "conclave/base/os/unique_fd.h"
 
 namespace conclave {
 namespace {

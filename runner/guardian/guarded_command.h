@@ -9,10 +9,10 @@
 #include <sys/types.h>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
 #include "conclave/runner/guardian/guardian.h"
 #include "conclave/runner/guardian/message.h"
-#include "conclave/runner/guardian/unique_fd.h"
 
 namespace conclave {
 

@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 #include "conclave/base/clock.h"
-#include "conclave/runner/guardian/unique_fd.h"
+#include "conclave/base/os/unique_fd.h"
 
 namespace conclave {
 

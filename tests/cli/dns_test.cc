@@ -10,7 +10,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "conclave/runner/guardian/unique_fd.h"
+#include "conclave/base/os/unique_fd.h"
 
 #include "tests/cli/command_fixture.h"
 

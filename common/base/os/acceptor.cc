@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/resolver.h"
 
 namespace conclave {
 namespace {
@@ -30,26 +31,13 @@ constexpr int kKeepAliveIdle_s = 30;
 constexpr int kKeepAliveInterval_s = 10;
 constexpr int kKeepAliveProbes = 6;
 
-using Addresses = std::unique_ptr<addrinfo, decltype(&freeaddrinfo)>;
-
-Addresses resolve(const Url& url) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(url.host.c_str(), std::to_string(url.port).c_str(), &hints, &found) != 0) {
-    found = nullptr;
-  }
-  return {found, &freeaddrinfo};
-}
-
 void turn_on(int fd, int level, int option, int on = 1) {
   setsockopt(fd, level, option, &on, sizeof(on));
 }
 
 // A socket that is bound to the port, or minus the errno.
-int bind_to(const addrinfo& address, std::uint16_t port, bool is_only_one) {
-  const int fd = socket(address.ai_family, address.ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+int bind_to(SocketAddress address, std::uint16_t port, bool is_only_one) {
+  const int fd = socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
   turn_on(fd, SOL_SOCKET, SO_REUSEADDR);
   // Accepted connections inherit these options. Without keep-alive, a connection whose client
@@ -59,14 +47,14 @@ int bind_to(const addrinfo& address, std::uint16_t port, bool is_only_one) {
   turn_on(fd, IPPROTO_TCP, TCP_KEEPIDLE, kKeepAliveIdle_s);
   turn_on(fd, IPPROTO_TCP, TCP_KEEPINTVL, kKeepAliveInterval_s);
   turn_on(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepAliveProbes);
-  auto* const any = address.ai_addr;
-  if (address.ai_family == AF_INET6) {
+  auto* const any = reinterpret_cast<sockaddr*>(&address.storage);
+  if (address.family() == AF_INET6) {
     turn_on(fd, IPPROTO_IPV6, IPV6_V6ONLY, is_only_one ? 0 : 1);
     reinterpret_cast<sockaddr_in6*>(any)->sin6_port = htons(port);
   } else {
     reinterpret_cast<sockaddr_in*>(any)->sin_port = htons(port);
   }
-  if (bind(fd, any, address.ai_addrlen) == 0) return fd;
+  if (bind(fd, any, address.size) == 0) return fd;
   const int why = errno;
   close(fd);
   return -why;
@@ -113,11 +101,11 @@ Acceptor::~Acceptor() {
 
 Result<void> Acceptor::bind_all() {
   if (url_.is_local()) return bind_local();
-  const Addresses addresses = resolve(url_);
+  const auto addresses = resolve_host(url_.host, url_.port, AI_PASSIVE);
   int why = EADDRNOTAVAIL;
-  for (const addrinfo* address = addresses.get(); address != nullptr; address = address->ai_next) {
-    const bool is_only_one = addresses->ai_next == nullptr;
-    const int fd = bind_to(*address, url_.port, is_only_one);
+  if (!addresses) return failure(why);
+  for (const SocketAddress& address : *addresses) {
+    const int fd = bind_to(address, url_.port, addresses->size() == 1);
     if (fd >= 0) {
       listeners_.push_back(fd);
       url_.port = port_of(fd);

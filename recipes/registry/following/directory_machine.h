@@ -93,7 +93,7 @@ class DirectoryMachine {
   Instant heard_at_ = Instant::min();
   std::optional<Error> problem_;
   Instant restart_at_ = Instant::max();  // when to restart a failed mirror
-  machine::Backoff backoff_;
+  Backoff backoff_ = machine::kRetryBackoff;
 
   Instant published_at_ = Instant::min();
   Instant publish_at_ = Instant::max();

@@ -13,7 +13,6 @@
 
 namespace conclave::session {
 
-using machine::Backoff;
 using machine::is_transient;
 using machine::kRequestTimeout;
 using machine::SendTxn;

@@ -51,7 +51,7 @@ class KeyRemoval {
   bool maybe_removed_ = false;  // some attempt was sent and not answered
   std::uint64_t request_ = 0;
   Instant retry_at_ = Instant::max();
-  Backoff backoff_;
+  Backoff backoff_ = machine::kRetryBackoff;
   std::vector<KeyRemovalAction> actions_;
 };
 

@@ -98,7 +98,7 @@ class TurnMachine final : public ClaimMachine {
   std::uint64_t request_ = 0;  // the id of the latest request
   bool pending_ = false;       // its answer has not come yet
   Instant retry_at_ = Instant::max();
-  Backoff backoff_;
+  Backoff backoff_ = machine::kRetryBackoff;
   std::vector<ClaimAction> actions_;
 };
 

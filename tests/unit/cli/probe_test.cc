@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "conclave/runner/guardian/unique_fd.h"
+#include "conclave/base/os/unique_fd.h"
 
 namespace conclave::cli {
 namespace {

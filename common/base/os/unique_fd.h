@@ -23,6 +23,7 @@ class UniqueFd {
 
   int get() const { return fd_; }
   bool valid() const { return fd_ >= 0; }
+  explicit operator bool() const { return valid(); }
   void reset() {
     if (fd_ >= 0) ::close(fd_);
     fd_ = -1;
