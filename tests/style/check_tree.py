@@ -2,17 +2,22 @@
 """Holds the tree against what ARCHITECTURE.md promises of it.
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
-what those may include). Files stay short enough to be one concept. The project speaks of itself alone. Documents
+what those may include), and the top-level folders stand in floors. Files stay short enough to be one concept. The project speaks of itself alone. Documents
 name files that exist, and the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
+import collections
 import pathlib
 import re
 import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-LINES_MAX = 520
+LINES_MAX = 500
+FILES_IN_FOLDER_MAX = 36
+# The top-level folders from the ground up. One may include those before it, and no other.
+FLOORS = ["common", "client", "kvcore", "recipes", "proxy", "embedded", "conclaved", "runner", "bridges", "console", "cli",
+          "bench"]
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
 GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client"}
@@ -69,7 +74,22 @@ def check_includes(findings):
                     findings.append(f"{where}: room {room} may not include gRPC")
 
 
+def check_floors(findings):
+    """Whatever a room's CMakeLists.txt permits, no arrow runs back up."""
+    floor_of = {pathlib.Path(folder).name: folder.split("/")[0] for folder in ROOM_FOLDERS}
+    unknown = set(floor_of.values()) - set(FLOORS)
+    findings += [f"{floor}: FLOORS in {pathlib.Path(__file__).name} lacks it" for floor in sorted(unknown)]
+    for room, others in permissions().items():
+        for other in sorted(others & set(floor_of)):
+            own, theirs = floor_of[room], floor_of[other]
+            if not {own, theirs} & unknown and FLOORS.index(theirs) > FLOORS.index(own):
+                findings.append(f"room {room} in {own}/ depends on room {other} in {theirs}/, a floor above it")
+
+
 def check_sizes(findings, files):
+    for folder, count in collections.Counter(path.parent for path in files).items():
+        if count > FILES_IN_FOLDER_MAX:
+            findings.append(f"{folder.relative_to(ROOT)}: {count} files; it needs subfolders by concept")
     for path in files:
         if path.suffix not in {".h", ".cc", ".py", ".sh"}:
             continue
@@ -126,6 +146,7 @@ def main():
     files = tracked_files()
     findings = []
     check_includes(findings)
+    check_floors(findings)
     check_sizes(findings, files)
     check_words(findings, files)
     check_documents(findings, files)

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/simulated/failing_reads.h"
 #include "tests/support/simulated/memory_storage.h"
 #include "tests/support/simulated/simulated_disk.h"
 #include "tests/support/simulated/simulated_member.h"
@@ -24,31 +25,6 @@ using etcdserverpb::TxnRequest;
 using etcdserverpb::TxnResponse;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
-
-// A storage whose reads can be made to fail.
-class FailingReads final : public mvcc::Storage {
- public:
-  explicit FailingReads(mvcc::Storage& storage) : storage_(storage) {}
-  void fail() { failing_ = true; }
-
-  Result<void> commit(const mvcc::Batch& batch) override { return storage_.commit(batch); }
-  Result<void> sync() override { return storage_.sync(); }
-  Result<std::optional<std::string>> get(mvcc::Table table, std::string_view key) const override {
-    if (failing_) return Error{Errc::corrupt, "a damaged value"};
-    return storage_.get(table, key);
-  }
-  Result<void> scan(mvcc::Table table, std::string_view begin, std::string_view end,
-                    const Visitor& visit) const override {
-    if (failing_) return Error{Errc::corrupt, "a damaged value"};
-    return storage_.scan(table, begin, end, visit);
-  }
-  std::uint64_t size_bytes() const override { return storage_.size_bytes(); }
-  std::uint64_t size_in_use_bytes() const override { return storage_.size_in_use_bytes(); }
-
- private:
-  mvcc::Storage& storage_;
-  bool failing_ = false;
-};
 
 class ReplicaTest : public testing::Test {
  protected:
@@ -482,7 +458,7 @@ TEST_F(ReplicaTest, AMemberWithoutAStateSendsClientsToOthers) {
 }
 
 TEST_F(ReplicaTest, ADamagedStoreThatAWatcherMeetsStopsTheMemberInOrder) {
-  FailingReads storage(storage_);
+  test::FailingReads storage(storage_);
   auto started = test::SimulatedMember::start(disk_, storage, {});
   ASSERT_TRUE(started) << started.error().message;
   test::SimulatedMember& member = **started;
