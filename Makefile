@@ -4,6 +4,8 @@
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
+# Most tests wait more than they compute.
+TEST_JOBS ?= $(shell expr 2 \* $(JOBS))
 CTEST = ctest --output-on-failure --no-tests=error
 
 help:
@@ -43,7 +45,7 @@ test: $(BUILD)/build.ninja
 	@scripts/setup.sh test
 	@cmake $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS)
-	@cd $(BUILD) && $(CTEST) -LE long -j $(JOBS)
+	@cd $(BUILD) && $(CTEST) -LE long -j $(TEST_JOBS)
 
 SEEDS ?= 200
 sim: $(BUILD)/build.ninja
@@ -86,4 +88,4 @@ format:
 	@git ls-files '*.cc' '*.h' | xargs clang-format -i
 
 clean:
-	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-fuzz
+	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-lint build-fuzz

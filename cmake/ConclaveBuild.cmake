@@ -70,7 +70,7 @@ function(conclave_test_library name)
 endfunction()
 
 # conclave_test(NAME SOURCES a_test.cc … LINKS target … [LABELS label …] [TIMEOUT seconds])
-# Label core: rooms without gRPC, which also run under ASan and UBSan in every change, under TSan in check-long.
+# Label core: rooms without gRPC, which `make asan` and `make tsan` run under the sanitizers.
 # One ctest entry a program: GoogleTest's own cases run in one process, which keeps ctest quick.
 function(conclave_test name)
   cmake_parse_arguments(TEST "" "TIMEOUT" "SOURCES;LINKS;LABELS" ${ARGN})
@@ -78,7 +78,10 @@ function(conclave_test name)
   add_executable(${name} ${sources})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE conclave_warnings ${TEST_LINKS} GTest::gmock GTest::gtest_main)
-  if(NOT sim IN_LIST TEST_LABELS)
+  if(etcd IN_LIST TEST_LABELS OR processes IN_LIST TEST_LABELS)
+    # These wait for other processes, and compile in two thirds of the time of -O1.
+    target_compile_options(${name} PRIVATE -O0)
+  elseif(NOT sim IN_LIST TEST_LABELS)
     conclave_optimize_lightly(${name})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)

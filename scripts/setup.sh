@@ -34,7 +34,7 @@ case "$what" in
     peers=()
     ;;
   lint)
-    packages+=(clang-format clang-tidy-22 shellcheck)
+    packages+=(clang-format clang-tidy-22 shellcheck pyflakes3 mypy)
     peers=()
     ;;
   tidy)

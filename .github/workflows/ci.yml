@@ -1,4 +1,4 @@
-# Runs .ci/run, which has all checks of a change, in a container of Debian 12.
+# Runs .ci/run and, beside it, the core's tests under AddressSanitizer and UBSan, in containers of Debian 12.
 name: ci
 on:
   push:
@@ -11,6 +11,9 @@ concurrency:
   cancel-in-progress: true
 jobs:
   debian-12:
+    strategy:
+      matrix:
+        check: [.ci/run, make asan]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     container:
@@ -37,6 +40,6 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: .cache/ccache
-          key: ccache-${{ github.run_id }}
-          restore-keys: ccache-
-      - run: CCACHE_DIR=$PWD/.cache/ccache CCACHE_MAXSIZE=2G .ci/run
+          key: ccache-${{ strategy.job-index }}-${{ github.run_id }}
+          restore-keys: ccache-${{ strategy.job-index }}-
+      - run: CCACHE_DIR=$PWD/.cache/ccache CCACHE_MAXSIZE=2G ${{ matrix.check }}
