@@ -9,8 +9,8 @@ endmacro()
 cli_folder(args account_requests.cc help.cc input_rules.cc member_requests.cc numbers.cc parse.cc requests.cc
   run_access.cc secrets.cc semaphore_flags.cc txn_script.cc unread_variables.cc)
 
-cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc member_text.cc printer.cc
-  simple.cc table.cc text.cc)
+cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
+  member_text.cc printer.cc simple.cc table.cc text.cc)
 
 cli_folder(verbs context.cc recipe_rights.cc repeated_command.cc verb_table.cc)
 
@@ -39,7 +39,7 @@ cli_folder(bridges dns.cc mirror.cc render.cc render_source.cc rendered_file.cc)
 conclave_room(cli
   SOURCES ${sources} exit_status.cc signals.cc
   DEPENDS base api client session lock election once registry semaphore runner node mirror render dns
-  LIBRARIES Boost::program_options OpenSSL::Crypto)
+  LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)
 conclave_optimize_lightly(conclave_cli conclave)

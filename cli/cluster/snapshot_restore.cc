@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/url.h"
+#include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
@@ -19,10 +20,9 @@ Result<std::string> show(const Arguments& arguments, const SnapshotSummary& summ
   const std::string format = arguments.text("write-out");
   const auto number = [](auto value) { return std::to_string(value); };
   if (format == "json") {
-    return "{\"revision\":" + number(summary.revision) + ",\"index\":" + number(summary.index) +
-           ",\"records\":" + number(summary.records) + ",\"leases\":" + number(summary.leases) +
-           ",\"bytes\":" + number(summary.bytes) + ",\"checksum\":" + number(summary.checksum) +
-           "}\n";
+    Json out = Json::object().add("revision", summary.revision).add("index", summary.index);
+    out.add("records", summary.records).add("leases", summary.leases);
+    return out.add("bytes", summary.bytes).add("checksum", summary.checksum).line();
   }
   if (format == "table") {
     return draw_table({"HASH", "REVISION", "RECORDS", "LEASES", "SIZE"},

@@ -1,4 +1,4 @@
-#include <algorithm>
+#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/base64.h"
@@ -12,32 +12,8 @@ namespace {
 
 using namespace etcdserverpb;  // NOLINT: a file of printers of this package's messages
 
-// The header's JSON without its closing brace: in a lease reply the lease's fields follow in the
-// same object.
-std::string opened(const ResponseHeader& header) {
-  std::string out = to_json(header);
-  out.pop_back();
-  if (out.size() > 1) out += ',';
-  return out;
-}
-
-std::string field(std::string_view name, std::int64_t value) {
-  return '"' + std::string(name) + "\":" + std::to_string(value);
-}
-
-std::string lease_field(std::string_view name, std::int64_t lease) {
-  return field(name, lease) + ",\"" + std::string(name) + "_hex\":\"" + lease_text(lease) + '"';
-}
-
-std::string flag(bool value) {
-  return value ? "true" : "false";
-}
-
-template <class Items, class ToText>
-std::string list(const Items& items, ToText to_text) {
-  std::string out = "[";
-  for (const auto& item : items) out += (out.size() > 1 ? "," : "") + to_text(item);
-  return out + "]";
+Json with_lease(Json object, const std::string& name, std::int64_t lease) {
+  return std::move(object).add(name, lease).add(name + "_hex", lease_text(lease));
 }
 
 class JsonPrinter final : public Printer {
@@ -61,9 +37,8 @@ class JsonPrinter final : public Printer {
     return line(move.reply);
   }
   Result<std::string> snapshot_saved(const SavedSnapshot& saved) const override {
-    return "{\"file\":" + json_quoted(saved.path) + ",\"endpoint\":" + json_quoted(saved.endpoint) +
-           ",\"size\":" + std::to_string(saved.size) + ",\"sha256\":" + json_quoted(saved.sha256) +
-           "}\n";
+    Json out = Json::object().add("file", saved.path).add("endpoint", saved.endpoint);
+    return out.add("size", saved.size).add("sha256", saved.sha256).line();
   }
   Result<std::string> revoke(std::int64_t, const LeaseRevokeResponse& reply) const override {
     return line(reply);
@@ -74,75 +49,63 @@ class JsonPrinter final : public Printer {
   }
 
   Result<std::string> watch(const WatchResponse& reply) const override {
-    return "{\"Header\":" + to_json(reply.header()) +
-           ",\"Events\":" + list(reply.events(), [](const auto& event) { return to_json(event); }) +
-           "," + field("CompactRevision", reply.compact_revision()) +
-           ",\"Canceled\":" + flag(reply.canceled()) + ",\"Created\":" + flag(reply.created()) +
-           "}\n";
+    Json out = Json::object().add("Header", to_json(reply.header()));
+    out.add("Events", Json::array(reply.events(), to_json));
+    out.add("CompactRevision", reply.compact_revision());
+    return out.add("Canceled", reply.canceled()).add("Created", reply.created()).line();
   }
 
+  // In the replies about leases, the header's fields stand in the same object as the others.
   Result<std::string> grant(const LeaseGrantResponse& reply) const override {
-    return opened(reply.header()) + lease_field("ID", reply.id()) + "," +
-           field("TTL", reply.ttl()) + ",\"Error\":" + json_quoted(reply.error()) + "}\n";
+    Json out = with_lease(to_json(reply.header()), "ID", reply.id());
+    return out.add("TTL", reply.ttl()).add("Error", reply.error()).line();
   }
   Result<std::string> time_to_live(const LeaseTimeToLiveResponse& reply, bool) const override {
-    const std::string keys =
-        reply.keys_size() == 0
-            ? "null"
-            : list(reply.keys(), [](const std::string& key) { return '"' + base64(key) + '"'; });
-    return opened(reply.header()) + lease_field("id", reply.id()) + "," +
-           field("ttl", reply.ttl()) + "," + field("granted-ttl", reply.grantedttl()) +
-           ",\"keys\":" + keys + "}\n";
+    Json out = with_lease(to_json(reply.header()), "id", reply.id());
+    out.add("ttl", reply.ttl()).add("granted-ttl", reply.grantedttl());
+    const auto encoded = [](const std::string& key) { return base64(key); };
+    return out.add("keys", reply.keys().empty() ? Json() : Json::array(reply.keys(), encoded))
+        .line();
   }
   Result<std::string> leases(const LeaseLeasesResponse& reply) const override {
-    return opened(reply.header()) + "\"leases\":" +
-           list(reply.leases(),
-                [](const auto& lease) { return "{" + lease_field("id", lease.id()) + "}"; }) +
-           "}\n";
+    const auto lease = [](const auto& one) { return with_lease(Json::object(), "id", one.id()); };
+    return to_json(reply.header()).add("leases", Json::array(reply.leases(), lease)).line();
   }
   Result<std::string> keep_alive(const LeaseKeepAliveResponse& reply) const override {
-    return opened(reply.header()) + lease_field("ID", reply.id()) + "," +
-           field("TTL", reply.ttl()) + "}\n";
+    return with_lease(to_json(reply.header()), "ID", reply.id()).add("TTL", reply.ttl()).line();
   }
 
   Result<std::string> endpoint_status(const std::vector<EndpointStatus>& all) const override {
-    return list(all,
-                [&all](const EndpointStatus& one) {
-                  std::string out = "{\"Endpoint\":" + json_quoted(one.endpoint) +
-                                    ",\"Status\":" + to_json(one.status) + ",\"Member\":\"" +
-                                    hex(one.status.header().member_id()) +
-                                    "\",\"Server\":" + json_quoted(server_text(one.status));
-                  const auto [own, cluster] = levels_at(one.status, all);
-                  if (own != kUnknownLevel) out += ",\"Level\":" + std::to_string(own);
-                  if (cluster != kUnknownLevel)
-                    out += ",\"ClusterLevel\":" + std::to_string(cluster);
-                  return out + "}";
-                }) +
-           "\n";
+    const auto status = [&all](const EndpointStatus& one) {
+      Json out = Json::object().add("Endpoint", one.endpoint).add("Status", to_json(one.status));
+      out.add("Member", hex(one.status.header().member_id()));
+      out.add("Server", server_text(one.status));
+      const auto [own, cluster] = levels_at(one.status, all);
+      if (own != kUnknownLevel) out.add("Level", own);
+      if (cluster != kUnknownLevel) out.add("ClusterLevel", cluster);
+      return out;
+    };
+    return Json::array(all, status).line();
   }
   Result<std::string> endpoint_health(const std::vector<EndpointHealth>& all) const override {
-    return list(all,
-                [](const EndpointHealth& one) {
-                  std::string out = "{\"endpoint\":" + json_quoted(one.endpoint) +
-                                    ",\"health\":" + flag(one.healthy) +
-                                    ",\"took\":" + json_quoted(go_duration(one.took));
-                  if (!one.error.empty()) out += ",\"error\":" + json_quoted(one.error);
-                  return out + "}";
-                }) +
-           "\n";
+    const auto health = [](const EndpointHealth& one) {
+      Json out = Json::object().add("endpoint", one.endpoint).add("health", one.healthy);
+      out.add("took", go_duration(one.took));
+      if (!one.error.empty()) out.add("error", one.error);
+      return out;
+    };
+    return Json::array(all, health).line();
   }
   Result<std::string> endpoint_hash(const std::vector<EndpointHash>& all) const override {
-    return list(all,
-                [](const EndpointHash& one) {
-                  return "{\"Endpoint\":" + json_quoted(one.endpoint) +
-                         ",\"HashKV\":" + to_json(one.hash) + "}";
-                }) +
-           "\n";
+    const auto hash = [](const EndpointHash& one) {
+      return Json::object().add("Endpoint", one.endpoint).add("HashKV", to_json(one.hash));
+    };
+    return Json::array(all, hash).line();
   }
 
  private:
   static std::string line(const google::protobuf::Message& message) {
-    return to_json(message) + "\n";
+    return to_json(message).line();
   }
 };
 

@@ -1,6 +1,8 @@
 #include "conclave/cli/format/json_text.h"
 
 #include <cctype>
+#include <string>
+#include <utility>
 
 #include <google/protobuf/descriptor.h>
 
@@ -30,13 +32,13 @@ std::string camel_case(const std::string& name) {
   return out;
 }
 
-std::string text_of(const FieldDescriptor* field, const std::string& text) {
-  return field->type() == FieldDescriptor::TYPE_BYTES ? '"' + base64(text) + '"'
-                                                      : json_quoted(text);
+Json text_of(const FieldDescriptor* field, const std::string& text) {
+  if (field->type() == FieldDescriptor::TYPE_BYTES) return base64(text);
+  return text;
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): as deep as the message
-std::string element(const Message& message, const FieldDescriptor* field, int index) {
+Json element(const Message& message, const FieldDescriptor* field, int index) {
   const Reflection* reflection = message.GetReflection();
   switch (field->cpp_type()) {
     case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -44,14 +46,14 @@ std::string element(const Message& message, const FieldDescriptor* field, int in
     case FieldDescriptor::CPPTYPE_STRING:
       return text_of(field, reflection->GetRepeatedString(message, field, index));
     case FieldDescriptor::CPPTYPE_ENUM:
-      return std::to_string(reflection->GetRepeatedEnumValue(message, field, index));
+      return reflection->GetRepeatedEnumValue(message, field, index);
     default:
-      return std::to_string(reflection->GetRepeatedInt64(message, field, index));
+      return reflection->GetRepeatedInt64(message, field, index);
   }
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): as deep as the message
-std::string single(const Message& message, const FieldDescriptor* field) {
+Json single(const Message& message, const FieldDescriptor* field) {
   const Reflection* reflection = message.GetReflection();
   switch (field->cpp_type()) {
     case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -59,17 +61,17 @@ std::string single(const Message& message, const FieldDescriptor* field) {
     case FieldDescriptor::CPPTYPE_STRING:
       return text_of(field, reflection->GetString(message, field));
     case FieldDescriptor::CPPTYPE_ENUM:
-      return std::to_string(reflection->GetEnumValue(message, field));
+      return reflection->GetEnumValue(message, field);
     case FieldDescriptor::CPPTYPE_BOOL:
-      return reflection->GetBool(message, field) ? "true" : "false";
+      return reflection->GetBool(message, field);
     case FieldDescriptor::CPPTYPE_INT32:
-      return std::to_string(reflection->GetInt32(message, field));
+      return reflection->GetInt32(message, field);
     case FieldDescriptor::CPPTYPE_UINT32:
-      return std::to_string(reflection->GetUInt32(message, field));
+      return reflection->GetUInt32(message, field);
     case FieldDescriptor::CPPTYPE_UINT64:
-      return std::to_string(reflection->GetUInt64(message, field));
+      return reflection->GetUInt64(message, field);
     default:
-      return std::to_string(reflection->GetInt64(message, field));
+      return reflection->GetInt64(message, field);
   }
 }
 
@@ -87,36 +89,31 @@ std::string id_text(const Message& message, const FieldDescriptor* field) {
 }  // namespace
 
 // NOLINTNEXTLINE(misc-no-recursion): as deep as the message
-std::string to_json(const Message& message) {
+Json to_json(const Message& message) {
   const auto* descriptor = message.GetDescriptor();
   const Reflection* reflection = message.GetReflection();
-  std::string out = "{";
-  const auto begin_field = [&out](const std::string& name) {
-    if (out.size() > 1) out += ',';
-    out += '"' + name + "\":";
-  };
+  Json out = Json::object();
   for (int i = 0; i < descriptor->field_count(); ++i) {
     const FieldDescriptor* field = descriptor->field(i);
     if (field->is_repeated()) {
       const int size = reflection->FieldSize(message, field);
       if (size == 0) continue;
-      begin_field(field->name());
-      for (int at = 0; at < size; ++at) out += (at == 0 ? "[" : ",") + element(message, field, at);
-      out += ']';
+      Json elements = Json::array();
+      for (int at = 0; at < size; ++at) elements.push(element(message, field, at));
+      out.add(field->name(), std::move(elements));
       continue;
     }
     if (!reflection->HasField(message, field)) continue;
     if (const auto* choice = field->containing_oneof()) {
-      begin_field(camel_case(choice->name()));
-      out += "{\"" + camel_case(field->name()) + "\":" + single(message, field) + '}';
+      out.add(camel_case(choice->name()),
+              Json::object().add(camel_case(field->name()), single(message, field)));
     } else {
-      begin_field(field->name());
-      out += single(message, field);
+      out.add(field->name(), single(message, field));
       const std::string id = id_text(message, field);
-      if (!id.empty()) out += ",\"" + field->name() + "_hex\":\"" + id + '"';
+      if (!id.empty()) out.add(field->name() + "_hex", id);
     }
   }
-  return out + '}';
+  return out;
 }
 
 }  // namespace conclave::cli

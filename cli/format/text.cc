@@ -18,8 +18,16 @@ std::string formatted(const char* format, double value) {
   return text.data();
 }
 
-// The length of the UTF-8 sequence that begins at `at`; 0 if it is not well formed.
-std::size_t sequence_length(std::string_view text, std::size_t at) {
+void append_hex_byte(std::string& out, char byte) {
+  const auto value = static_cast<unsigned char>(byte);
+  out += "\\x";
+  out += kDigits[value >> 4];
+  out += kDigits[value & 0xf];
+}
+
+}  // namespace
+
+std::size_t utf8_length(std::string_view text, std::size_t at) {
   const auto lead = static_cast<unsigned char>(text[at]);
   if (lead < 0x80) return 1;
   const std::size_t length = lead >= 0xf0 && lead < 0xf5   ? 4
@@ -38,20 +46,11 @@ std::size_t sequence_length(std::string_view text, std::size_t at) {
   return overlong || surrogate || point > 0x10ffff ? 0 : length;
 }
 
-void append_hex_byte(std::string& out, char byte) {
-  const auto value = static_cast<unsigned char>(byte);
-  out += "\\x";
-  out += kDigits[value >> 4];
-  out += kDigits[value & 0xf];
-}
-
-}  // namespace
-
 std::string go_quoted(std::string_view text) {
   std::string out = "\"";
   for (std::size_t at = 0; at < text.size();) {
     const char letter = text[at];
-    const std::size_t length = sequence_length(text, at);
+    const std::size_t length = utf8_length(text, at);
     if (length > 1) {
       out.append(text.substr(at, length));
       at += length;
@@ -88,51 +87,6 @@ std::string go_quoted(std::string_view text) {
       default:
         if (length == 0 || letter < 0x20 || letter == 0x7f) {
           append_hex_byte(out, letter);
-        } else {
-          out += letter;
-        }
-    }
-    ++at;
-  }
-  return out + '"';
-}
-
-std::string json_quoted(std::string_view text) {
-  std::string out = "\"";
-  for (std::size_t at = 0; at < text.size();) {
-    const char letter = text[at];
-    const std::size_t length = sequence_length(text, at);
-    if (length == 0) {
-      out += "\\ufffd";
-      ++at;
-      continue;
-    }
-    if (length > 1) {
-      out.append(text.substr(at, length));
-      at += length;
-      continue;
-    }
-    switch (letter) {
-      case '"':
-        out += "\\\"";
-        break;
-      case '\\':
-        out += "\\\\";
-        break;
-      case '\n':
-        out += "\\n";
-        break;
-      case '\r':
-        out += "\\r";
-        break;
-      case '\t':
-        out += "\\t";
-        break;
-      default:
-        if (letter < 0x20 || letter == '<' || letter == '>' || letter == '&') {
-          out += "\\u00";
-          out += kDigits[letter >> 4];
-          out += kDigits[letter & 0xf];
         } else {
           out += letter;
         }

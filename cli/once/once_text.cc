@@ -6,6 +6,7 @@
 #include <ctime>
 #include <vector>
 
+#include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 
@@ -59,23 +60,22 @@ std::string end_text(const JobRun& run) {
   return text;
 }
 
-std::string run_json(const JobRun& run) {
-  std::string out = "{\"number\":" + std::to_string(run.number);
-  out += ",\"tick_ms\":" + std::to_string(run.tick_ms);
-  out += ",\"attempt\":" + std::to_string(run.attempt);
-  out += ",\"state\":" + json_quoted(state_name(run.state));
+Json run_json(const JobRun& run) {
+  Json out = Json::object().add("number", run.number).add("tick_ms", run.tick_ms);
+  out.add("attempt", run.attempt).add("state", state_name(run.state));
   const bool ended = run.state == JobRun::State::succeeded || run.state == JobRun::State::failed;
-  if (ended) out += ",\"status\":" + std::to_string(run.status);
-  out += ",\"began_ms\":" + std::to_string(run.info.since_ms);
+  if (ended) out.add("status", run.status);
+  out.add("began_ms", run.info.since_ms);
   // The end of a run that has died is not known.
-  if (run.state != JobRun::State::died) {
-    out += ",\"duration_ms\":" + std::to_string(run.duration.count());
-  }
-  if (run.left_out > 0) out += ",\"left_out\":" + std::to_string(run.left_out);
-  out += ",\"host\":" + json_quoted(run.info.host);
-  out += ",\"pid\":" + std::to_string(run.info.pid);
-  out += ",\"label\":" + json_quoted(run.info.label);
-  return out + ",\"fence\":" + std::to_string(run.lock.fence().revision) + "}";
+  if (run.state != JobRun::State::died) out.add("duration_ms", run.duration.count());
+  if (run.left_out > 0) out.add("left_out", run.left_out);
+  out.add("host", run.info.host).add("pid", run.info.pid).add("label", run.info.label);
+  out.add("fence", run.lock.fence().revision);
+  return out;
+}
+
+Json job_json(const Job& job) {
+  return Json::object().add("name", job.name).add("runs", Json::array(job.runs, run_json));
 }
 
 }  // namespace
@@ -134,14 +134,8 @@ std::string jobs_text(const std::string& name, const JobList& list) {
 }
 
 std::string jobs_json(const JobList& list) {
-  std::string out = "{\"revision\":" + std::to_string(list.revision) + ",\"jobs\":[";
-  for (const Job& job : list.jobs) {
-    if (&job != &list.jobs.front()) out += ",";
-    std::vector<std::string> runs;
-    for (const JobRun& run : job.runs) runs.push_back(run_json(run));
-    out += "{\"name\":" + json_quoted(job.name) + ",\"runs\":[" + joined(runs, ",") + "]}";
-  }
-  return out + "]}\n";
+  Json out = Json::object().add("revision", list.revision);
+  return out.add("jobs", Json::array(list.jobs, job_json)).line();
 }
 
 }  // namespace conclave::cli

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -23,38 +24,36 @@ Error no_format(const std::string& format, const char* known) {
   return {Errc::invalid_argument, "--write-out is here " + std::string(known) + ", not " + format};
 }
 
-std::string json_head(const DirectoryView& view, const DirectoryStatus& status) {
-  return "{\"revision\":" + std::to_string(view.revision()) +
-         ",\"age_ms\":" + std::to_string(status.age.count()) +
-         ",\"live\":" + (is_away(status) ? "false" : "true");
+Json json_head(const DirectoryView& view, const DirectoryStatus& status) {
+  return Json::object()
+      .add("revision", view.revision())
+      .add("age_ms", status.age.count())
+      .add("live", !is_away(status));
 }
 
-std::string decided_json(const InstanceOverride& decided) {
-  std::vector<std::string> fields;
-  if (decided.status) fields.push_back("\"status\":" + json_quoted(name_of(*decided.status)));
-  if (decided.weight) fields.push_back("\"weight\":" + std::to_string(*decided.weight));
-  if (!decided.reason.empty()) fields.push_back("\"reason\":" + json_quoted(decided.reason));
-  return "{" + joined(fields, ",") + "}";
+Json decided_json(const InstanceOverride& decided) {
+  Json out = Json::object();
+  if (decided.status) out.add("status", name_of(*decided.status));
+  if (decided.weight) out.add("weight", *decided.weight);
+  if (!decided.reason.empty()) out.add("reason", decided.reason);
+  return out;
 }
 
-std::string instance_json(const KnownInstance& known) {
+Json instance_json(const KnownInstance& known) {
   const Instance& instance = known.instance;
-  std::string out = "{\"id\":" + json_quoted(instance.id);
-  out += ",\"address\":" + json_quoted(instance.address);
-  out += ",\"status\":" + json_quoted(name_of(instance.status));
-  out += ",\"weight\":" + std::to_string(instance.weight);
-  if (!instance.zone.empty()) out += ",\"zone\":" + json_quoted(instance.zone);
-  if (!instance.version.empty()) out += ",\"version\":" + json_quoted(instance.version);
+  Json out = Json::object().add("id", instance.id).add("address", instance.address);
+  out.add("status", name_of(instance.status)).add("weight", instance.weight);
+  if (!instance.zone.empty()) out.add("zone", instance.zone);
+  if (!instance.version.empty()) out.add("version", instance.version);
   if (!instance.metadata.empty()) {
-    std::vector<std::string> pairs;
-    for (const auto& [name, value] : instance.metadata) {
-      pairs.push_back(json_quoted(name) + ":" + json_quoted(value));
-    }
-    out += ",\"metadata\":{" + joined(pairs, ",") + "}";
+    Json metadata = Json::object();
+    for (const auto& [name, value] : instance.metadata) metadata.add(name, value);
+    out.add("metadata", std::move(metadata));
   }
-  if (known.decided) out += ",\"decided\":" + decided_json(*known.decided);
-  if (known.missing) out += ",\"missing\":true";
-  return out + ",\"revision\":" + std::to_string(known.revision) + "}";
+  if (known.decided) out.add("decided", decided_json(*known.decided));
+  if (known.missing) out.add("missing", true);
+  out.add("revision", known.revision);
+  return out;
 }
 
 // Explains a state that the instance has not announced itself.
@@ -137,12 +136,12 @@ Result<std::string> instances_text(const std::string& format, const std::string&
     return out;
   }
   if (format != "json") return no_format(format, "simple, table, json or addr");
-  std::vector<std::string> instances;
-  for (const InstancePointer& known : shown->instances()) {
-    instances.push_back(instance_json(*known));
-  }
-  return json_head(view, status) + ",\"service\":" + json_quoted(service) + ",\"instances\":[" +
-         joined(instances, ",") + "]}\n";
+  Json instances = Json::array();
+  for (const InstancePointer& known : shown->instances()) instances.push(instance_json(*known));
+  return json_head(view, status)
+      .add("service", service)
+      .add("instances", std::move(instances))
+      .line();
 }
 
 Result<std::string> services_text(const std::string& format, const DirectoryView& view,
@@ -152,13 +151,14 @@ Result<std::string> services_text(const std::string& format, const DirectoryView
     counts[name] = {service->available().size(), service->instances().size()};
   }
   if (format == "json") {
-    std::vector<std::string> services;
+    Json services = Json::array();
     for (const auto& [name, count] : counts) {
-      services.push_back("{\"name\":" + json_quoted(name) +
-                         ",\"available\":" + std::to_string(count.first) +
-                         ",\"instances\":" + std::to_string(count.second) + "}");
+      services.push(Json::object()
+                        .add("name", name)
+                        .add("available", count.first)
+                        .add("instances", count.second));
     }
-    return json_head(view, status) + ",\"services\":[" + joined(services, ",") + "]}\n";
+    return json_head(view, status).add("services", std::move(services)).line();
   }
   Rows rows;
   for (const auto& [name, count] : counts) {

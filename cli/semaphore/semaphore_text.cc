@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 
@@ -74,65 +75,40 @@ std::string holder_notes(const PermitHolder& holder) {
   return without_comma(text);
 }
 
-// Writes an object member by member.
-class JsonObject {
- public:
-  JsonObject& add(const char* name, const std::string& text) {
-    return add_json(name, json_quoted(text));
-  }
-  JsonObject& add(const char* name, std::int64_t number) {
-    return add_json(name, std::to_string(number));
-  }
-  JsonObject& add_flag(const char* name, bool value) {
-    return add_json(name, value ? "true" : "false");
-  }
-  JsonObject& add_json(const char* name, const std::string& json) {
-    text_ += (text_.size() > 1 ? ",\"" : "\"") + std::string(name) + "\":" + json;
-    return *this;
-  }
-  JsonObject& add(const HolderInfo& info) {
-    return add("host", info.host).add("pid", info.pid).add("label", info.label);
-  }
-  std::string text() const { return text_ + "}"; }
-
- private:
-  std::string text_ = "{";
-};
-
-template <class Items, class ToJson>
-std::string json_list(const Items& items, ToJson to_json) {
-  std::vector<std::string> texts;
-  for (const auto& item : items) texts.push_back(to_json(item));
-  return "[" + joined(texts, ",") + "]";
+Json& add_process(Json& object, const HolderInfo& info) {
+  return object.add("host", info.host).add("pid", info.pid).add("label", info.label);
 }
 
-std::string holder_json(const PermitHolder& holder) {
-  JsonObject out;
+Json holder_json(const PermitHolder& holder) {
+  Json out = Json::object();
   out.add("id", holder.id).add("slot", holder.slot).add("weight", holder.weight);
-  out.add("zone", holder.zone).add_flag("durable", holder.durable);
-  if (!holder.pin.machine.empty()) out.add_flag("pinned", true);
+  out.add("zone", holder.zone).add("durable", holder.durable);
+  if (!holder.pin.machine.empty()) out.add("pinned", true);
   if (holder.deadline_ms != 0) out.add("deadline_ms", holder.deadline_ms);
-  out.add_flag("overdue", holder.overdue).add(holder.info).add("age_ms", holder.age.count());
-  return out.text();
+  out.add("overdue", holder.overdue);
+  add_process(out, holder.info).add("age_ms", holder.age.count());
+  return out;
 }
 
-std::string waiter_json(const PermitWaiter& waiter) {
-  JsonObject out;
+Json waiter_json(const PermitWaiter& waiter) {
+  Json out = Json::object();
   out.add("position", waiter.position).add("weight", waiter.weight).add("zone", waiter.zone);
-  out.add(waiter.info).add("age_ms", waiter.age.count());
-  return out.text();
+  add_process(out, waiter.info).add("age_ms", waiter.age.count());
+  return out;
 }
 
-std::string unfinished_json(const UnfinishedRun& run) {
-  return JsonObject().add("id", run.id).add("reason", run.reason).add(run.info).text();
+Json unfinished_json(const UnfinishedRun& run) {
+  Json out = Json::object().add("id", run.id).add("reason", run.reason);
+  add_process(out, run.info);
+  return out;
 }
 
-std::string limit_json(const SemaphoreLimit& limit) {
-  JsonObject out;
+Json limit_json(const SemaphoreLimit& limit) {
+  Json out = Json::object();
   out.add("total", limit.total.text()).add("total_weight", limit.total_weight());
   if (limit.zone) out.add("zone", limit.zone->text()).add("zone_weight", *limit.zone_weight());
   out.add("fleet", limit.fleet).add("failure_budget", limit.failure_budget);
-  return out.text();
+  return out;
 }
 
 }  // namespace
@@ -197,15 +173,15 @@ std::string semaphore_text(const std::string& name, const SemaphoreState& state,
 }
 
 std::string semaphore_json(const std::string& name, const SemaphoreState& state) {
-  JsonObject out;
+  Json out = Json::object();
   out.add("name", name).add("revision", state.revision);
-  out.add_json("limit", limit_json(state.limit)).add("used", state.used());
-  out.add_flag("frozen", state.frozen).add("frozen_reason", state.frozen_reason);
+  out.add("limit", limit_json(state.limit)).add("used", state.used());
+  out.add("frozen", state.frozen).add("frozen_reason", state.frozen_reason);
   out.add("failures", state.failures);
-  out.add_json("holders", json_list(state.holders, holder_json));
-  out.add_json("queue", json_list(state.queue, waiter_json));
-  out.add_json("unfinished", json_list(state.unfinished, unfinished_json));
-  return out.text() + "\n";
+  out.add("holders", Json::array(state.holders, holder_json));
+  out.add("queue", Json::array(state.queue, waiter_json));
+  out.add("unfinished", Json::array(state.unfinished, unfinished_json));
+  return out.line();
 }
 
 }  // namespace conclave::cli

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
 
 namespace conclave::cli {
@@ -105,40 +107,31 @@ std::string queue_text(const std::string& name, const QueueState& queue) {
 }
 
 std::string queue_json(const std::string& name, const QueueState& queue) {
-  std::string out = "{\"name\":" + json_quoted(name) +
-                    ",\"revision\":" + std::to_string(queue.revision) + ",\"contenders\":[";
-  for (std::size_t i = 0; i < queue.contenders.size(); ++i) {
-    const Contender& contender = queue.contenders[i];
-    out += i == 0 ? "{" : ",{";
-    out += "\"position\":" + std::to_string(contender.position);
-    out += ",\"key\":" + json_quoted(contender.key);
-    out += ",\"fence\":" + std::to_string(contender.fence.revision);
-    out += ",\"lease\":\"" + lease_text(contender.lease) + '"';
+  const auto contender_json = [](const Contender& contender) {
+    Json out = Json::object().add("position", contender.position).add("key", contender.key);
+    out.add("fence", contender.fence.revision).add("lease", lease_text(contender.lease));
     if (contender.info) {
-      out += ",\"host\":" + json_quoted(contender.info->host);
-      out += ",\"pid\":" + std::to_string(contender.info->pid);
-      out += ",\"label\":" + json_quoted(contender.info->label);
+      out.add("host", contender.info->host).add("pid", contender.info->pid);
+      out.add("label", contender.info->label);
     } else {
-      out += ",\"value\":" + json_quoted(contender.value);
+      out.add("value", contender.value);
     }
-    if (contender.age) out += ",\"age_ms\":" + std::to_string(contender.age->count());
-    out += "}";
-  }
-  out += "],\"strays\":[";
-  for (std::size_t i = 0; i < queue.strays.size(); ++i) {
-    out += (i == 0 ? "" : ",") + json_quoted(queue.strays[i]);
-  }
-  return out + "]}\n";
+    if (contender.age) out.add("age_ms", contender.age->count());
+    return out;
+  };
+  Json out = Json::object().add("name", name).add("revision", queue.revision);
+  out.add("contenders", Json::array(queue.contenders, contender_json));
+  return out.add("strays", Json::array(queue.strays)).line();
 }
 
 std::string leader_json(const std::string& name, const std::optional<Leader>& leader) {
-  const std::string begin = "{\"name\":" + json_quoted(name) + ",\"leader\":";
-  if (!leader) return begin + "null}\n";
-  return begin + "{\"value\":" + json_quoted(leader->value) +
-         ",\"key\":" + json_quoted(leader->key) +
-         ",\"fence\":" + std::to_string(leader->fence.revision) + ",\"lease\":\"" +
-         lease_text(leader->lease) + "\",\"mod_revision\":" + std::to_string(leader->mod_revision) +
-         "}}\n";
+  Json shown;
+  if (leader) {
+    shown = Json::object().add("value", leader->value).add("key", leader->key);
+    shown.add("fence", leader->fence.revision).add("lease", lease_text(leader->lease));
+    shown.add("mod_revision", leader->mod_revision);
+  }
+  return Json::object().add("name", name).add("leader", std::move(shown)).line();
 }
 
 }  // namespace conclave::cli

@@ -1,8 +1,12 @@
 #include "conclave/cli/format/text.h"
 
+#include <array>
+#include <cstdint>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/cli/format/json_value.h"
 #include "conclave/cli/turns/queue_text.h"
 
 namespace conclave::cli {
@@ -15,10 +19,25 @@ TEST(Text, GoQuoted) {
   EXPECT_EQ(go_quoted("h\xc3\xa9\xc3"), "\"h\xc3\xa9\\xc3\"");
 }
 
-TEST(Text, JsonQuoted) {
-  EXPECT_EQ(json_quoted("a\"\\\n\x01<&>"), R"("a\"\\\n\u0001\u003c\u0026\u003e")");
-  EXPECT_EQ(json_quoted("\xff"), "\"\\ufffd\"");
-  EXPECT_EQ(json_quoted("\xe0\x80\x80"), "\"\\ufffd\\ufffd\\ufffd\"");
+TEST(Json, EscapesAsGoDoes) {
+  EXPECT_EQ(Json("a\"\\\n\x01<&>").text(), R"("a\"\\\n\u0001\u003c\u0026\u003e")");
+  EXPECT_EQ(Json("\b\f\\b\\\f").text(), R"("\u0008\u000c\\b\\\u000c")");
+  EXPECT_EQ(Json("\xff").text(), "\"\\ufffd\"");
+  EXPECT_EQ(Json("\xe0\x80\x80").text(), "\"\\ufffd\\ufffd\\ufffd\"");
+  EXPECT_EQ(Json("\xef\xbf\xbd"
+                 "s\xef\xbf")
+                .text(),
+            "\"\xef\xbf\xbd"
+            "s\\ufffd\\ufffd\"");
+}
+
+TEST(Json, KeepsTheOrderOfMembersAndAllBitsOfNumbers) {
+  Json out = Json::object().add("z", UINT64_MAX).add("\xfe", INT64_MIN).add("\xff", true);
+  out.add("null", Json()).add("none", Json::array()).add("empty", Json::object());
+  EXPECT_EQ(out.add("a", Json::array(std::array{1, 2})).line(),
+            R"({"z":18446744073709551615,"\ufffd":-9223372036854775808,"\ufffd":true,)"
+            R"("null":null,"none":[],"empty":{},"a":[1,2]})"
+            "\n");
 }
 
 TEST(Text, HumanSize) {
