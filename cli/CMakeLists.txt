@@ -7,34 +7,34 @@ macro(cli_folder folder)
 endmacro()
 
 cli_folder(args account_requests.cc help.cc input_rules.cc member_requests.cc numbers.cc parse.cc requests.cc
-  run_access.cc secrets.cc semaphore_flags.cc txn_script.cc unread_variables.cc)
+  run_access.cc secrets.cc semaphore_flags.cc suggestions.cc txn_script.cc unread_variables.cc)
 
 cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
   member_text.cc printer.cc simple.cc table.cc text.cc)
 
 cli_folder(verbs context.cc recipe_rights.cc repeated_command.cc verb_table.cc)
 
-cli_folder(keys kv.cc lease.cc watch.cc watch_handler.cc)
+cli_folder(keys key_verbs.cc kv.cc lease.cc watch.cc watch_handler.cc)
 
-cli_folder(cluster alarm.cc cluster.cc hash_agreement.cc leader.cc member.cc snapshot.cc snapshot_file.cc
-  snapshot_restore.cc)
+cli_folder(cluster alarm.cc cluster.cc cluster_verbs.cc hash_agreement.cc leader.cc member.cc snapshot.cc
+  snapshot_file.cc snapshot_restore.cc)
 
 cli_folder(accounts accounts.cc)
 
-cli_folder(turns holding.cc queue_pace.cc queue_text.cc turn_queue.cc turn_verbs.cc turn_wait.cc)
+cli_folder(turns holding.cc queue_pace.cc queue_text.cc turn_queue.cc turn_wait.cc)
 
-cli_folder(lock lock.cc)
+cli_folder(lock lock.cc lock_verbs.cc)
 
-cli_folder(election elect.cc)
+cli_folder(election elect.cc election_verbs.cc)
 
-cli_folder(once once.cc once_text.cc)
+cli_folder(once once.cc once_text.cc once_verbs.cc)
 
 cli_folder(semaphore checkpoint.cc command_permit.cc permit_wait.cc semaphore.cc semaphore_operator.cc
-  semaphore_text.cc semaphore_watch.cc settling.cc)
+  semaphore_text.cc semaphore_verbs.cc semaphore_watch.cc settling.cc)
 
 cli_folder(registry discover.cc health_check.cc probe.cc register.cc registry_text.cc registry_verbs.cc)
 
-cli_folder(bridges dns.cc mirror.cc render.cc render_source.cc rendered_file.cc)
+cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc rendered_file.cc)
 
 conclave_room(cli
   SOURCES ${sources} exit_status.cc signals.cc

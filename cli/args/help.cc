@@ -66,9 +66,12 @@ std::string flag_lines(std::span<const Flag> flags) {
 
 std::string verb_lines(std::span<const Verb> verbs, std::string_view group) {
   std::string lines;
+  std::string_view job;
   for (const Verb& verb : verbs) {
     const bool wanted = group.empty() || verb.name.starts_with(std::string(group) + " ");
     if (!wanted) continue;
+    if (group.empty() && verb.job != job) lines.append("\n").append(verb.job).append(":\n");
+    job = verb.job;
     std::string line = "  " + std::string(verb.name);
     line.resize(std::max<std::size_t>(line.size() + 2, 26), ' ');
     lines += line + std::string(verb.summary) + "\n";
@@ -85,7 +88,7 @@ std::span<const Flag> global_flags() {
 std::string help_text(std::span<const Verb> verbs) {
   std::string text =
       "conclave: locks, semaphores, leader election and the keys of any etcd v3 store\n\n"
-      "Usage: conclave COMMAND [ARGUMENTS] [FLAGS]\n\nCommands:\n";
+      "Usage: conclave COMMAND [ARGUMENTS] [FLAGS]\n";
   text += verb_lines(verbs, {});
   text += "\nFlags of every command (each also as CONCLAVE_<NAME>, as in CONCLAVE_ENDPOINTS):\n";
   text += flag_lines(global_flags());
@@ -96,8 +99,7 @@ std::string help_text(std::span<const Verb> verbs) {
       "\nExamples:\n"
       "  conclave lock deploy -- ./deploy.sh\n"
       "  conclave --endpoints 10.0.0.1:2379,10.0.0.2:2379 get --prefix config/\n\n"
-      "conclave COMMAND --help says more about one command; conclave --version names the "
-      "version.\n";
+      "conclave help COMMAND, or conclave COMMAND --help, says more about one command.\n";
   return text;
 }
 

@@ -9,6 +9,7 @@
 
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/suggestions.h"
 #include "conclave/cli/format/text.h"
 
 namespace conclave::cli {
@@ -48,6 +49,12 @@ std::optional<std::string> value_error(const Flag& flag, const std::string& text
       return "takes a time as 500ms, 5s, 10m, 1h30m or 7d, not " + go_quoted(text);
   }
   return std::nullopt;
+}
+
+std::vector<Flag> flags_of_no_verb() {
+  std::vector<Flag> flags{kHelp};
+  for (const Flag& flag : global_flags()) flags.push_back(flag);
+  return flags;
 }
 
 bool is_flag(const std::string& word) {
@@ -96,6 +103,7 @@ class Parser {
 
   Result<Arguments> parse() {
     split_command();
+    find_help();
     if (auto found = find_verb(); !found) return found.error();
     collect_flags();
     if (auto read = read_words(); !read) return read.error();
@@ -115,7 +123,8 @@ class Parser {
     }
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
-    return {Errc::invalid_argument, what + "; see conclave" + verb + " --help"};
+    return {Errc::invalid_argument,
+            what + (what.ends_with('?') ? " See" : "; see") + " conclave" + verb + " --help"};
   }
 
   void split_command() {
@@ -124,6 +133,15 @@ class Parser {
     after_dashes_.assign(dashes + 1, words_.end());
     has_dashes_ = true;
     words_.erase(dashes, words_.end());
+  }
+
+  // `conclave help WORDS` is `conclave WORDS --help`.
+  void find_help() {
+    for (std::size_t at = next_plain_word(words_, 0); at < words_.size() && words_[at] == "help";
+         at = next_plain_word(words_, at)) {
+      words_[at] = "--help";
+      begins_with_help_ = true;
+    }
   }
 
   Result<void> find_verb() {
@@ -149,7 +167,7 @@ class Parser {
       words_.erase(words_.begin() + static_cast<std::ptrdiff_t>(first));
       return {};
     }
-    if (!group) return unknown_command(first);
+    if (!group) return unknown_word(first, "unknown command ", {});
     std::string known;
     for (const Verb& verb : verbs_) {
       if (!verb.name.starts_with(words_[first] + " ")) continue;
@@ -159,17 +177,18 @@ class Parser {
     const bool asks_help = std::any_of(words_.begin(), words_.end(), [](const std::string& word) {
       return word == "--help" || word == "-h";
     });
-    if (asks_help) {
+    if (asks_help && (!begins_with_help_ || second >= words_.size())) {
       arguments_.group = words_[first];
       words_ = {"--help"};
       return {};
     }
-    const std::string found = second < words_.size() ? go_quoted(words_[second]) : "nothing";
-    return wrong("conclave " + words_[first] + " takes one of " + known + ", not " + found);
+    const std::string complaint = "conclave " + words_[first] + " takes one of " + known + ", not ";
+    if (second >= words_.size()) return wrong(complaint + "nothing");
+    return unknown_word(second, complaint, words_[first]);
   }
 
   // An unknown flag is reported first: the word taken for a command may be that flag's value.
-  Error unknown_command(std::size_t at) const {
+  Error unknown_word(std::size_t at, const std::string& complaint, std::string_view group) const {
     for (std::size_t i = 0; i < at; ++i) {
       // The value is cut off: it follows the = of a long flag, or the letter of a short one.
       const std::string name = words_[i].starts_with("--")
@@ -182,10 +201,12 @@ class Parser {
       const bool is_known = name == "--version" || is_meant(kHelp) ||
                             std::ranges::any_of(global_flags(), is_meant) ||
                             std::ranges::any_of(verbs_, takes_it);
-      if (is_flag(name) && !is_known) return wrong("unknown flag " + name);
+      if (is_flag(name) && !is_known) {
+        return wrong("unknown flag " + name + suggested_flag(flags_of_no_verb(), words_[i]));
+      }
       if (takes_next_word(words_[i])) ++i;
     }
-    return wrong("unknown command " + go_quoted(words_[at]));
+    return wrong(complaint + go_quoted(words_[at]) + suggested_verb(verbs_, group, words_[at]));
   }
 
   // `conclave --version` runs the verb `version`.
@@ -198,8 +219,7 @@ class Parser {
   }
 
   void collect_flags() {
-    flags_.push_back(kHelp);
-    for (const Flag& flag : global_flags()) flags_.push_back(flag);
+    flags_ = flags_of_no_verb();
     if (arguments_.verb != nullptr) {
       for (const Flag& flag : arguments_.verb->flags) flags_.push_back(flag);
     }
@@ -252,7 +272,9 @@ class Parser {
       if (arguments_.verb != nullptr && arguments_.verb->takes_command) {
         hint = " (flags of the command stand after --)";
       }
-      return wrong("unknown flag " + error.get_option_name() + hint);
+      if (arguments_.verb == nullptr) flags_.push_back({.name = "version"});
+      const std::string typed = error.get_option_name();
+      return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
     } catch (const options::error_with_option_name& error) {
       return wrong("flag " + error.get_option_name() + " lacks its value or has one too many");
     } catch (const std::exception& error) {
@@ -386,6 +408,7 @@ class Parser {
   const Environment& environment_;
   std::vector<std::string> after_dashes_;
   bool has_dashes_ = false;
+  bool begins_with_help_ = false;
   std::vector<Flag> flags_;
   Arguments arguments_;
 };

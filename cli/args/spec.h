@@ -35,6 +35,7 @@ struct Verb {
   std::string_view details{};  // further lines of its help, may be empty
   std::string_view example{};
   std::span<const Flag> flags{};
+  std::string_view job{};  // its heading in --help; set by the list of tables
 };
 
 // Flags of every verb. Each can also be given as CONCLAVE_<NAME> in the environment.

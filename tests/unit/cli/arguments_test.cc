@@ -150,6 +150,40 @@ TEST_F(ArgumentsTest, ComplaintsNameTheWord) {
   EXPECT_THAT(complaint({"get", "a", "--prefi"}), HasSubstr("--prefi"));
 }
 
+TEST_F(ArgumentsTest, AMisspeltWordGetsASuggestion) {
+  EXPECT_THAT(complaint({"rnu"}), HasSubstr("did you mean run?"));
+  EXPECT_THAT(complaint({"GET"}), HasSubstr("did you mean get?"));
+  EXPECT_THAT(complaint({"vers"}), HasSubstr("did you mean version?"));
+  EXPECT_THAT(complaint({"help", "leas"}), HasSubstr("did you mean lease?"));
+  for (const char* word : {"grant", "lease-grant"}) {
+    EXPECT_THAT(complaint({word}), HasSubstr("did you mean lease grant?"));
+  }
+  EXPECT_THAT(complaint({"lease", "grnat"}), HasSubstr("did you mean lease grant?"));
+  EXPECT_THAT(complaint({"help", "lease", "lst"}), HasSubstr("did you mean lease list?"));
+  for (const char* flag : {"--tll", "--tll=5", "-ttl"}) {
+    EXPECT_THAT(complaint({"run", "a", flag}), HasSubstr("did you mean --ttl?")) << flag;
+  }
+  EXPECT_THAT(complaint({"--endpoint", "h:1", "get", "a"}), HasSubstr("mean --endpoints?"));
+  EXPECT_THAT(complaint({"lease", "--endpoint", "h:1", "list"}), HasSubstr("mean --endpoints?"));
+  EXPECT_THAT(complaint({"--verison"}), HasSubstr("did you mean --version?"));
+  EXPECT_THAT(complaint({"bogus"}), Not(HasSubstr("did you mean")));
+  EXPECT_THAT(complaint({"run", "a", "ls", "-la"}), Not(HasSubstr("did you mean")));
+}
+
+TEST_F(ArgumentsTest, HelpIsACommandToo) {
+  EXPECT_TRUE(parse({"help"})->help);
+  EXPECT_TRUE(parse({"help", "run"})->help);
+  EXPECT_EQ(parse({"help", "lease", "grant"})->verb->name, "lease grant");
+  EXPECT_EQ(parse({"help", "lease"})->group, "lease");
+  EXPECT_THAT(parse({"get", "help"})->operands, ElementsAre("help"));
+}
+
+TEST(Help, CommandsStandUnderTheirJobsRecipesFirst) {
+  const std::string text = help_text(all_verbs());
+  EXPECT_THAT(text, HasSubstr("[FLAGS]\n\nLocks, elections and scheduled jobs:\n  lock "));
+  EXPECT_THAT(text, HasSubstr("\nKeys and leases:\n  put "));
+}
+
 TEST_F(ArgumentsTest, HelpNamesFlagsStatusesAndAnExample) {
   parse({"get", "a"}).value();
   const std::string whole = help_text(verbs_);

@@ -1,18 +1,15 @@
-#pragma once
-
 #include <string_view>
 
-#include "conclave/cli/args/spec.h"
+#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
 
-inline constexpr Flag kMaxRuntimeFlag{
-    .name = "max-runtime",
-    .kind = FlagKind::duration,
-    .help =
-        "end COMMAND after this time (SIGTERM, 2 s later SIGKILL); the exit status is then 124"};
+int run_once(const Invocation& invocation);
 
-inline constexpr Flag kOnceFlags[] = {
+namespace {
+
+constexpr Flag kOnceFlags[] = {
     {.name = "every",
      .kind = FlagKind::duration,
      .help = "time from one run to the next, as in 1h; the same on all machines"},
@@ -42,7 +39,7 @@ inline constexpr Flag kOnceFlags[] = {
      .help = "show the last runs instead: when, how they ended, how long they took, and where"},
 };
 
-inline constexpr std::string_view kOnceDetails =
+constexpr std::string_view kOnceDetails =
     "Put the same line into the crontab of every machine: one of them runs COMMAND in each period\n"
     "of --every. The others see that it is under way or done, and exit with 0; on a terminal they\n"
     "say so. Clocks that differ by less than half of --every do no harm.\n"
@@ -69,19 +66,26 @@ inline constexpr std::string_view kOnceDetails =
     "reach for too long, and COMMAND has been ended; 124: --max-runtime has passed; 126: it\n"
     "cannot be executed; 127: it was not found.";
 
-inline constexpr Verb kOnceVerb{
-    .name = "once",
-    .operands = "NAME --every TIME",
-    .operands_min = 0,
-    .operands_max = 1,
-    .takes_command = true,
-    .summary = "run a command on one of many machines, once in each period",
-    .details = kOnceDetails,
-    .example =
-        "  conclave once report --every 1h --max-runtime 50m -- ./report.sh\n"
-        "  conclave once backup --every 24h --standby --ttl 1m -- ./backup.sh\n"
-        "  conclave once --list\n"
-        "  conclave once --list report -w json",
-    .flags = kOnceFlags};
+constexpr VerbRow kOnceRows[] = {
+    {{.name = "once",
+      .operands = "NAME --every TIME",
+      .operands_min = 0,
+      .operands_max = 1,
+      .takes_command = true,
+      .summary = "run a command on one of many machines, once in each period",
+      .details = kOnceDetails,
+      .example = "  conclave once report --every 1h --max-runtime 50m -- ./report.sh\n"
+                 "  conclave once backup --every 24h --standby --ttl 1m -- ./backup.sh\n"
+                 "  conclave once --list\n"
+                 "  conclave once --list report -w json",
+      .flags = kOnceFlags},
+     run_once},
+};
+
+}  // namespace
+
+std::span<const VerbRow> once_verbs() {
+  return kOnceRows;
+}
 
 }  // namespace conclave::cli

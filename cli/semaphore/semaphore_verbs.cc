@@ -1,60 +1,15 @@
 #include <string_view>
 
-#include "conclave/cli/once/once_verb.h"
+#include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
+
+int run_semaphore(const Invocation& invocation);
+int run_checkpoint_get(const Invocation& invocation);
+int run_checkpoint_put(const Invocation& invocation);
+
 namespace {
-
-// The flags that lock, elect and semaphore have.
-constexpr Flag kTtlFlag{
-    .name = "ttl",
-    .kind = FlagKind::duration,
-    .fallback = "10",
-    .help = "time after which the next waiter takes over if conclave dies; at most 8760h"};
-constexpr Flag kConflictFlag{.name = "conflict-exit-code",
-                             .letter = 'E',
-                             .kind = FlagKind::number,
-                             .help = "exit status if --timeout has passed (without it: 120)"};
-constexpr Flag kQuietFlag{.name = "quiet",
-                          .letter = 'q',
-                          .help = "print nothing about waiting, nor that --timeout has passed"};
-constexpr Flag kLeaveRunningFlag{
-    .name = "leave-running",
-    .help = "do not end processes that COMMAND leaves behind; they run on after the release"};
-constexpr Flag kListFlag{.name = "list", .help = "show holder and waiters instead"};
-constexpr Flag kBreakFlag{
-    .name = "break",
-    .kind = FlagKind::number,
-    .help = "take it from the holder whose fence is N (see --list), and from no other"};
-
-constexpr Flag kLockFlags[] = {
-    kTtlFlag,
-    {.name = "timeout",
-     .kind = FlagKind::duration,
-     .help = "how long to wait for the lock; 0: not at all (without it: for ever)"},
-    kConflictFlag,
-    kQuietFlag,
-    {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
-    kMaxRuntimeFlag,
-    kLeaveRunningFlag,
-    kListFlag,
-    kBreakFlag,
-};
-constexpr Flag kElectFlags[] = {
-    kTtlFlag,
-    {.name = "timeout",
-     .kind = FlagKind::duration,
-     .help = "how long to wait for the leadership; 0: not at all (without it: for ever)"},
-    kConflictFlag,
-    kQuietFlag,
-    kMaxRuntimeFlag,
-    kLeaveRunningFlag,
-    {.name = "leader", .help = "print the leader's value instead; exit status 1 if nobody leads"},
-    {.name = "listen", .letter = 'l', .help = "print each new leader instead"},
-    kListFlag,
-    kBreakFlag,
-};
 
 constexpr Flag kSemaphoreFlags[] = {
     {.name = "limit",
@@ -123,32 +78,6 @@ constexpr Flag kSemaphoreFlags[] = {
      .help = "remove the unfinished run with this id, and its checkpoint"},
 };
 
-constexpr std::string_view kLockDetails =
-    "Waits for the lock NAME, runs COMMAND while holding it, and releases it. Without COMMAND,\n"
-    "prints the lock's key and holds it until interrupted.\n"
-    "\n"
-    "COMMAND and all its descendants have ended before another can hold the lock, even if\n"
-    "conclave is killed or stopped: a guardian process ends them in time (SIGTERM, then\n"
-    "SIGKILL). If COMMAND leaves processes behind, the guardian names them and ends them, too,\n"
-    "unless --leave-running is set.\n"
-    "\n"
-    "If the store is unreachable, COMMAND runs on for at least half of --ttl, 5 s by default,\n"
-    "and is then ended. For a backup of an hour choose --ttl 5m; others then wait up to 5\n"
-    "minutes if this machine dies. Keep no data in keys below NAME/: etcdctl and Go clients\n"
-    "would wait for them for ever.\n"
-    "\n"
-    "COMMAND finds in its environment:\n"
-    "  CONCLAVE_FENCE      a number that grows with every holder; send it along with your writes,\n"
-    "                      so that their receiver can refuse those of an earlier holder\n"
-    "  CONCLAVE_LOCK_NAME  NAME\n"
-    "  ETCD_LOCK_KEY, ETCD_LOCK_REV  the lock's key and its revision, as from etcdctl\n"
-    "\n"
-    "If --break takes the lock from a holder, its COMMAND is killed. A holder that cannot be\n"
-    "reached goes on; then only its fence keeps it from writing.";
-constexpr std::string_view kElectDetails =
-    "Campaigns under NAME with VALUE and, once elected, prints key and value and leads until\n"
-    "interrupted, or runs COMMAND while leading (as conclave lock does, with CONCLAVE_FENCE,\n"
-    "CONCLAVE_ELECTION_NAME, ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment).";
 constexpr std::string_view kSemaphoreDetails =
     "Waits for one of the permits that the limit of NAME allows, runs COMMAND, and releases the\n"
     "permit. Permits are given in the order in which they were asked for, but a full zone does\n"
@@ -182,6 +111,7 @@ constexpr std::string_view kSemaphoreDetails =
     "  CONCLAVE_SEMAPHORE_NAME  NAME\n"
     "  CONCLAVE_RUN_ID          the --id\n"
     "and what conclave checkpoint needs to reach the store. (With sudo, only if it is sudo -E.)";
+
 constexpr std::string_view kCheckpointDetails =
     "For the COMMAND of conclave semaphore NAME --id ID -- COMMAND. A checkpoint says how far\n"
     "COMMAND has come, in a form of its own choice, up to 1 MiB. If COMMAND fails or its\n"
@@ -192,34 +122,7 @@ constexpr std::string_view kCheckpointDetails =
     "\n"
     "Without VALUE, put reads standard input.";
 
-constexpr VerbRow kTurnRows[] = {
-    {{.name = "lock",
-      .operands = "NAME",
-      .operands_min = 1,
-      .operands_max = 1,
-      .takes_command = true,
-      .holds_turn = true,
-      .summary = "hold a lock, and run a command meanwhile",
-      .details = kLockDetails,
-      .example = "  conclave lock deploy --label rollout -- ./deploy.sh\n"
-                 "  conclave lock backup --timeout 0 --quiet -E 0 -- ./backup.sh\n"
-                 "  conclave lock --list deploy\n"
-                 "  conclave lock --break 41 deploy",
-      .flags = kLockFlags},
-     run_lock},
-    {{.name = "elect",
-      .operands = "NAME [VALUE]",
-      .operands_min = 1,
-      .operands_max = 2,
-      .takes_command = true,
-      .holds_turn = true,
-      .summary = "campaign for leadership, or show who leads",
-      .details = kElectDetails,
-      .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
-                 "  conclave elect --leader master\n"
-                 "  conclave elect --listen master",
-      .flags = kElectFlags},
-     run_elect},
+constexpr VerbRow kSemaphoreRows[] = {
     {{.name = "semaphore",
       .operands = "NAME",
       .operands_min = 0,
@@ -238,7 +141,9 @@ constexpr VerbRow kTurnRows[] = {
                  "  conclave semaphore upgrades --freeze --reason 'new kernel hangs'",
       .flags = kSemaphoreFlags},
      run_semaphore},
-    {kOnceVerb, run_once},
+};
+
+constexpr VerbRow kCheckpointRows[] = {
     {{.name = "checkpoint get",
       .summary = "print how far a run has come; nothing if it is new",
       .details = kCheckpointDetails,
@@ -256,8 +161,12 @@ constexpr VerbRow kTurnRows[] = {
 
 }  // namespace
 
-std::span<const VerbRow> turn_verbs() {
-  return kTurnRows;
+std::span<const VerbRow> semaphore_verbs() {
+  return kSemaphoreRows;
+}
+
+std::span<const VerbRow> checkpoint_verbs() {
+  return kCheckpointRows;
 }
 
 }  // namespace conclave::cli

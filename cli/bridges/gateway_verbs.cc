@@ -1,0 +1,166 @@
+#include <string_view>
+
+#include "conclave/cli/registry/directory_flags.h"
+#include "conclave/cli/verbs/verb_table.h"
+
+namespace conclave::cli {
+
+int run_render(const Invocation& invocation);
+int run_dns(const Invocation& invocation);
+
+namespace {
+
+constexpr Flag kRenderFlags[] = {
+    {.name = "service",
+     .kind = FlagKind::text,
+     .help = "services to write, separated by commas (without it: all)",
+     .is_list = true},
+    {.name = "prefix",
+     .kind = FlagKind::text,
+     .help = "write the keys that begin with this, instead of services"},
+    {.name = "min",
+     .kind = FlagKind::number,
+     .fallback = "0",
+     .help = "least number of instances that a service keeps in FILE, or of keys"},
+    {.name = "check",
+     .kind = FlagKind::text,
+     .help = "shell line that must accept the new file, $CONCLAVE_FILE"},
+    {.name = "check-installed",
+     .kind = FlagKind::text,
+     .help = "shell line that must accept FILE once it is new, or the old one comes back"},
+    {.name = "exec",
+     .kind = FlagKind::text,
+     .help = "shell line to run at the start and when the file has changed"},
+    {.name = "exec-timeout",
+     .kind = FlagKind::duration,
+     .fallback = "1m",
+     .help = "time after which a check or --exec is ended and has failed; 0: none"},
+    {.name = "set",
+     .kind = FlagKind::text,
+     .help = "values for the template: NAME=VALUE,…",
+     .is_list = true},
+    {.name = "wait",
+     .kind = FlagKind::duration,
+     .fallback = "200ms",
+     .help = "least time between two changes of FILE; collects what changes meanwhile"},
+    kCopyFlag,
+    {.name = "once", .help = "write FILE once, and exit"},
+    {.name = "show", .help = "print TEMPLATE instead, as a start for your own"},
+    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+};
+
+constexpr std::string_view kRenderDetails =
+    "Fills in TEMPLATE with the present services, writes the result to FILE, and keeps running:\n"
+    "whenever instances come, go or change, it replaces FILE as a whole. SIGHUP reads TEMPLATE\n"
+    "again. If TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
+    "\n"
+    "TEMPLATE is a file, or a built-in template. nginx-upstreams, haproxy-backends and\n"
+    "caddy-upstreams have only the services, for a configuration of yours that includes FILE;\n"
+    "nginx, haproxy and caddy are whole configurations.\n"
+    "\n"
+    "A text in FILE that render did not write is first saved beside it, as .FILE.saved-1, -2, …;\n"
+    ".FILE.conclave records what it wrote. FILE keeps its owner, mode and ACL. If it is a link,\n"
+    "the file that it leads to is replaced; a mount point is overwritten in place.\n"
+    "\n"
+    "--min N applies to each service by itself: if it had at least N instances in FILE, and now\n"
+    "fewer than N get requests, the former ones stay in FILE until it has N again or conclave\n"
+    "render is restarted. After a start, FILE is first written when each --service has N\n"
+    "instances or, without --service, all services together have them. With --prefix, FILE stays\n"
+    "as it is while there are fewer than N keys.\n"
+    "\n"
+    "An instance whose address is a host name is left out of a new FILE while that name cannot\n"
+    "be resolved, --min or not, since nginx would refuse all of FILE. A line on stderr names it.\n"
+    "\n"
+    "Templates are in the language of Mustache:\n"
+    "  {{#services}} {{name}} {{#available}} {{address}} {{weight}} {{/available}} {{/services}}\n"
+    "writes the instances that get requests; {{#instances}} has all. An instance has id,\n"
+    "address, host, port, status, weight, zone, version and metadata.NAME. {{label}} is the\n"
+    "name or id with its special characters replaced, such as \"/\" by \"..2f\"; {{small_label}}\n"
+    "replaces capital letters, too. Only labels, addresses and numbers are sure to be one word.\n"
+    "With --prefix there are {{#keys}} {{name}} {{value}} {{/keys}} and {{value.NAME}}.\n"
+    "{{set.NAME}} is a value of --set. Any other name is an error. If a value.NAME that FILE has\n"
+    "is gone, FILE stays. A section asks whether a name exists:\n"
+    "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
+    "\n"
+    "Checks, where MAIN is your own configuration:\n"
+    "  nginx-upstreams    --check-installed 'nginx -t'\n"
+    "  haproxy-backends   --check 'haproxy -c -f MAIN -f $CONCLAVE_FILE'\n"
+    "  caddy-upstreams    --check-installed 'caddy validate --config MAIN'\n"
+    "  nginx              --check 'nginx -t -c $CONCLAVE_FILE'\n"
+    "  haproxy            --check 'haproxy -c -f $CONCLAVE_FILE'\n"
+    "  caddy              --check 'caddy validate --adapter caddyfile --config $CONCLAVE_FILE'\n"
+    "For --exec: nginx -s reload, systemctl reload haproxy, systemctl reload caddy";
+
+constexpr Flag kDnsFlags[] = {
+    {.name = "listen",
+     .kind = FlagKind::text,
+     .fallback = "127.0.0.1:5300",
+     .help = "address for UDP and TCP"},
+    {.name = "domain",
+     .kind = FlagKind::text,
+     .fallback = "conclave.internal",
+     .help = "domain that contains the names of the services"},
+    {.name = "ttl",
+     .kind = FlagKind::duration,
+     .fallback = "2s",
+     .help = "time for which clients may use an answer; less than --drain of the instances"},
+    {.name = "zone",
+     .kind = FlagKind::text,
+     .help = "prefer the instances of this zone, by their priority in SRV records"},
+    {.name = "max-udp-size",
+     .kind = FlagKind::number,
+     .fallback = "8192",
+     .help = "longest answer over UDP, in bytes; 1232 if your network drops fragments"},
+    kCopyFlag,
+    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+};
+
+constexpr std::string_view kDnsDetails =
+    "A DNS server for programs that can find services only by DNS. Its answers contain only the\n"
+    "instances that get requests:\n"
+    "  web.conclave.internal         A and AAAA: their addresses; SRV: also ports and weights\n"
+    "  _web._tcp.conclave.internal   the same; _udp has nothing\n"
+    "  ID.web.conclave.internal      the same for one instance\n"
+    "In names, each character that is no letter or digit becomes \"-\":\n"
+    "10-0-0-7-8080.web.conclave.internal. An instance whose address is a host name appears only\n"
+    "in SRV records. Let your resolver forward the queries for this domain; the server answers\n"
+    "no others. While the store is unreachable, it keeps giving the last answers, and a line on\n"
+    "stderr says how old they are.\n"
+    "\n"
+    "An answer over UDP is as long as the client allows (HAProxy: accepted_payload_size 8192).\n"
+    "If not all instances fit, it is marked as truncated, and each client address always gets\n"
+    "the same ones, those of --zone first. The weight in an SRV record is 256 times that of the\n"
+    "instance, since HAProxy divides it by 256.\n"
+    "\n"
+    "If several services get the same name (my-app, my_app), only one is served: the one that is\n"
+    "spelled so, or else the first in byte order.";
+
+constexpr VerbRow kGatewayRows[] = {
+    {{.name = "render",
+      .operands = "TEMPLATE FILE",
+      .operands_min = 1,
+      .operands_max = 2,
+      .summary = "keep a configuration file up to date with services or keys",
+      .details = kRenderDetails,
+      .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
+                 "    --service web --min 1 --exec ./reload\n"
+                 "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
+                 "  conclave render nginx --show",
+      .flags = kRenderFlags},
+     run_render},
+    {{.name = "dns",
+      .summary = "answer DNS queries for the services",
+      .details = kDnsDetails,
+      .example = "  conclave dns --listen 10.0.0.2:53 --domain example.internal\n"
+                 "  dig -p 5300 @127.0.0.1 web.conclave.internal SRV",
+      .flags = kDnsFlags},
+     run_dns},
+};
+
+}  // namespace
+
+std::span<const VerbRow> gateway_verbs() {
+  return kGatewayRows;
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,72 @@
+#include <string_view>
+
+#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/verbs/verb_table.h"
+
+namespace conclave::cli {
+
+int run_lock(const Invocation& invocation);
+
+namespace {
+
+constexpr Flag kLockFlags[] = {
+    kTtlFlag,
+    {.name = "timeout",
+     .kind = FlagKind::duration,
+     .help = "how long to wait for the lock; 0: not at all (without it: for ever)"},
+    kConflictFlag,
+    kQuietFlag,
+    {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
+    kMaxRuntimeFlag,
+    kLeaveRunningFlag,
+    kListFlag,
+    kBreakFlag,
+};
+
+constexpr std::string_view kLockDetails =
+    "Waits for the lock NAME, runs COMMAND while holding it, and releases it. Without COMMAND,\n"
+    "prints the lock's key and holds it until interrupted.\n"
+    "\n"
+    "COMMAND and all its descendants have ended before another can hold the lock, even if\n"
+    "conclave is killed or stopped: a guardian process ends them in time (SIGTERM, then\n"
+    "SIGKILL). If COMMAND leaves processes behind, the guardian names them and ends them, too,\n"
+    "unless --leave-running is set.\n"
+    "\n"
+    "If the store is unreachable, COMMAND runs on for at least half of --ttl, 5 s by default,\n"
+    "and is then ended. For a backup of an hour choose --ttl 5m; others then wait up to 5\n"
+    "minutes if this machine dies. Keep no data in keys below NAME/: etcdctl and Go clients\n"
+    "would wait for them for ever.\n"
+    "\n"
+    "COMMAND finds in its environment:\n"
+    "  CONCLAVE_FENCE      a number that grows with every holder; send it along with your writes,\n"
+    "                      so that their receiver can refuse those of an earlier holder\n"
+    "  CONCLAVE_LOCK_NAME  NAME\n"
+    "  ETCD_LOCK_KEY, ETCD_LOCK_REV  the lock's key and its revision, as from etcdctl\n"
+    "\n"
+    "If --break takes the lock from a holder, its COMMAND is killed. A holder that cannot be\n"
+    "reached goes on; then only its fence keeps it from writing.";
+
+constexpr VerbRow kLockRows[] = {
+    {{.name = "lock",
+      .operands = "NAME",
+      .operands_min = 1,
+      .operands_max = 1,
+      .takes_command = true,
+      .holds_turn = true,
+      .summary = "hold a lock, and run a command meanwhile",
+      .details = kLockDetails,
+      .example = "  conclave lock deploy --label rollout -- ./deploy.sh\n"
+                 "  conclave lock backup --timeout 0 --quiet -E 0 -- ./backup.sh\n"
+                 "  conclave lock --list deploy\n"
+                 "  conclave lock --break 41 deploy",
+      .flags = kLockFlags},
+     run_lock},
+};
+
+}  // namespace
+
+std::span<const VerbRow> lock_verbs() {
+  return kLockRows;
+}
+
+}  // namespace conclave::cli
