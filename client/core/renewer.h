@@ -5,14 +5,10 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <unordered_map>
 
-#include "conclave/base/random.h"
-#include "conclave/client/core/caller.h"
-#include "conclave/client/core/endpoints.h"
-#include "conclave/client/grpc/dialer.h"
+#include "conclave/client/core/kept_stream.h"
 #include "conclave/store/store.h"
 
 namespace conclave::client {
@@ -52,14 +48,9 @@ class Renewer {
   };
   using RequestId = std::uint64_t;
 
-  void open_stream();
-  void connect_with(const std::string& token);
-  void open_with(const std::string& token);
   void send(RequestId id);
-  void reopen(bool endpoint_failed);
-  void drop_stream();
+  void stream_dropped();
   void received(std::string_view bytes);
-  void stream_closed(const CallStatus& status);
   void deadline_passed(RequestId id);
   void silent(RequestId id);
   void finish(RequestId id, const Result<Renewal>& result);
@@ -67,9 +58,6 @@ class Renewer {
 
   Executor* executor_;
   Endpoints* endpoints_;
-  Dialer* dialer_;
-  Caller* caller_;
-  Random* random_;
   Duration silence_limit_;
 
   std::map<RequestId, Request> requests_;  // in the order in which they were made
@@ -77,16 +65,7 @@ class Renewer {
   // The requests on the present stream, oldest first.
   std::unordered_map<LeaseId, std::deque<RequestId>> unanswered_;
 
-  std::unique_ptr<Stream> stream_;
-  Instant stream_opened_at_;
-  Endpoints::Index stream_endpoint_ = 0;
-  std::string stream_token_;
-  bool opening_ = false;  // waiting for a token, a connection or the end of a pause
-  Dialer::WaiterId connecting_ = 0;
-  Backoff backoff_ = kConnectBackoff;            // short, because leases can expire during it
-  std::size_t failures_ = 0;                     // in a row
-  std::string last_failure_;
-  Executor::TimerId reopen_timer_ = 0;
+  KeptStream stream_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

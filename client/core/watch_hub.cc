@@ -36,19 +36,17 @@ WatchHub::WatchHub(Executor& executor, Endpoints& endpoints, Dialer& dialer, Cal
                    Random& random, Duration dial_timeout)
     : executor_(&executor),
       endpoints_(&endpoints),
-      dialer_(&dialer),
       caller_(&caller),
-      random_(&random),
-      silence_limit_(2 * dial_timeout) {
-  endpoints.on_stalled(alive_, [this](Endpoints::Index index) {
-    if (stream_ && stream_endpoint_ == index) reopen(/*endpoint_failed=*/true);
-  });
-}
+      silence_limit_(2 * dial_timeout),
+      stream_(executor, endpoints, dialer, caller, random, kWatchMethod, kRequestBackoff,
+              {.needs_it = [this] { return !entries_.empty(); },
+               .opened = [this] { stream_opened(); },
+               .received = [this](std::string_view bytes) { received(bytes); },
+               .dropped = [this] { stream_dropped(); },
+               .refused = [this](const Error& error) { fail_all(error); }}) {}
 
 WatchHub::~WatchHub() {
-  drop_stream();
-  executor_->cancel(reopen_timer_);
-  dialer_->cancel(connecting_);
+  stream_.drop();
 }
 
 std::unique_ptr<WatchHandle> WatchHub::watch(Watch watch, Sink sink) {
@@ -60,10 +58,10 @@ std::unique_ptr<WatchHandle> WatchHub::watch(Watch watch, Sink sink) {
   entry.sink = std::make_shared<Sink>(std::move(sink));
   if (entry.next_revision < 0) {
     fail_later(id, {Errc::invalid_argument, "a watch cannot start at a negative revision"});
-  } else if (stream_) {
+  } else if (stream_.is_open()) {
     create_on_stream(id, entry);
   } else {
-    open_stream();
+    stream_.open();
   }
   return std::make_unique<Handle>(*this, id);
 }
@@ -73,52 +71,17 @@ void WatchHub::end(WatchId id) {
   if (found == entries_.end()) return;
   const Phase phase = found->second.phase;
   entries_.erase(found);
-  if (entries_.empty()) {
-    executor_->cancel(reopen_timer_);
-    reopen_timer_ = 0;
-    dialer_->cancel(std::exchange(connecting_, 0));
-    opening_ = false;
-    return drop_stream();
-  }
+  if (entries_.empty()) return stream_.close();
   // A watch that is still being created is cancelled when its reply comes: before that, the server
   // may not know it.
-  if (stream_ && phase == Phase::standing) {
+  if (stream_.is_open() && phase == Phase::standing) {
     etcdserverpb::WatchRequest request;
     request.mutable_cancel_request()->set_watch_id(id);
-    stream_->send(request.SerializeAsString());
+    stream_.send(request.SerializeAsString());
   }
 }
 
-void WatchHub::open_stream() {
-  if (stream_ || opening_) return;
-  opening_ = true;
-  caller_->with_token([this, alive = std::weak_ptr(alive_)](const Result<std::string>& token) {
-    if (alive.expired() || !opening_) return;
-    opening_ = false;
-    if (entries_.empty() || stream_) return;
-    if (token) return connect_with(*token);
-    if (token.error().code == Errc::permission_denied) return fail_all(token.error());
-    reopen(/*endpoint_failed=*/false);
-  });
-}
-
-void WatchHub::connect_with(const std::string& token) {
-  if (dialer_->connected()) return open_with(token);
-  opening_ = true;
-  connecting_ = dialer_->wait([this, token] {
-    connecting_ = 0;
-    opening_ = false;
-    if (!entries_.empty()) open_with(token);
-  });
-}
-
-void WatchHub::open_with(const std::string& token) {
-  stream_endpoint_ = endpoints_->current();
-  stream_token_ = token;
-  stream_ = endpoints_->channel(stream_endpoint_)
-                .open(kWatchMethod, token,
-                      {.message = [this](std::string_view bytes) { received(bytes); },
-                       .closed = [this](const CallStatus& status) { stream_closed(status); }});
+void WatchHub::stream_opened() {
   for (const auto& [id, entry] : entries_) {
     if (entry.next_revision >= 0) create_on_stream(id, entry);
   }
@@ -129,7 +92,7 @@ void WatchHub::create_on_stream(WatchId id, const Entry& entry) {
   *request.mutable_create_request() = to_wire(entry.request);
   request.mutable_create_request()->set_watch_id(id);
   request.mutable_create_request()->set_start_revision(entry.next_revision);
-  stream_->send(request.SerializeAsString());
+  stream_.send(request.SerializeAsString());
   entries_.at(id).phase = Phase::creating;
   creating_.push_back(id);
   watch_for_silence();
@@ -143,14 +106,11 @@ void WatchHub::watch_for_silence() {
   if (creating_.empty()) return;
   silence_timer_ = executor_->run_at(executor_->now() + silence_limit_, [this] {
     silence_timer_ = 0;
-    const Endpoints::Index silent_endpoint = stream_endpoint_;
-    reopen(/*endpoint_failed=*/true);
-    endpoints_->stalled(silent_endpoint);
+    stream_.leave_silent_endpoint();
   });
 }
 
-void WatchHub::drop_stream() {
-  stream_.reset();
+void WatchHub::stream_dropped() {
   creating_.clear();
   executor_->cancel(silence_timer_);
   silence_timer_ = 0;
@@ -160,45 +120,17 @@ void WatchHub::drop_stream() {
   }
 }
 
-void WatchHub::reopen(bool endpoint_failed) {
-  if (endpoint_failed) endpoints_->failed(stream_endpoint_);
-  drop_stream();
-  if (entries_.empty() || opening_) return;
-  opening_ = true;
-  const bool tried_all = ++failures_ % endpoints_->size() == 0;
-  const Duration pause = tried_all ? backoff_.next(*random_) : Duration::zero();
-  reopen_timer_ = executor_->run_at(executor_->now() + pause, [this] {
-    reopen_timer_ = 0;
-    opening_ = false;
-    open_stream();
-  });
-}
-
-void WatchHub::stream_closed(const CallStatus& status) {
-  const Verdict verdict = judge(status);
-  if (verdict.fate == Fate::refused && verdict.code != Errc::unavailable) {
-    return fail_all({verdict.code, status.message});
-  }
-  if (verdict.fate == Fate::token_rejected) {
-    if (!caller_->has_credentials()) return fail_all({verdict.code, status.message});
-    caller_->forget_token(stream_token_);
-    return reopen(/*endpoint_failed=*/false);
-  }
-  reopen(/*endpoint_failed=*/true);
-}
-
 void WatchHub::received(std::string_view bytes) {
   etcdserverpb::WatchResponse reply;
   if (!reply.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return reopen(/*endpoint_failed=*/true);
+    return stream_.leave_endpoint();
   }
   WatchId id = reply.watch_id();
   if (reply.created()) {
     id = take_creating(id);
     watch_for_silence();
     if (!reply.canceled()) {
-      failures_ = 0;
-      backoff_.reset();
+      stream_.succeeded();
       return on_created(id, reply);
     }
   }
@@ -225,7 +157,7 @@ void WatchHub::on_created(WatchId id, const etcdserverpb::WatchResponse& reply) 
   if (found == entries_.end()) {
     etcdserverpb::WatchRequest request;
     request.mutable_cancel_request()->set_watch_id(id);
-    if (stream_) stream_->send(request.SerializeAsString());
+    if (stream_.is_open()) stream_.send(request.SerializeAsString());
     return;
   }
   Entry& entry = found->second;
@@ -343,14 +275,13 @@ void WatchHub::on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply)
   if (verdict.code == Errc::permission_denied && caller_->has_credentials() &&
       !std::exchange(entry.token_renewed, true)) {
     // A server that has restarted does not know the old token, and may answer this.
-    caller_->forget_token(stream_token_);
-    return reopen(/*endpoint_failed=*/false);
+    return stream_.renew_token();
   }
   if (verdict.fate == Fate::refused && !reply.cancel_reason().empty()) {
     return finish(
         id, {.kind = WatchNotice::Kind::failed, .error = {verdict.code, reply.cancel_reason()}});
   }
-  reopen(/*endpoint_failed=*/true);
+  stream_.leave_endpoint();
 }
 
 // The sink may end this watch or any other. So it is kept alive during the call, and the hub uses
@@ -363,7 +294,7 @@ void WatchHub::deliver(const Entry& entry, const WatchNotice& notice) {
 void WatchHub::finish(WatchId id, const WatchNotice& notice) {
   const std::shared_ptr<Sink> sink = entries_.at(id).sink;
   entries_.erase(id);
-  if (entries_.empty()) drop_stream();
+  if (entries_.empty()) stream_.drop();
   (*sink)(notice);
 }
 
@@ -375,7 +306,6 @@ void WatchHub::fail_later(WatchId id, Error error) {
 }
 
 void WatchHub::fail_all(const Error& error) {
-  drop_stream();
   for (const auto& [id, entry] : entries_) fail_later(id, error);
 }
 

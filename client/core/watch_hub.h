@@ -10,10 +10,7 @@
 #include <vector>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/base/random.h"
-#include "conclave/client/core/caller.h"
-#include "conclave/client/core/endpoints.h"
-#include "conclave/client/grpc/dialer.h"
+#include "conclave/client/core/kept_stream.h"
 #include "conclave/store/store.h"
 
 namespace conclave::client {
@@ -66,17 +63,12 @@ class WatchHub {
   };
 
   void end(WatchId id);
-  void open_stream();
-  void connect_with(const std::string& token);
-  void open_with(const std::string& token);
+  void stream_opened();
+  void stream_dropped();
   void create_on_stream(WatchId id, const Entry& entry);
-  // Ends the stream, if there is one, and opens another after a pause.
-  void reopen(bool endpoint_failed);
-  void drop_stream();
   void watch_for_silence();
 
   void received(std::string_view bytes);
-  void stream_closed(const CallStatus& status);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
   void check_doubted();
   void checked(const std::map<WatchId, std::int64_t>& doubted, const Result<std::string>& bytes);
@@ -92,23 +84,14 @@ class WatchHub {
 
   Executor* executor_;
   Endpoints* endpoints_;
-  Dialer* dialer_;
   Caller* caller_;
-  Random* random_;
   Duration silence_limit_;
 
   std::map<WatchId, Entry> entries_;
   WatchId next_id_ = 1;
 
-  std::unique_ptr<Stream> stream_;
-  Endpoints::Index stream_endpoint_ = 0;
-  std::string stream_token_;
-  bool opening_ = false;  // waiting for a token, a connection or the end of a pause
-  Dialer::WaiterId connecting_ = 0;
+  KeptStream stream_;
   std::deque<WatchId> creating_;  // in the order of their requests; replies come in the same
-  Backoff backoff_ = kRequestBackoff;
-  std::size_t failures_ = 0;  // in a row
-  Executor::TimerId reopen_timer_ = 0;
   Executor::TimerId silence_timer_ = 0;
   // Watches that have seen a newer revision than the member that accepted them, each with that
   // revision. Either the member lags, or the store was replaced.

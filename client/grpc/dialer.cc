@@ -1,5 +1,6 @@
 #include "conclave/client/grpc/dialer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/api/errors.h"
@@ -7,6 +8,12 @@
 namespace conclave::client {
 
 namespace {
+
+// Sessions with the usual TTL outlast an outage of this length only if they renew right after it.
+constexpr Duration kShortOutage = std::chrono::seconds(5);
+constexpr Duration kLongestDialPause = std::chrono::seconds(2);
+// Two failures that are further apart belong to different outages.
+constexpr Duration kOutageGap = std::chrono::seconds(30);
 
 // Any status from a server shows that it is reachable. The client can produce these three locally.
 bool is_answer(const CallStatus& status) {
@@ -28,6 +35,10 @@ Dialer::WaiterId Dialer::wait(std::function<void()> ready) {
   const WaiterId id = next_waiter_++;
   waiters_.emplace(id, std::move(ready));
   if (!searching_) begin();
+  for (Endpoints::Index index = 0; index < lines_.size(); ++index) {
+    const Line& line = lines_[index];
+    if (line.retry_timer != 0) dial_at(std::max(line.short_pause_ends_at, executor_->now()), index);
+  }
   return id;
 }
 
@@ -75,6 +86,7 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
   line.dialing = false;
   if (is_answer(status)) {
     line.backoff.reset();
+    failing_since_.reset();
     if (!searching_) return;
     endpoints_->use(index);
     stop();
@@ -82,12 +94,26 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
   }
   last_failure_ = endpoints_->name(index) + ": " + status.message;
   if (!searching_) return;
-  line.retry_timer =
-      executor_->run_at(executor_->now() + line.backoff.next(*random_), [this, index] {
-        lines_[index].retry_timer = 0;
-        dial(index);
-      });
+  line.short_pause_ends_at = executor_->now() + line.backoff.next(*random_);
+  dial_at(std::max(line.short_pause_ends_at, executor_->now() + long_pause()), index);
   dial_next();
+}
+
+// Notes a failure. The pause grows with the outage, of which it stays a small part.
+Duration Dialer::long_pause() {
+  const Instant now = executor_->now();
+  if (now - std::exchange(failed_at_, now) > kOutageGap) failing_since_.reset();
+  if (!failing_since_) failing_since_ = now;
+  const Duration most = std::min((now - *failing_since_ - kShortOutage) / 8, kLongestDialPause);
+  return most > Duration::zero() ? Backoff(most, most).next(*random_) : Duration::zero();
+}
+
+void Dialer::dial_at(Instant when, Endpoints::Index index) {
+  executor_->cancel(lines_[index].retry_timer);
+  lines_[index].retry_timer = executor_->run_at(when, [this, index] {
+    lines_[index].retry_timer = 0;
+    dial(index);
+  });
 }
 
 // A waiter may cancel others, wait again, or destroy the dialer.

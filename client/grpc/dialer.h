@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,9 @@ namespace conclave::client {
 // Finds an endpoint that can be reached. While the endpoint in use has no connection, the dialer
 // tries all of them: that one first, each next one kStagger later or as soon as the one before has
 // failed. The first that answers becomes the one in use. Endpoints that have failed are tried again
-// as long as a request waits.
+// as long as a request waits: within a quarter of a second at first, and less often once none has
+// answered for some seconds, since each attempt takes milliseconds of processor time. A new request
+// does not wait for the end of such a longer pause.
 //
 // Threads: the executor's tasks.
 class Dialer {
@@ -50,12 +53,15 @@ class Dialer {
     bool dialing = false;
     Executor::TimerId retry_timer = 0;
     Backoff backoff = kConnectBackoff;
+    Instant short_pause_ends_at{};
   };
 
   void begin();
   void dial_next();
   void dial(Endpoints::Index index);
   void answered(Endpoints::Index index, const CallStatus& status);
+  Duration long_pause();
+  void dial_at(Instant when, Endpoints::Index index);
   void call_waiters();
   void stop();
 
@@ -71,6 +77,8 @@ class Dialer {
   std::size_t begun_ = 0;  // how many endpoints, from first_ on, this search has tried
   Executor::TimerId stagger_timer_ = 0;
   std::string last_failure_;
+  std::optional<Instant> failing_since_;  // no endpoint has answered from then on
+  Instant failed_at_{};                   // last
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

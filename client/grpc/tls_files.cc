@@ -10,25 +10,14 @@
 #include <openssl/ssl.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/pem.h"
 #include "conclave/base/text/saved_text.h"
 
 namespace conclave::client {
 namespace {
 
-template <class Object, void (*Free)(Object*)>
-auto parse_pem(const std::string& text, Object* (*parse)(BIO*, Object**, pem_password_cb*, void*)) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> source(
-      BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
-  // Without a callback, OpenSSL would ask for the password of a key on the terminal.
-  pem_password_cb* const no_password = [](char*, int, int, void*) { return -1; };
-  std::unique_ptr<Object, void (*)(Object*)> object(
-      parse(source.get(), nullptr, no_password, nullptr), Free);
-  ERR_clear_error();
-  return object;
-}
-
 auto first_certificate(const std::string& text) {
-  return parse_pem<X509, X509_free>(text, PEM_read_bio_X509_AUX);
+  return first_in_pem(text, PEM_read_bio_X509_AUX, X509_free);
 }
 
 Error unusable(const std::string& path, const std::string& why) {
@@ -59,7 +48,7 @@ std::optional<Error> problem_of(const TlsOptions& files, const TlsTexts& texts) 
   if (files.cert_file.empty()) return std::nullopt;
   const auto certificate = first_certificate(texts.certificate);
   if (!certificate) return lacks(files.cert_file, texts.certificate, "certificate");
-  const auto key = parse_pem<EVP_PKEY, EVP_PKEY_free>(texts.key, PEM_read_bio_PrivateKey);
+  const auto key = first_private_key(texts.key);
   if (!key) return lacks(files.key_file, texts.key, "private key");
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_client_method()),
                                                                   SSL_CTX_free);

@@ -1,42 +1,25 @@
 #include "conclave/tls/files.h"
 
-#include <fstream>
-#include <memory>
-#include <sstream>
 #include <utility>
 
-#include <openssl/bio.h>
-#include <openssl/pem.h>
 #include <openssl/x509.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/pem.h"
 
 namespace conclave::tls {
 namespace {
 
-Result<std::string> read_file(const std::string& path) {
+Result<std::string> read_tls_file(const std::string& path) {
   if (path.empty()) return std::string();
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream content;
-  if (!(file && content << file.rdbuf())) {
-    return Error{Errc::io, "cannot read the TLS file " + path};
-  }
-  return content.str();
+  Result<std::string> content = conclave::read_file(path);
+  // An empty text would stand for a file that is not named.
+  if (!content || content->empty()) return Error{Errc::io, "cannot read the TLS file " + path};
+  return content;
 }
 
-using Bio = std::unique_ptr<BIO, decltype(&BIO_free)>;
-using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
-using Key = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
-
-Bio bio_of(const std::string& text) {
-  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), &BIO_free};
-}
-
-// Refuses encrypted keys: OpenSSL would otherwise ask for the password on the terminal.
-int no_password(char*, int, int, void*) {
-  return 0;
-}
-
-Certificate certificate_in(const std::string& text) {
-  return {PEM_read_bio_X509(bio_of(text).get(), nullptr, &no_password, nullptr), &X509_free};
+auto certificate_in(const std::string& text) {
+  return first_in_pem(text, PEM_read_bio_X509, X509_free);
 }
 
 // Checks the files, because gRPC would start with unusable ones and then refuse every connection.
@@ -48,11 +31,9 @@ Result<void> check(const Files& files, const Pem& pem) {
     return failure(files.trusted_ca, "certificate");
   }
   if (pem.certificate.empty() && pem.private_key.empty()) return {};
-  const Certificate certificate = certificate_in(pem.certificate);
+  const auto certificate = certificate_in(pem.certificate);
   if (certificate == nullptr) return failure(files.certificate, "certificate");
-  const Key key(
-      PEM_read_bio_PrivateKey(bio_of(pem.private_key).get(), nullptr, &no_password, nullptr),
-      &EVP_PKEY_free);
+  const auto key = first_private_key(pem.private_key);
   if (key == nullptr) {
     return failure(files.private_key, "private key that can be read without a password");
   }
@@ -70,7 +51,7 @@ Result<Pem> read_pem(const Files& files) {
        {std::pair(&files.certificate, &pem.certificate),
         std::pair(&files.private_key, &pem.private_key),
         std::pair(&files.trusted_ca, &pem.trusted_ca), std::pair(&files.revoked, &pem.revoked)}) {
-    Result<std::string> content = read_file(*path);
+    Result<std::string> content = read_tls_file(*path);
     if (!content) return std::move(content).error();
     *into = *std::move(content);
   }

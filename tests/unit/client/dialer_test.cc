@@ -69,6 +69,33 @@ TEST_F(DialerTest, TriesAllAgainUntilTheCallsDeadline) {
   EXPECT_EQ(executor_.timers(), 0U) << "nobody waits any more";
 }
 
+TEST_F(DialerTest, DialsSeldomInALongOutageButSoonForANewCall) {
+  open_without_connections();
+  const auto watch = core_->watch({.key = "x"}, [](const WatchNotice&) {});
+  const auto refuse_for = [this](Duration time) {
+    int dials = 0;
+    for (Duration waited{}; waited < time; waited += milliseconds(10)) {
+      executor_.advance(milliseconds(10));
+      for (const std::string& endpoint : network_.dialed()) {
+        network_.answer_dial(endpoint, not_sent());
+        dials += endpoint == "a:1" ? 1 : 0;
+      }
+    }
+    return dials;
+  };
+  EXPECT_GE(refuse_for(5 * kSecond), 19);
+  refuse_for(20 * kSecond);
+  const int in_a_minute = refuse_for(60 * kSecond);
+  EXPECT_GE(in_a_minute, 29);
+  EXPECT_LE(in_a_minute, 60);
+  for (int i = 0; i < 10; ++i) {
+    put_.reset();
+    put(milliseconds(300));
+    EXPECT_GE(refuse_for(milliseconds(280)), 1);
+    refuse_for(milliseconds(100));
+  }
+}
+
 TEST_F(DialerTest, StreamsWaitForAConnectionToo) {
   open_without_connections();
   std::optional<Result<Renewal>> renewal;

@@ -1,0 +1,132 @@
+#include "conclave/client/core/kept_stream.h"
+
+#include <utility>
+
+#include "conclave/client/core/verdict.h"
+
+namespace conclave::client {
+
+KeptStream::KeptStream(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller,
+                       Random& random, std::string_view method, Backoff backoff, Owner owner)
+    : executor_(&executor),
+      endpoints_(&endpoints),
+      dialer_(&dialer),
+      caller_(&caller),
+      random_(&random),
+      method_(method),
+      backoff_(backoff),
+      owner_(std::move(owner)) {
+  endpoints.on_stalled(alive_, [this](Endpoints::Index index) {
+    if (stream_ && endpoint_ == index) leave_endpoint();
+  });
+}
+
+KeptStream::~KeptStream() {
+  executor_->cancel(reopen_timer_);
+  dialer_->cancel(connecting_);
+}
+
+const std::string& KeptStream::last_failure() {
+  if (connecting_ != 0) last_failure_ = dialer_->failure().message;
+  return last_failure_;
+}
+
+void KeptStream::open() {
+  if (stream_ || opening_) return;
+  opening_ = true;
+  caller_->with_token([this, alive = std::weak_ptr(alive_)](const Result<std::string>& token) {
+    if (alive.expired() || !opening_) return;
+    opening_ = false;
+    if (!owner_.needs_it() || stream_) return;
+    if (token) return connect_with(*token);
+    last_failure_ = token.error().message;
+    if (token.error().code == Errc::permission_denied) return refuse(token.error());
+    reopen(/*endpoint_failed=*/false);
+  });
+}
+
+void KeptStream::connect_with(const std::string& token) {
+  if (dialer_->connected()) return open_with(token);
+  opening_ = true;
+  connecting_ = dialer_->wait([this, token] {
+    connecting_ = 0;
+    opening_ = false;
+    if (owner_.needs_it()) open_with(token);
+  });
+}
+
+void KeptStream::open_with(const std::string& token) {
+  endpoint_ = endpoints_->current();
+  opened_at_ = executor_->now();
+  token_ = token;
+  stream_ = endpoints_->channel(endpoint_).open(
+      method_, token,
+      {.message = owner_.received, .closed = [this](const CallStatus& status) { closed(status); }});
+  owner_.opened();
+}
+
+void KeptStream::succeeded() {
+  failures_ = 0;
+  backoff_.reset();
+}
+
+void KeptStream::leave_silent_endpoint() {
+  const Endpoints::Index silent = endpoint_;
+  leave_endpoint();
+  endpoints_->stalled(silent);
+}
+
+void KeptStream::renew_token() {
+  caller_->forget_token(token_);
+  reopen(/*endpoint_failed=*/false);
+}
+
+void KeptStream::drop() {
+  stream_.reset();
+  owner_.dropped();
+}
+
+void KeptStream::stop_dialing() {
+  if (connecting_ == 0) return;
+  dialer_->cancel(std::exchange(connecting_, 0));
+  opening_ = false;
+}
+
+void KeptStream::close() {
+  executor_->cancel(std::exchange(reopen_timer_, 0));
+  stop_dialing();
+  opening_ = false;
+  drop();
+}
+
+void KeptStream::reopen(bool endpoint_failed) {
+  if (endpoint_failed) endpoints_->failed(endpoint_);
+  drop();
+  if (!owner_.needs_it() || opening_) return;
+  opening_ = true;
+  const bool tried_all = ++failures_ % endpoints_->size() == 0;
+  const Duration pause = tried_all ? backoff_.next(*random_) : Duration::zero();
+  reopen_timer_ = executor_->run_at(executor_->now() + pause, [this] {
+    reopen_timer_ = 0;
+    opening_ = false;
+    if (owner_.needs_it()) open();
+  });
+}
+
+void KeptStream::closed(const CallStatus& status) {
+  last_failure_ = endpoints_->name(endpoint_) + ": " + status.message;
+  const Verdict verdict = judge(status);
+  if (verdict.fate == Fate::refused && verdict.code != Errc::unavailable) {
+    return refuse({verdict.code, status.message});
+  }
+  if (verdict.fate != Fate::token_rejected) return leave_endpoint();
+  if (!caller_->has_credentials()) return refuse({verdict.code, status.message});
+  renew_token();
+}
+
+void KeptStream::refuse(const Error& error) {
+  drop();
+  owner_.refused(error);
+}
+
+}  // namespace conclave::client

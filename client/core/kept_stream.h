@@ -1,0 +1,94 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/base/random.h"
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/client/grpc/dialer.h"
+
+namespace conclave::client {
+
+// A stream that is kept open for as long as its owner needs it. It gets a token and a connection,
+// and when the stream breaks or its endpoint stalls, it opens another: at the next endpoint at
+// once, and after a pause when all have failed. The owner sends again what the old one has lost.
+//
+// Threads: the executor's tasks.
+class KeptStream {
+ public:
+  struct Owner {
+    std::function<bool()> needs_it;
+    std::function<void()> opened;
+    std::function<void(std::string_view bytes)> received;
+    std::function<void()> dropped;  // also if there was no stream
+    // The store refuses the stream or the user, so another attempt is of no use. Follows `dropped`.
+    std::function<void(const Error& error)> refused;
+  };
+
+  // `method` must outlive the object.
+  KeptStream(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller,
+             Random& random, std::string_view method, Backoff backoff, Owner owner);
+  // Does not call the owner.
+  ~KeptStream();
+
+  KeptStream(const KeptStream&) = delete;
+  KeptStream& operator=(const KeptStream&) = delete;
+
+  bool is_open() const { return stream_ != nullptr; }
+  Instant opened_at() const { return opened_at_; }
+  // Why there is no stream, or why the last one has ended; empty: nothing has failed.
+  const std::string& last_failure();
+
+  // Does nothing if it is open, or being opened.
+  void open();
+  // It must be open.
+  void send(std::string message) { stream_->send(std::move(message)); }
+  // The endpoint has given a good answer, so the pauses begin anew.
+  void succeeded();
+
+  // These three end the stream and open another.
+  void leave_endpoint() { reopen(/*endpoint_failed=*/true); }
+  void leave_silent_endpoint();  // the client's other streams leave it, too
+  void renew_token();
+
+  // Ends the stream, and opens no other by itself.
+  void drop();
+  // Ends the wait for a connection, if there is one.
+  void stop_dialing();
+  // Ends the stream and every step towards one.
+  void close();
+
+ private:
+  void connect_with(const std::string& token);
+  void open_with(const std::string& token);
+  void reopen(bool endpoint_failed);
+  void closed(const CallStatus& status);
+  void refuse(const Error& error);
+
+  Executor* executor_;
+  Endpoints* endpoints_;
+  Dialer* dialer_;
+  Caller* caller_;
+  Random* random_;
+  std::string_view method_;
+  Backoff backoff_;
+  Owner owner_;
+
+  std::unique_ptr<Stream> stream_;
+  Instant opened_at_;
+  Endpoints::Index endpoint_ = 0;
+  std::string token_;
+  bool opening_ = false;  // waiting for a token, a connection or the end of a pause
+  Dialer::WaiterId connecting_ = 0;
+  std::size_t failures_ = 0;  // in a row
+  std::string last_failure_;
+  Executor::TimerId reopen_timer_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client
