@@ -36,7 +36,8 @@ ClusterTarget::ClusterTarget(Peer& target, Peer& source, ClusterTargetOptions op
     : target_(target),
       source_(source),
       options_(std::move(options)),
-      state_key_(kMirrorStates + session::encode_part(options_.prefix)) {}
+      state_key_(kMirrorStates + session::encode_part(options_.prefix)),
+      list_key_(kMirrorLists + session::encode_part(options_.prefix)) {}
 
 Result<MirrorState> ClusterTarget::open(const MirrorOrigin& origin) {
   Result<MirrorState> state = state_to_begin_with(origin);
@@ -57,12 +58,15 @@ Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origi
   if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
   MirrorState state = state_;
   state.listed_at = 0;  // a target that has lost the state may use its revisions again
+  state.many_others_digest = 0;
+  offered_.reset();
   stored_.reset();
   found_at_ = got->kvs.empty() ? got->revision : got->kvs.front().mod_revision;
   if (!got->kvs.empty()) {
     stored_ = got->kvs.front().value;
     state = MirrorState::decode(got->kvs.front().value);
     if (!state.own_sum && state.written_at == 0) state.written_at = got->kvs.front().mod_revision;
+    if (Result<void> read = read_many_others(state); !read) return read.error();
   }
   const std::string where =
       options_.prefix.empty() ? "--to" : "--to, below " + options_.prefix + ",";
@@ -86,6 +90,55 @@ Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origi
   return state;
 }
 
+Result<void> ClusterTarget::read_many_others(MirrorState& state) {
+  if (state.many_others_digest == 0) return {};
+  const Result<GetResult> got = target_.get({.key = list_key_}, Peer::Size::large);
+  if (!got && got.error().code != Errc::permission_denied) return got.error();
+  has_list_ = got && !got->kvs.empty();
+  if (has_list_ && digest_of(got->kvs.front().value) == state.many_others_digest) {
+    state.many_others = std::make_shared<std::set<Digest>>(digests_in(got->kvs.front().value));
+  } else {
+    state.many_others_digest = 0;
+    state.listed_at = 0;
+  }
+  return {};
+}
+
+// The list goes with the state as it is stored, which stays true with it. So it needs no room in
+// the transaction of the changes.
+Result<void> ClusterTarget::store_many_others(
+    const std::shared_ptr<const std::set<Digest>>& others) {
+  if (others == offered_) return {};
+  const std::string text = text_of_digests(*others);
+  MirrorState state = state_;
+  state.many_others = others;
+  state.many_others_digest = digest_of(text);
+  if (state.many_others_digest != state_.many_others_digest) {
+    Txn txn;
+    txn.success.emplace_back(Put{.key = list_key_, .value = text});
+    const auto stored = commit(std::move(txn), state);
+    if (!stored) {
+      const Errc code = stored.error().code;
+      // etcd refuses a request far above its limit with resource_exhausted.
+      const bool is_refused = exceeds_limit(stored.error()) || code == Errc::permission_denied ||
+                              (code == Errc::resource_exhausted && !is_full(stored.error()));
+      if (!is_refused) return stored.error();
+      offered_ = others;
+      return {};
+    }
+  }
+  has_list_ = true;
+  state_.many_others = offered_ = others;
+  return {};
+}
+
+// No state names the list any more, so it does no harm if this fails.
+void ClusterTarget::remove_many_others() {
+  Txn txn;
+  txn.success.emplace_back(Delete{.key = list_key_});
+  has_list_ = !commit(std::move(txn), state_);
+}
+
 // A mirror that closes a circle is the one to end. So it copies nothing, and passes on no nonces of
 // others, until its own has had the time to come back.
 Result<void> ClusterTarget::wait_for_echo() {
@@ -104,7 +157,7 @@ Result<std::vector<MirrorState>> ClusterTarget::feeders() {
   Result<GetResult> got = GetResult();
   const std::string prefix = state_.origin.prefix.value_or("");
   if (may_read_states_) {
-    got = source_.get(range_of(kMirrorStates));
+    got = source_.get({.key = kMirrorStates, .range_end = kMirrorLists});
     may_read_states_ = got || got.error().code != Errc::permission_denied;
   }
   if (!may_read_states_) {
@@ -268,7 +321,16 @@ Result<Txn> ClusterTarget::txn_of(std::span<const Change> changes) {
   return txn;
 }
 
-Result<Written> ClusterTarget::write(std::span<const Change> changes, const MirrorState& state) {
+Result<Written> ClusterTarget::write(std::span<const Change> changes, const MirrorState& wanted) {
+  MirrorState state = wanted;
+  if (state.many_others) {
+    if (Result<void> listed = store_many_others(state.many_others); !listed) return listed.error();
+  }
+  if (state.many_others && state.many_others != state_.many_others) {
+    state.many_others.reset();
+    state.listed_at = 0;
+  }
+  state.many_others_digest = state.many_others ? state_.many_others_digest : 0;
   Result<Written> written = write_together(changes, state);
   if (!written && exceeds_limit(written.error()) && changes.size() == 1) {
     written = write_alone(changes.front(), state);
@@ -277,6 +339,7 @@ Result<Written> ClusterTarget::write(std::span<const Change> changes, const Mirr
     for (const Change& change : changes) {
       keys_ += (change.value ? 1 : 0) - (change.expected ? 1 : 0);
     }
+    if (has_list_ && !state.many_others) remove_many_others();
   }
   if (written || changes.empty()) return written;
   const Error& error = written.error();

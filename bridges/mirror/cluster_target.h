@@ -55,6 +55,9 @@ class ClusterTarget final : public MirrorTarget {
   // these does not hold.
   Result<std::optional<std::int64_t>> commit(Txn txn, MirrorState state);
   Result<void> commit(const MirrorState& state);
+  Result<void> read_many_others(MirrorState& state);
+  Result<void> store_many_others(const std::shared_ptr<const std::set<Digest>>& others);
+  void remove_many_others();
   Error why_not_ours(const std::vector<KeyValue>& state) const;
   Result<Txn> txn_of(std::span<const Change> changes);
   Result<Written> write_together(std::span<const Change> changes, const MirrorState& state);
@@ -69,6 +72,9 @@ class ClusterTarget final : public MirrorTarget {
   Peer& source_;
   const ClusterTargetOptions options_;
   const std::string state_key_;
+  const std::string list_key_;                         // of MirrorState::many_others
+  std::shared_ptr<const std::set<Digest>> offered_{};  // to the target, which may have refused it
+  bool has_list_ = false;                              // list_key_ may exist
   std::optional<std::string> stored_{};  // the value of the state key
   std::int64_t stored_at_ = 0;           // its revision
   std::int64_t found_at_ = 0;  // its revision before open(); later writes are those of others

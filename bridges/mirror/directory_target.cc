@@ -30,6 +30,14 @@ fs::file_type type_of(const fs::path& path) {
   return fs::symlink_status(path).type();
 }
 
+// Others may have folders there that this user cannot read, and links that lead anywhere.
+fs::recursive_directory_iterator all_below(const fs::path& root) {
+  return fs::recursive_directory_iterator(root, fs::directory_options::skip_permission_denied);
+}
+bool is_folder(const fs::directory_entry& entry) {
+  return !entry.is_symlink() && entry.is_directory();
+}
+
 // nullopt: there is no such file.
 Result<std::optional<std::string>> contents(const fs::path& path) {
   Result<std::string> text = read_file(path);
@@ -109,7 +117,8 @@ Result<MirrorState> DirectoryTarget::take_over(const MirrorOrigin& origin) {
   if (!names) return names.error();
   // If the list is gone, this process still knows what it has written.
   if (*names) records_ = decode_records(names->value_or(""));
-  Result<void> good = clear_up();
+  // Without the list, the files of a copy that has keys would all count as those of others.
+  Result<void> good = clear_up(/*knows_own=*/names->has_value() || state.own_sum == Digest{0});
   stored_ = state.encode();
   if (good && *text != stored_) good = store(kState, stored_);
   if (good) good = store_records(true);
@@ -119,7 +128,7 @@ Result<MirrorState> DirectoryTarget::take_over(const MirrorOrigin& origin) {
 }
 
 // Removes what a mirror leaves if it ends in the middle of a change.
-Result<void> DirectoryTarget::clear_up() {
+Result<void> DirectoryTarget::clear_up(bool knows_own) {
   std::set<std::string> own;
   for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
   std::erase_if(records_, [&](const auto& record) {
@@ -128,14 +137,21 @@ Result<void> DirectoryTarget::clear_up() {
     return type_of(file) == fs::file_type::not_found;
   });
   std::vector<fs::path> folders;
-  for (const auto& entry : fs::recursive_directory_iterator(root_)) {
-    if (entry.is_directory() && !entry.is_symlink()) {
+  std::optional<std::string> foreign;
+  for (const auto& entry : all_below(root_)) {
+    if (is_folder(entry)) {
       folders.push_back(entry.path());
-    } else if (!was_open_ && !own.contains(entry.path())) {
-      return Error{
-          Errc::refused,
-          entry.path().string() + " was not written by a mirror; move it out of " + root_.string()};
+    } else if (!was_open_ && !foreign && !own.contains(entry.path())) {
+      foreign = entry.path();
     }
+  }
+  if (foreign && !knows_own) {
+    return Error{Errc::refused,
+                 *foreign + " was not written by a mirror; move it out of " + root_.string()};
+  }
+  if (foreign) {
+    process_.warn(*foreign + " was not written by a mirror; such files stay as they are");
+    folders.clear();  // the empty ones may belong to it, as in .git
   }
   for (const char* file : {kNew, kMoved}) fs::remove(root_ / file);
   // Empty directories could be in the way of a file. Nested ones come later in the list.
@@ -194,8 +210,8 @@ Result<Holdings> DirectoryTarget::list(const Progress& progress) {
 }
 
 std::int64_t DirectoryTarget::count_files() const {
-  return std::count_if(fs::recursive_directory_iterator(root_), {}, [](const auto& entry) {
-    return !entry.is_directory() && !entry.path().native().ends_with(kNames);
+  return std::count_if(all_below(root_), {}, [](const auto& entry) {
+    return !is_folder(entry) && !entry.path().native().ends_with(kNames);
   });
 }
 

@@ -27,8 +27,8 @@ class DirectoryTarget final : public MirrorTarget {
   DirectoryTarget(Process& process, std::filesystem::path root, bool replaces = false)
       : process_(process), root_(std::move(root)), replaces_(replaces) {}
 
-  // The first call also refuses files that no mirror has made, and a directory to which another
-  // mirror is writing.
+  // Also refuses a directory to which another mirror is writing. Files that others have added to a
+  // copy, such as an editor's, stay.
   Result<MirrorState> open(const MirrorOrigin& origin) override;
   Result<Holdings> list(const Progress& progress) override;
   Result<Written> write(std::span<const Change> changes, const MirrorState& state) override;
@@ -40,7 +40,7 @@ class DirectoryTarget final : public MirrorTarget {
  private:
   // These may throw filesystem_error.
   Result<MirrorState> take_over(const MirrorOrigin& origin);
-  Result<void> clear_up();
+  Result<void> clear_up(bool knows_own);
   Result<Written> change_files(std::span<const Change> changes, const MirrorState& state);
   Result<std::optional<Held>> look_at(const std::string& name) const;
   bool is_way_clear(const std::string& name) const;

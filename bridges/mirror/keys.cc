@@ -98,6 +98,8 @@ std::optional<Held> Ledger::find(const std::string& name) const {
 }
 
 void Ledger::set(const std::string& name, const std::optional<Held>& held) {
+  const bool is_of_others = held && held->author != Author::mirror;
+  if (many_others_ && others_.contains(digest_of(name)) != is_of_others) others_changed_ = true;
   if (const auto old = keys_.extract(name)) {
     if (old.mapped().author == Author::mirror) {
       own_sum_ -= share_of(name, old.mapped());
@@ -114,17 +116,29 @@ void Ledger::set(const std::string& name, const std::optional<Held>& held) {
   }
 }
 
-void Ledger::record_in(MirrorState& state) const {
+void Ledger::record_in(MirrorState& state) {
+  const bool are_many = others_.size() > kOthersMax;
+  // A long list is not renewed for each step of a long change. The old one gives no key of others
+  // to the mirror, since those that it lacks are younger than listed_at.
+  if (!are_many) {
+    many_others_.reset();
+  } else if (!many_others_ || (others_changed_ && state.is_complete)) {
+    many_others_ = std::make_shared<const std::set<Digest>>(others_);
+    others_changed_ = false;
+  }
   state.own_sum = own_sum_;
-  const bool names_others = others_.size() <= kOthersMax;
-  state.others = names_others ? others_ : std::set<Digest>();
-  state.listed_at = names_others ? listed_at_ : 0;
+  state.others = are_many ? std::set<Digest>() : others_;
+  state.many_others = many_others_;
+  state.listed_at = listed_at_;
 }
 
 void Ledger::record_as_behind(const std::string& name, MirrorState& state) const {
   const std::optional<Held> held = find(name);
   if (!held || held->author != Author::mirror || held->is_leased) return;
-  if (held->stamp > listed_at_) state.behind.insert(share_of(name, *held));
+  // The target may refuse a list of many others, without which listed_at says nothing.
+  if (held->stamp > listed_at_ || others_.size() > kOthersMax) {
+    state.behind.insert(share_of(name, *held));
+  }
 }
 
 }  // namespace conclave::mirror

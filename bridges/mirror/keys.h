@@ -86,7 +86,7 @@ class Ledger {
   std::optional<Held> find(const std::string& name) const;
   // nullopt: the key is gone.
   void set(const std::string& name, const std::optional<Held>& held);
-  void record_in(MirrorState& state) const;
+  void record_in(MirrorState& state);
   // Adds a key whose change is still to come to MirrorState::behind, if it needs that.
   void record_as_behind(const std::string& name, MirrorState& state) const;
 
@@ -95,6 +95,8 @@ class Ledger {
   Holdings keys_{};
   Digest own_sum_ = 0;
   std::set<Digest> others_{};
+  std::shared_ptr<const std::set<Digest>> many_others_{};  // a copy of them
+  bool others_changed_ = false;                            // since that copy
 };
 
 // The share of one key in MirrorState::own_sum.

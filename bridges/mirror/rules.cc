@@ -20,7 +20,7 @@ bool contradicts(const Original* key, const Held& held, std::int64_t revision) {
 bool adds_up(const Holdings& copy, const MirrorState& state, const Snapshot& now) {
   Digest sum = 0;
   for (const auto& [name, held] : copy) {
-    const bool counts = held.author == Author::unknown && !state.others.contains(digest_of(name));
+    const bool counts = held.author == Author::unknown && !state.is_of_others(name);
     if (counts) sum += share_of(name, held);
   }
   if (state.own_sum == sum) return true;
@@ -28,8 +28,7 @@ bool adds_up(const Holdings& copy, const MirrorState& state, const Snapshot& now
   for (const auto& [name, key] : now.keys()) {
     const auto held = copy.find(name);
     const bool is_lost = held == copy.end() || held->second.author == Author::other;
-    if (is_lost && key.modified <= state.point.revision &&
-        !state.others.contains(digest_of(name))) {
+    if (is_lost && key.modified <= state.point.revision && !state.is_of_others(name)) {
       sum += share_of(name, {.digest = key.digest, .is_leased = key.lease != 0});
     }
   }
@@ -75,7 +74,7 @@ void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, co
     if (before != remembered.end() && before->second.digest == held.digest) {
       return before->second.author == Author::mirror;
     }
-    if (state.others.contains(digest_of(name))) return false;
+    if (state.is_of_others(name)) return false;
     if (held.author == Author::unknown && is_untouched) return true;
     if (held.stamp != 0 && held.stamp <= state.listed_at) return true;
     if (state.behind.contains(share_of(name, held))) return true;

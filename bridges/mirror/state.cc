@@ -10,9 +10,15 @@ namespace conclave::mirror {
 namespace {
 
 void set_digests(session::Fields& fields, const char* name, const std::set<Digest>& digests) {
+  if (!digests.empty()) fields.set(name, text_of_digests(digests));
+}
+
+}  // namespace
+
+std::string text_of_digests(const std::set<Digest>& digests) {
   std::string text;
   for (const Digest digest : digests) text += (text.empty() ? "" : " ") + hex(digest);
-  if (!text.empty()) fields.set(name, text);
+  return text;
 }
 
 std::set<Digest> digests_in(std::string_view text) {
@@ -24,8 +30,6 @@ std::set<Digest> digests_in(std::string_view text) {
   return digests;
 }
 
-}  // namespace
-
 std::uint64_t from_hex(std::string_view text) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number, 16);
@@ -34,6 +38,11 @@ std::uint64_t from_hex(std::string_view text) {
 
 std::uint64_t MirrorState::nonce() const {
   return from_hex(writer);
+}
+
+bool MirrorState::is_of_others(std::string_view name) const {
+  const Digest digest = digest_of(name);
+  return others.contains(digest) || (many_others && many_others->contains(digest));
 }
 
 std::string MirrorState::encode() const {
@@ -51,7 +60,9 @@ std::string MirrorState::encode() const {
   set_unless_0("has_kept", has_kept ? 1 : 0);
   if (own_sum) fields.set("own_sum", hex(*own_sum));
   set_digests(fields, "others", others);
-  set_unless_0("listed_at", listed_at);
+  if (many_others_digest != 0) fields.set("many_others", hex(many_others_digest));
+  // Under another name, or a mirror that does not know the list would take its keys for its own.
+  set_unless_0(many_others_digest != 0 ? "many_listed_at" : "listed_at", listed_at);
   set_digests(fields, "behind", behind);
   set_unless_0("written_at", written_at);
   if (!writer.empty()) fields.set("writer", writer);
@@ -76,7 +87,8 @@ MirrorState MirrorState::decode(std::string_view text) {
   state.has_kept = number("has_kept") != 0;
   if (fields.has("own_sum")) state.own_sum = from_hex(fields.text("own_sum"));
   state.others = digests_in(fields.text("others"));
-  state.listed_at = number("listed_at");
+  state.many_others_digest = from_hex(fields.text("many_others"));
+  state.listed_at = number(state.many_others_digest != 0 ? "many_listed_at" : "listed_at");
   state.behind = digests_in(fields.text("behind"));
   state.written_at = number("written_at");
   state.writer = fields.text("writer");

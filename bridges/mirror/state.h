@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -12,6 +13,10 @@ namespace conclave::mirror {
 
 // Each mirror has a key below this prefix, in the cluster to which it writes.
 inline constexpr char kMirrorStates[] = "+mirror/";
+
+// A list of many names of others is below this one, which sorts behind all states of prefixes that
+// are text. A state's key has no second "/".
+inline constexpr char kMirrorLists[] = "+mirror/\xff\xff/";
 
 // Which keys the target has a copy of.
 struct MirrorOrigin {
@@ -40,6 +45,10 @@ struct MirrorState {
   // The sum over the names and values that mirrors have written, and the names of the other keys.
   std::optional<Digest> own_sum{};
   std::set<Digest> others{};
+  // The state is written with each change, so it has no room for many names. These have a key of
+  // their own, and the state has only the digest of its value; 0: there is no such key.
+  std::shared_ptr<const std::set<Digest>> many_others{};
+  Digest many_others_digest = 0;
   // If the sum does not add up, these tell own keys whose values are older than `point`: a key that
   // is unchanged since this revision of the target, and not among `others`, is a mirror's;
   std::int64_t listed_at = 0;
@@ -52,12 +61,16 @@ struct MirrorState {
   std::set<Digest> via{};  // the nonces of the mirrors through which keys come to its source
 
   std::uint64_t nonce() const;
+  bool is_of_others(std::string_view name) const;
   std::string encode() const;
   // A malformed text gives an empty state.
   static MirrorState decode(std::string_view text);
   // Describes the origin of the copy if it differs from `wanted`.
   std::optional<std::string> other_than(const MirrorOrigin& wanted) const;
 };
+
+std::string text_of_digests(const std::set<Digest>& digests);
+std::set<Digest> digests_in(std::string_view text);
 
 // Reads what hex() has written; 0 if the text is something else.
 std::uint64_t from_hex(std::string_view text);

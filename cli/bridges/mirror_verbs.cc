@@ -41,7 +41,7 @@ constexpr std::string_view kMirrorDetails =
     "with --once the exit status is 1 if the copy lacks a value. It refuses to go on if the\n"
     "source was wiped or restored, and to start if the destination has only keys of others, or a\n"
     "copy of another prefix or cluster. --replace overrides all this: use it once, not in a\n"
-    "service's command line. Files of others in a directory are refused even so.\n"
+    "service's command line. Files of others in a directory stay even so.\n"
     "\n"
     "A transaction of up to 100 keys is also one transaction in the other cluster. Keys with a\n"
     "lease get one there with the same TTL, which the mirror renews (a minute at least, unless\n"

@@ -25,6 +25,18 @@ class MirrorCase : public ::testing::Test {
     source_.store.compact(source_.store.revision());
   }
 
+  void put_others(int count) {
+    for (int i = 0; i < count; ++i) {
+      const std::string name = "other-" + std::to_string(i);
+      target_.put(name, others_[name] = "mine");
+    }
+  }
+  Texts with_others(Texts texts) const {
+    texts.insert(others_.begin(), others_.end());
+    return texts;
+  }
+
+  Texts others_;
   const Texts abc_{{"a", "1"}, {"b", "1"}, {"c", "1"}};
   MirrorRig rig_;
   MirrorSide& source_ = rig_.source;
@@ -206,10 +218,10 @@ class MirrorCaseOfHalfAWrite : public MirrorCase {
   void expect_only_the_edit_to_stay() {
     rig_.on_write = {};
     rig_.pass(30s);
-    ASSERT_EQ(rig_.copy(), (Texts{{"a", "2"}, {"b", "1"}, {"c", "1"}, {"d", "1"}}));
+    ASSERT_EQ(rig_.copy(), with_others({{"a", "2"}, {"b", "1"}, {"c", "1"}, {"d", "1"}}));
     target_.put("b", "mine");
     EXPECT_TRUE(rig_.run(5s));
-    EXPECT_EQ(rig_.copy(), (Texts{{"a", "2"}, {"b", "mine"}, {"c", "2"}, {"d", "2"}}));
+    EXPECT_EQ(rig_.copy(), with_others({{"a", "2"}, {"b", "mine"}, {"c", "2"}, {"d", "2"}}));
   }
 };
 
@@ -221,6 +233,55 @@ TEST_F(MirrorCaseOfHalfAWrite, AfterAStartLeavesTheRestToTheMirror) {
   static_cast<void>(rig_.run(5s, true));
   compact();
   expect_only_the_edit_to_stay();
+}
+
+TEST_F(MirrorCaseOfHalfAWrite, AmongManyOthersLeavesTheRestToTheMirror) {
+  for (const std::size_t request_bytes_max : {1'000'000U, 2'000U}) {
+    SCOPED_TRACE(request_bytes_max);  // the second is too little for their list
+    source_ = {};
+    target_ = {};
+    target_.request_bytes_max = request_bytes_max;
+    put_all("1");
+    ASSERT_TRUE(rig_.run_once());
+    put_others(200);
+    put_all("2");
+    cut_off_after("2");
+    static_cast<void>(rig_.run(5s, true));
+    expect_only_the_edit_to_stay();
+  }
+}
+
+TEST_F(MirrorCase, ManyKeysOfOthersAreToldFromOwnOnesAfterACompaction) {
+  const auto lists = [this] {
+    return target_.store.get(mirror::range_of(mirror::kMirrorLists)).value().kvs;
+  };
+  put_abc();
+  ASSERT_TRUE(rig_.run_once());
+  put_others(1000);
+  ASSERT_TRUE(rig_.run_once());
+  const std::int64_t written_at = lists().at(0).mod_revision;
+  source_.put("a", "2");
+  source_.erase("b");
+  source_.put("other-7", "of the source");
+  compact();
+  EXPECT_FALSE(rig_.run_once());
+  EXPECT_EQ(rig_.copy(), with_others({{"a", "2"}, {"c", "1"}}));
+  EXPECT_EQ(lists().at(0).mod_revision, written_at) << "it is written only if it has changed";
+  ASSERT_TRUE(rig_.run_once(/*replaces=*/true));
+  EXPECT_TRUE(lists().empty());
+}
+
+TEST_F(MirrorCase, KeysOfOthersStayIfTheirListIsLost) {
+  put_abc();
+  ASSERT_TRUE(rig_.run_once());
+  put_others(100);
+  ASSERT_TRUE(rig_.run_once());
+  Txn txn;
+  txn.success.emplace_back(Delete{.key = std::string(mirror::kMirrorLists) + "p%2f"});
+  ASSERT_TRUE(target_.store.txn(txn));
+  compact();
+  EXPECT_TRUE(rig_.run_once());
+  EXPECT_EQ(rig_.copy(), with_others(abc_));
 }
 
 TEST_F(MirrorCaseOfHalfAWrite, OfARunningMirrorLeavesTheRestToIt) {

@@ -40,7 +40,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
   Instant now() override { return {}; }
   bool is_stopped() override { return false; }
   void pause(Duration /*time*/) override {}
-  void warn(const std::string& /*line*/) override {}
+  void warn(const std::string& line) override { warned_ += line; }
   void inform(const std::string& /*line*/) override {}
 
  protected:
@@ -71,6 +71,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
     ASSERT_EQ(try_to_take(values).outcome, Written::Outcome::done);
   }
 
+  std::string warned_;
   MirrorOrigin origin_;
   Holdings copy_;
   const test::FreshDirectory directory_ = test::FreshDirectory::in_memory();
@@ -110,15 +111,26 @@ TEST_F(DirectoryTargetTest, FilesThatOthersAddLaterAreLeftAlone) {
   ASSERT_TRUE(open());
   take({{"a", "1"}, {"former", "2"}});
   take({{"former", std::nullopt}});
-  for (const char* name : {"tls.key", "former", ".git/HEAD"}) {
-    fs::create_directories((root_ / name).parent_path());
-    std::ofstream(root_ / name) << "x";
-    const auto refused = open();
-    ASSERT_FALSE(refused) << name;
-    EXPECT_NE(refused.error().message.find(name), std::string::npos);
-    EXPECT_TRUE(fs::remove(root_ / name));
-  }
-  EXPECT_TRUE(open());
+  fs::create_directories(root_ / ".git" / "refs");
+  const std::vector<std::string> names{"tls.key", "former", ".git/HEAD", ".a.swp", "a~"};
+  for (const std::string& name : names) std::ofstream(root_ / name) << "x";
+  fs::create_symlink(".#a", root_ / ".#a");
+  ASSERT_TRUE(open({7, ""}, /*replaces=*/true));
+  EXPECT_NE(warned_.find("was not written by a mirror"), std::string::npos);
+  EXPECT_EQ(copy_.size(), 1U);
+  take({{"a", "2"}});
+  EXPECT_TRUE(target_->check(/*counts=*/true));
+  EXPECT_EQ(try_to_take({{"former", "3"}}).found.at("former").value().author, Author::stranger);
+  for (const std::string& name : names) EXPECT_EQ(contents(root_ / name), "x");
+  EXPECT_TRUE(fs::exists(root_ / ".git" / "refs"));
+}
+
+TEST_F(DirectoryTargetTest, FilesAreRefusedIfTheirListIsGone) {
+  ASSERT_TRUE(open());
+  take({{"a", "1"}});
+  fs::remove(root_ / "%names");
+  EXPECT_EQ(open().error().code, Errc::refused);
+  EXPECT_EQ(contents(root_ / "a"), "1");
 }
 
 TEST_F(DirectoryTargetTest, ACopyOfSomethingElseIsLeftAlone) {
