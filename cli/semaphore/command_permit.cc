@@ -1,8 +1,11 @@
 #include "conclave/cli/semaphore/command_permit.h"
 
+#include <condition_variable>
+#include <mutex>
 #include <utility>
 
 #include "conclave/cli/turns/holding.h"
+#include "conclave/machine/actions.h"
 
 namespace conclave::cli {
 namespace {
@@ -10,6 +13,9 @@ namespace {
 // How long to try to release a permit while the store is unreachable. One that is not durable ends
 // with its lease in any case.
 constexpr std::chrono::seconds kReleaseFor(60);
+// Not for ever: whoever has started the run should learn soon that it has failed.
+constexpr std::chrono::seconds kRecordFor(60);
+constexpr std::chrono::milliseconds kRecordInterval(500);
 
 class PermitWithSession final : public CommandPermit {
  public:
@@ -39,9 +45,9 @@ class PermitWithSession final : public CommandPermit {
     return permit_.release_unused();
   }
 
-  Result<void> finish(const runner::RunResult& result, const std::stop_token&) override {
+  Result<void> finish(const runner::RunResult& result, const std::stop_token& stop) override {
     if (!result.failure.empty()) {
-      if (const auto told = permit_.fail(result.failure); !told) {
+      if (const auto told = record_failure(result.failure, stop); !told) {
         remark("the store may not know that the run has failed: " + told.error().message);
       }
     }
@@ -49,6 +55,21 @@ class PermitWithSession final : public CommandPermit {
   }
 
  private:
+  // A full store admits nobody, so to keep the permit meanwhile holds up no other run.
+  Result<void> record_failure(const std::string& reason, const std::stop_token& stop) {
+    const Instant end = BootClock::now() + kRecordFor;
+    for (bool said = false;; said = true) {
+      Result<void> told = permit_.fail(reason);
+      if (told || !machine::is_store_full(told.error())) return told;
+      if (stop.stop_requested() || BootClock::now() >= end) return told;
+      if (!said)
+        remark("the store is full (NOSPACE); waiting up to a minute to record the failure");
+      std::mutex unshared;
+      std::unique_lock lock(unshared);
+      std::condition_variable_any().wait_for(lock, stop, kRecordInterval, [] { return false; });
+    }
+  }
+
   struct Tell {
     std::stop_source source;
     void operator()() noexcept { source.request_stop(); }

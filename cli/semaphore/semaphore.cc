@@ -67,7 +67,12 @@ class PermitUse {
     if (!result.is_pause()) {
       // While the store is unreachable, a signal ends the attempts to tell it the result.
       StopOnSignal finishing(signals);
-      const Result<void> told = permit.finish(result, finishing.token());
+      // A signal that has ended the command also asks this process to end soon.
+      std::stop_source at_once;
+      at_once.request_stop();
+      const bool hurries = end.signal != 0 && !arguments_.is_set("pinned");
+      const Result<void> told =
+          permit.finish(result, hurries ? at_once.get_token() : finishing.token());
       if (!told) return not_finished(told.error(), outcome);
     }
     if (!result.frees) remark(stays_held());

@@ -93,7 +93,10 @@ Result<SemaphoreState> read_state(Store& store, const std::string& name, bool wi
         std::ranges::find(state.holders, run.id, &PermitHolder::id) != state.holders.end();
     // Nobody can take up a run without an id.
     if (held || run.id.starts_with('+')) continue;
-    const std::string reason = run.reason.empty() ? "its holder died" : run.reason;
+    // A holder that leaves while the store is full can only delete, which looks like its death.
+    const bool has_no_result = run.reason.empty() || run.reason == "its holder died";
+    const std::string reason =
+        has_no_result ? "its holder died, or could not store its result" : run.reason;
     state.unfinished.push_back({.id = run.id, .reason = reason, .info = std::move(run.info)});
   }
   Waiters waiters;

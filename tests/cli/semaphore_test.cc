@@ -51,6 +51,34 @@ class SemaphoreTest : public CommandTest {
   }
 };
 
+TEST_F(SemaphoreTest, AFailureIsRecordedOnceAFullStoreHasRoom) {
+  const test::StoreServer small("3000000");
+  const auto there = [&](Words all) {
+    all.insert(all.begin(), {"--endpoints", small.endpoint()});
+    return all;
+  };
+  ASSERT_TRUE(wait_until([&] { return run(there({"put", "junk", ""})).status == 0; }));
+  const std::string script =
+      "echo begun; until [ -e " + file("go") + " ]; do sleep 0.1; done; exit 3";
+  Process& holder =
+      conclave(there(words(name_, {"--limit", "1", "--id", "web"}, {"sh", "-c", script})));
+  ASSERT_TRUE(says(holder, "begun"));
+  ASSERT_TRUE(wait_until(
+      [&] {
+        const Ended put = run(there({"put", "junk", std::string(120'000, 'x')}));
+        return put.output.find("space exceeded") != std::string::npos;
+      },
+      std::chrono::seconds(90)));
+  std::ofstream(file("go")) << "";
+  ASSERT_TRUE(says(holder, "the store is full")) << holder.output();
+  const json deleted = json::parse(run(there({"del", "junk", "-w", "json"})).output);
+  run(there({"compaction", "--physical", deleted["header"]["revision"].dump()}));
+  run(there({"defrag", "--command-timeout", "30s"}));
+  run(there({"alarm", "disarm"}));
+  EXPECT_EQ(status_of(holder), 3);
+  EXPECT_THAT(run(there(words(name_, {"--status"}, {}))).output, HasSubstr("web: exit status 3"));
+}
+
 TEST_F(SemaphoreTest, ACommandRunsUnderAPermit) {
   const Ended ended = run_semaphore(
       {"--limit", "2"}, {"sh", "-c", "echo $CONCLAVE_SEMAPHORE_NAME $CONCLAVE_SLOT; exit 7"});

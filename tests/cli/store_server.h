@@ -22,17 +22,18 @@ inline std::string etcdctl_binary() {
 // One server on free ports, with a temporary directory; it ends with the object.
 class StoreServer {
  public:
-  StoreServer() {
+  explicit StoreServer(const std::string& quota_bytes = "2147483648") {
     const auto url = [](std::uint16_t port) { return "http://127.0.0.1:" + std::to_string(port); };
     const std::uint16_t port = free_port();
     const std::string client = url(port);
     const std::string peer = url(free_port());
     endpoint_ = "127.0.0.1:" + std::to_string(port);
     process_ = std::make_unique<Process>(
-        std::vector<std::string>{
-            server_binary(), "--data-dir", (directory_.path() / "data"), "--name", "one",
-            "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls",
-            peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "one=" + peer},
+        std::vector<std::string>{server_binary(), "--data-dir", (directory_.path() / "data"),
+                                 "--name", "one", "--listen-client-urls", client,
+                                 "--advertise-client-urls", client, "--listen-peer-urls", peer,
+                                 "--initial-advertise-peer-urls", peer, "--initial-cluster",
+                                 "one=" + peer, "--quota-backend-bytes", quota_bytes},
         directory_.path() / "server.log");
   }
   const std::string& endpoint() const { return endpoint_; }
