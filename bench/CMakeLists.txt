@@ -5,8 +5,8 @@ conclave_room(bench
           leadership.cc workloads/lease_workloads.cc machine.cc options.cc load/paced_puts.cc parameters.cc report/plot.cc load/recipe_client.cc workloads/registry_workload.cc report/report.cc
           workloads/restart_workload.cc report/results.cc load/retrying_puts.cc rig.cc workloads/semaphore_workload.cc server_cluster.cc
           server_process.cc workloads/soak.cc load/sources.cc report/statistics.cc load/streams.cc workloads/three_member_workload.cc load/tls_client.cc workloads/tls_workload.cc workloads/unary_workloads.cc workloads/watch_workloads.cc
-          workload.cc
-  DEPENDS base api client semaphore registry tls
+          workload.cc workloads/large_bridges.cc workloads/large_sizes.cc
+  DEPENDS base api client semaphore registry shards tls
   LIBRARIES PkgConfig::NGHTTP2 Boost::program_options nlohmann_json::nlohmann_json)
 # The benchmarks start servers with the tests' helpers.
 target_include_directories(conclave_bench PUBLIC ${CMAKE_SOURCE_DIR})

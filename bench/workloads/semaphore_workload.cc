@@ -1,4 +1,4 @@
-// W16: permits of a semaphore that go from one process to the next.
+// W16, and two rows of W30: permits or a lock that go from one process to the next.
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -8,7 +8,9 @@
 
 #include "conclave/bench/load/recipe_client.h"
 #include "conclave/bench/workload.h"
+#include "conclave/bench/workloads/large_sizes.h"
 #include "conclave/semaphore/permit_machine.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave::bench {
 namespace {
@@ -89,10 +91,14 @@ class Contenders {
     void ask() {
       permit_.reset();
       if (all_.stopping_ || all_.is_failed()) return;
-      semaphore::PermitConfig config;
-      config.demand.name = kName;
-      config.demand.limit = SemaphoreLimit{.total = {all_.permits_}};
-      permit_ = semaphore::make_permit(session_, std::move(config));
+      if (all_.permits_ == kLockInstead) {
+        permit_ = session::make_turn(session_, {.name = kName, .kind = "lock", .value = ""});
+      } else {
+        semaphore::PermitConfig config;
+        config.demand.name = kName;
+        config.demand.limit = SemaphoreLimit{.total = {all_.permits_}};
+        permit_ = semaphore::make_permit(session_, std::move(config));
+      }
       permit_->start([this](const Result<void>& granted) { on_result(granted); }, nullptr);
     }
     void on_result(const Result<void>& granted) {
@@ -120,8 +126,8 @@ class Contenders {
   }
   Result<void> run_until(const std::string& what, const std::function<bool()>& done) {
     const bool ended = rig_.loop().run([&] { return done() || is_failed(); }, kQueueLimit);
-    if (is_failed()) return failure("W16: " + what + ": " + error_);
-    if (!ended) return failure("W16: " + what + " takes longer than 5 minutes");
+    if (is_failed()) return failure(what + ": " + error_);
+    if (!ended) return failure(what + " takes longer than 5 minutes");
     return {};
   }
 
@@ -137,13 +143,16 @@ class Contenders {
   std::string error_;
 };
 
-Result<Row> hand_over(Rig& rig, std::int64_t waiters) {
-  const std::int64_t permits = rig.parameter("w16-permits");
-  const std::int64_t handovers = rig.parameter("w16-handovers");
+}  // namespace
+
+Result<Row> hand_over(Rig& rig, std::string id, std::int64_t permits, std::int64_t waiters,
+                      std::int64_t handovers) {
+  const bool is_lock = permits == kLockInstead;
+  const std::int64_t processes = std::max<std::int64_t>(permits, 1) + waiters;
   Contenders contenders(rig, permits);
-  Result<void> done = contenders.start(permits + waiters);
+  Result<void> done = contenders.start(processes);
   // Until everybody has queued once.
-  if (done) done = contenders.hand_over(permits + waiters);
+  if (done) done = contenders.hand_over(processes);
   if (!done) return done.error();
   const RequestCount before = contenders.requests();
   const UsageMeter meter(rig.servers().pids());
@@ -154,19 +163,20 @@ Result<Row> hand_over(Rig& rig, std::int64_t waiters) {
   const semaphore::Keys keys(kName);
   const Result<std::int64_t> holders = rig.count(keys.holders);
   if (!holders) return holders.error();
-  if (*holders > permits) return failure("W16: " + std::to_string(*holders) + " hold a permit");
+  if (*holders > permits) return failure(std::to_string(*holders) + " hold a permit");
   done = contenders.stop();
   if (!done) return done.error();
-  const Result<std::int64_t> left = rig.count(keys.root);
+  const Result<std::int64_t> left = rig.count(is_lock ? kName : keys.root);
   if (!left) return left.error();
-  if (*left != 1) return failure("W16: keys are left beside the limit");
+  if (*left != (is_lock ? 0 : 1)) return failure("keys are left beside the limit");
 
   const auto count = static_cast<double>(handovers);
   const auto per_handover = [count](std::int64_t requests) {
     return static_cast<double>(requests) / count;
   };
-  Row row{"W16/" + std::to_string(waiters),
-          std::to_string(permits) + " permits, " + std::to_string(waiters) + " waiting",
+  Row row{std::move(id),
+          (is_lock ? "a lock, " : std::to_string(permits) + " permits, ") +
+              std::to_string(waiters) + " waiting",
           {}};
   row.metrics = {
       {kRate, "handovers/s", count / usage.seconds, Better::higher},
@@ -176,14 +186,13 @@ Result<Row> hand_over(Rig& rig, std::int64_t waiters) {
   return row;
 }
 
-}  // namespace
-
 Result<std::vector<Row>> run_semaphore(Rig& rig) {
   std::vector<Row> rows;
   // With the 10 holders, 190 waiters make 200 processes.
   for (const std::int64_t waiters : {10, 100, 190, 1'000}) {
     if (waiters > rig.parameter("w16-waiters-max")) break;
-    Result<Row> row = hand_over(rig, waiters);
+    Result<Row> row = hand_over(rig, "W16/" + std::to_string(waiters), rig.parameter("w16-permits"),
+                                waiters, rig.parameter("w16-handovers"));
     if (!row) return row.error();
     rows.push_back(*std::move(row));
   }
