@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a Debian 12 machine; see scripts/setup.sh.
-.PHONY: help build demo dist test sim mutants bench check-long asan tsan lint tidy format clean
+.PHONY: help build demo dist docs test sim mutants bench check-long asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -11,6 +11,7 @@ help:
 	@echo "make test        build, then the tests that are quick"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
 	@echo "make dist        one tarball of both programs for machines without Debian's packages"
+	@echo "make docs        write docs/commands.md and docs/server-flags.md from the tables behind --help"
 	@echo "make sim         seeds of a whole simulated cluster (200; make sim SEEDS=n for more)"
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
 	@echo "make bench       build, then measure against etcd (three quarters of an hour on a quiet machine)"
@@ -31,6 +32,10 @@ build: $(BUILD)/build.ninja
 dist:
 	@scripts/setup.sh build
 	@JOBS=$(JOBS) packaging/dist.sh
+
+docs: $(BUILD)/build.ninja
+	@ninja -C $(BUILD) -j $(JOBS) --quiet conclave-reference
+	@$(BUILD)/bin/conclave-reference --write docs
 
 demo: $(BUILD)/build.ninja
 	@scripts/setup.sh demo
@@ -60,7 +65,7 @@ mutants: $(BUILD)/build.ninja
 bench: $(BUILD)/build.ninja
 	@scripts/setup.sh bench
 	@cmake $(BUILD) > $(BUILD)/configure.log
-	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave-bench
+	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave-bench
 	@$(BUILD)/bin/conclave-bench $(BENCH)
 
 asan tsan:

@@ -1,8 +1,9 @@
 #include "conclave/conclaved/flag_list.h"
 
 #include <algorithm>
-#include <numeric>
 #include <utility>
+
+#include "conclave/base/text/spelling.h"
 
 namespace conclave::server {
 namespace {
@@ -258,26 +259,14 @@ constexpr IdleFlag kIdleFlags[] = {
 
 constexpr std::string_view kExperimental = "experimental-";
 
-// The edit distance: how many characters must be added, removed or changed to turn one text into
-// the other.
-std::size_t distance(std::string_view a, std::string_view b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  std::iota(row.begin(), row.end(), std::size_t{0});
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::size_t diagonal = std::exchange(row[0], i);
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      const std::size_t changed = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
-      diagonal = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, changed});
-    }
-  }
-  return row[b.size()];
-}
-
 }  // namespace
 
 std::span<const FlagGroup> flag_groups() {
   return kGroups;
+}
+
+std::span<const IdleFlag> idle_flags() {
+  return kIdleFlags;
 }
 
 const Flag* find_flag(std::string_view name) {
@@ -304,7 +293,7 @@ std::optional<std::string> nearest_flag(std::string_view name) {
   std::optional<std::string> nearest;
   std::size_t least = std::max<std::size_t>(name.size() / 4, 1) + 1;
   const auto consider = [&](const char* known) {
-    const std::size_t changes = distance(name, known);
+    const std::size_t changes = edit_distance(name, known);
     if (changes >= least) return;
     least = changes;
     nearest = known;

@@ -43,6 +43,8 @@ struct IdleFlag {
   const char* harmless;
 };
 
+std::span<const IdleFlag> idle_flags();
+
 const Flag* find_flag(std::string_view name);
 const IdleFlag* find_idle_flag(std::string_view name);
 

@@ -1,3 +1,5 @@
+#include "conclave/cli/args/help.h"
+
 #include <algorithm>
 
 #include "conclave/cli/args/parse.h"
@@ -41,21 +43,7 @@ std::string flag_lines(std::span<const Flag> flags) {
   constexpr std::size_t column = 30;
   std::string lines;
   for (const Flag& flag : flags) {
-    std::string line = flag.letter == 0 ? "      --" : std::string("  -") + flag.letter + ", --";
-    line += flag.name;
-    switch (flag.kind) {
-      case FlagKind::boolean:
-        break;
-      case FlagKind::text:
-        line += " TEXT";
-        break;
-      case FlagKind::number:
-        line += " N";
-        break;
-      case FlagKind::duration:
-        line += " TIME";
-        break;
-    }
+    std::string line = (flag.letter == 0 ? "      " : "  ") + flag_form(flag);
     line.resize(std::max(line.size() + 2, column), ' ');
     line += flag.help;
     if (!flag.fallback.empty()) line += " (" + std::string(flag.fallback) + ")";
@@ -80,6 +68,28 @@ std::string verb_lines(std::span<const Verb> verbs, std::string_view group) {
 }
 
 }  // namespace
+
+std::string flag_form(const Flag& flag) {
+  std::string form = flag.letter == 0 ? "--" : std::string("-") + flag.letter + ", --";
+  form += flag.name;
+  switch (flag.kind) {
+    case FlagKind::boolean:
+      break;
+    case FlagKind::text:
+      return form + " TEXT";
+    case FlagKind::number:
+      return form + " N";
+    case FlagKind::duration:
+      return form + " TIME";
+  }
+  return form;
+}
+
+std::string usage_of(const Verb& verb) {
+  std::string text = "conclave " + std::string(verb.name);
+  if (!verb.operands.empty()) text += " " + std::string(verb.operands);
+  return text + (verb.takes_command ? " [FLAGS] [-- COMMAND…]" : " [FLAGS]");
+}
 
 std::span<const Flag> global_flags() {
   return kGlobal;
@@ -113,11 +123,7 @@ std::string help_text(std::span<const Verb> verbs, std::string_view group) {
 std::string help_text(const Verb& verb) {
   std::string text =
       "conclave " + std::string(verb.name) + ": " + std::string(verb.summary) + "\n\n";
-  text += "Usage: conclave " + std::string(verb.name);
-  if (!verb.operands.empty()) text += " " + std::string(verb.operands);
-  text += " [FLAGS]";
-  if (verb.takes_command) text += " [-- COMMAND…]";
-  text += "\n";
+  text += "Usage: " + usage_of(verb) + "\n";
   if (!verb.details.empty()) text += "\n" + std::string(verb.details) + "\n";
   if (!verb.flags.empty()) text += "\nFlags:\n" + flag_lines(verb.flags);
   text += "\nFlags of every command (each also as CONCLAVE_<NAME>):\n" + flag_lines(global_flags());
