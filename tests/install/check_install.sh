@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Two projects of users: one that only locks, which gets Conclave in each of the three ways that the README names, and
-# one with a server of its own, on which the others then run the README's example. Then the programs that were written
+# Two projects of users: one that only locks, which gets Conclave in each of the three ways that the manual names, and
+# one with a server of its own, on which the others then run the manual's example. Then the programs that were written
 # against earlier releases.
 set -euo pipefail
 build=$1
@@ -9,10 +9,10 @@ work=$build/tests/install/work
 rm -rf "$work"
 mkdir -p "$work"
 cp -r "$source/tests/install/locker" "$source/tests/install/embedder" "$work"
-awk '/^```cpp$/ {inside = 1; next} /^```$/ {inside = 0} inside' "$source/README.md" |
-  sed 's/"127.0.0.1:2379"/endpoint/' > "$work/locker/readme_example.h"
-grep -q 'endpoints = {endpoint}' "$work/locker/readme_example.h" || {
-  echo "the README has lost its C++ example, or the endpoint in it" >&2
+awk '/^```cpp$/ {inside = 1; next} /^```$/ && inside {exit} inside' "$source/docs/library.md" |
+  sed 's/"127.0.0.1:2379"/endpoint/' > "$work/locker/manual_example.h"
+grep -q 'endpoints = {endpoint}' "$work/locker/manual_example.h" || {
+  echo "docs/library.md has lost its C++ example, or the endpoint in it" >&2
   exit 1
 }
 cmake --install "$build" --prefix "$work/prefix" > "$work/install.log"

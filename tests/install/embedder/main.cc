@@ -1,5 +1,5 @@
 // A program with a server of its own: runs each program that it is given with the server's
-// endpoint, and looks whether it has written what the README's example writes.
+// endpoint, and looks whether it has written what the manual's example writes.
 
 #include <cstdio>
 #include <cstdlib>

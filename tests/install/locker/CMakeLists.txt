@@ -1,4 +1,4 @@
-# A project that only locks, and gets Conclave in one of the three ways that the README names.
+# A project that only locks, and gets Conclave in one of the three ways that the manual names.
 cmake_minimum_required(VERSION 3.25)
 project(locker LANGUAGES CXX)
 set(CONCLAVE_FROM "" CACHE STRING "install, subdirectory or fetch")

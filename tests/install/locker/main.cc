@@ -1,11 +1,11 @@
-// The README's example, with the server that the argument names.
+// The manual's example, with the server that the argument names.
 
 #include <cstdio>
 #include <string>
 
 std::string endpoint;
 
-#include "readme_example.h"
+#include "manual_example.h"
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;

@@ -21,7 +21,7 @@ std::string text_of(const RunResult& result) {
   return std::string(result.frees ? "free" : "keep") + (result.failure.empty() ? "" : ", failed");
 }
 
-// The table of runner/README.md.
+// The table of docs/semaphore.md.
 TEST(RunEnd, EachWayToEndHasItsResult) {
   const struct {
     const char* how;
