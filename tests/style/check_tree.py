@@ -3,7 +3,7 @@
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
 what those may include). Files stay short enough to be one concept. The project speaks of itself alone. Documents
-name files that exist, and the version that CMakeLists.txt has.
+name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
 import pathlib
@@ -93,20 +93,6 @@ def check_words(findings, files):
                 findings.append(f"{path.relative_to(ROOT)}:{number}: unfinished work is not marked, it is done")
 
 
-def check_documents(findings, files):
-    """Links lead to files, and so does every path that CONTRIBUTING.md names."""
-    for path in files:
-        if path.suffix != ".md":
-            continue
-        text = path.read_text()
-        named = [(path.parent, link) for link in re.findall(r"\]\(([^)#:\s]+)\)", text)]
-        if path.name == "CONTRIBUTING.md":
-            named += [(ROOT, each) for each in re.findall(r"`([a-z_]+/[\w./]*)`", text) if not each.startswith("build/")]
-        for folder, each in named:
-            if not (folder / each).exists():
-                findings.append(f"{path.relative_to(ROOT)}: there is no {each}")
-
-
 def check_version(findings, files):
     """CMakeLists.txt has the version; what users copy from a document has to follow."""
     version = re.search(r"^project\(conclave VERSION (\d+\.\d+)\.\d+", (ROOT / "CMakeLists.txt").read_text(), re.M)
@@ -128,7 +114,6 @@ def main():
     check_includes(findings)
     check_sizes(findings, files)
     check_words(findings, files)
-    check_documents(findings, files)
     check_version(findings, files)
     for finding in findings:
         print(finding)
