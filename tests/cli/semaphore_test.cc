@@ -65,13 +65,14 @@ TEST_F(SemaphoreTest, AFailureIsRecordedOnceAFullStoreHasRoom) {
   ASSERT_TRUE(says(holder, "begun"));
   ASSERT_TRUE(wait_until(
       [&] {
-        const Ended put = run(there({"put", "junk", std::string(120'000, 'x')}));
+        const Ended put =
+            run(there({"put", "junk" + std::to_string(started_), std::string(120'000, 'x')}));
         return put.output.find("space exceeded") != std::string::npos;
       },
       std::chrono::seconds(90)));
   std::ofstream(file("go")) << "";
   ASSERT_TRUE(says(holder, "the store is full")) << holder.output();
-  const json deleted = json::parse(run(there({"del", "junk", "-w", "json"})).output);
+  const json deleted = json::parse(run(there({"del", "junk", "--prefix", "-w", "json"})).output);
   run(there({"compaction", "--physical", deleted["header"]["revision"].dump()}));
   run(there({"defrag", "--command-timeout", "30s"}));
   run(there({"alarm", "disarm"}));
