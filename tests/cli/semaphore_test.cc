@@ -71,7 +71,10 @@ TEST_F(SemaphoreTest, AFailureIsRecordedOnceAFullStoreHasRoom) {
       },
       std::chrono::seconds(90)));
   std::ofstream(file("go")) << "";
-  ASSERT_TRUE(says(holder, "the store is full")) << holder.output();
+  // etcd 3.4 takes the record although it is full.
+  ASSERT_TRUE(wait_until([&] {
+    return holder.poll() || holder.output().find("the store is full") != std::string::npos;
+  })) << holder.output();
   const json deleted = json::parse(run(there({"del", "junk", "--prefix", "-w", "json"})).output);
   run(there({"compaction", "--physical", deleted["header"]["revision"].dump()}));
   run(there({"defrag", "--command-timeout", "30s"}));
