@@ -57,7 +57,7 @@ std::string help_text() {
           "Each flag may be set by an environment variable instead (--data-dir by\n"
           "CONCLAVE_DATA_DIR or ETCD_DATA_DIR); the flag wins. URLS are separated by commas,\n"
           "a TIME is written as 10m or 500ms. Flags of etcd's that change nothing here are\n"
-          "accepted, and the log names them.\n\n"
+          "accepted, and the log names them. Those that ask for discovery are refused.\n\n"
           "New connections use the certificate files as they are at that time. After SIGHUP the\n"
           "log says whether the files are valid.\n\n"
           "Exit status: 0 stopped by SIGTERM or SIGINT, 1 cannot serve, 2 wrong flags.\n"
