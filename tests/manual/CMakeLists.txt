@@ -10,3 +10,4 @@ add_test(NAME manual_examples
   COMMAND ${python} ${here}/run_examples.py ${PROJECT_SOURCE_DIR}
           $<TARGET_FILE_DIR:conclave>:${CONCLAVE_PEERS_DIR}:${CONCLAVE_PEERS_DIR}/../sbin)
 set_tests_properties(manual_examples PROPERTIES LABELS processes TIMEOUT 600)
+add_test(NAME manual_checks COMMAND ${python} ${here}/checks_test.py)

@@ -1,0 +1,52 @@
+#!/usr/bin/env python3
+"""The manual's checks find what is wrong with a page, and pass what is right."""
+import unittest
+
+from check_links import check_pages
+from pages import parse_page
+from run_examples import run_page
+
+
+def failures_of(*lines: str, patience_s: float = 60.0) -> str:
+    text = "\n".join(["<!-- own server -->", "```console", *lines, "```"])
+    return "".join(run_page(parse_page("page.md", text), [], patience_s))
+
+
+def findings_of(text: str) -> list[str]:
+    return check_pages([parse_page("README.md", "# A heading\n" + text)], ["README.md", "cli/main.cc"])
+
+
+class Examples(unittest.TestCase):
+    def test_right_ones_pass(self) -> None:
+        self.assertEqual(failures_of("$ x='fence 17 of vm:9'", "$ echo $x", "fence 3 … web-3:4711",
+                                     "$ false    # exit 1"), "")
+
+    def test_a_wrong_status_fails(self) -> None:
+        self.assertIn("page.md:4: exit status 1", failures_of("$ true", "$ false | cat"))
+        self.assertIn("exit status 0", failures_of("$ true    # exit 120"))
+
+    def test_wrong_output_fails(self) -> None:
+        self.assertIn("not the one that is shown", failures_of("$ echo up", "down"))
+        self.assertIn("not the one that is shown", failures_of("$ echo a; echo b", "b", "a"))
+        self.assertIn("not the one that is shown", failures_of("$ echo 10.0.0.1:80", "10.0.0.2:80"))
+
+    def test_a_failure_in_the_background_fails(self) -> None:
+        self.assertIn("page.md:3: exit status 1", failures_of("$ false &", "$ sleep 600"))
+
+    def test_a_command_that_hangs_fails(self) -> None:
+        self.assertIn("does not end", failures_of("$ sleep 600", patience_s=0.1))
+
+
+class Pages(unittest.TestCase):
+    def test_right_ones_pass(self) -> None:
+        self.assertEqual(findings_of("[a](#a-heading) [b](cli) `cli/main.cc` `main.cc`"), [])
+
+    def test_each_fault_is_found(self) -> None:
+        for text in ["[a](gone.md)", "[a](README.md#gone)", "`gone.h`", "`cli/gone/`", "```sh\ntrue\n```",
+                     "<!-- not run -->\n```sh\ntrue\n```", "<!-- terminal -->\n\ntext", "```text"]:
+            with self.subTest(text):
+                self.assertEqual(len(findings_of(text)), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
