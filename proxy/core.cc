@@ -111,7 +111,10 @@ Core::Core(Executor& executor, std::unique_ptr<client::Endpoints> endpoints,
             client::Caller& caller = bearer->caller;
             return std::shared_ptr<client::Caller>(std::move(bearer), &caller);
           },
-          options.shared, options.streams, memory_, clients) {
+          options.shared, options.streams, memory_, clients),
+      lists_(executor,
+             {[this](const api::RangeCall& call, Done done) { submit(call, std::move(done)); },
+              [this](const google::protobuf::Message* response) { abandon_call(response); }}) {
   look_for_store();
   tick();
 }
@@ -163,6 +166,11 @@ bool Core::was_used_lately(const std::string& token) const {
 }
 
 void Core::abandon(const google::protobuf::Message* response) {
+  lists_.abandon(response);
+  abandon_call(response);
+}
+
+void Core::abandon_call(const google::protobuf::Message* response) {
   const auto found = by_response_.find(response);
   if (found == by_response_.end()) return;
   const CallId id = found->second;
@@ -177,6 +185,15 @@ void Core::abandon(const google::protobuf::Message* response) {
 
 void Core::stop() {
   while (!pending_.empty()) finish(pending_.begin()->first, Refusal::stopped);
+  lists_.stop();
+}
+
+void Core::submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) {
+  const auto* range = std::get_if<api::RangeCall>(&call);
+  if (range != nullptr && PagedLists::may_be_long(*range->request)) {
+    return lists_.begin(*range, room, std::move(done));
+  }
+  submit(call, std::move(done));
 }
 
 void Core::submit(const api::AnyCall& call, Done done) {

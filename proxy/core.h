@@ -12,6 +12,7 @@
 #include "conclave/api/outcome.h"
 #include "conclave/base/metrics.h"
 #include "conclave/proxy/memory.h"
+#include "conclave/proxy/paged_lists.h"
 #include "conclave/proxy/renewals.h"
 #include "conclave/proxy/snapshot_stream.h"
 #include "conclave/proxy/waiting_call.h"
@@ -47,8 +48,9 @@ class Core {
   Core(const Core&) = delete;
   Core& operator=(const Core&) = delete;
 
-  // As RequestHandler::submit() and abandon().
+  // As RequestHandler::submit(), submit_in() and abandon().
   void submit(const api::AnyCall& call, Done done);
+  void submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done);
   void abandon(const google::protobuf::Message* response);
   // Answers all calls that are left. Do not submit further calls afterwards.
   void stop();
@@ -85,6 +87,7 @@ class Core {
   std::shared_ptr<Bearer> bearer_of(const api::Credentials* credentials);
   CallId keep(const google::protobuf::Message* response, std::shared_ptr<Bearer> bearer, Done done);
   void finish(CallId id, const api::Outcome& outcome);
+  void abandon_call(const google::protobuf::Message* response);
   bool is_pending(CallId id) const { return pending_.contains(id); }
   // Forgets the login with this token if the outcome says that the store has rejected the token.
   void judge_token(const std::string& token, const api::Outcome& outcome);
@@ -131,6 +134,7 @@ class Core {
   };
   std::map<CallId, Snapshot> snapshots_;  // until take_snapshot() takes them
   WatchStreams watches_;
+  PagedLists lists_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -176,17 +176,26 @@ void Proxy::stop() {
 }
 
 void Proxy::submit(const api::AnyCall& call, Done done) {
+  enqueue(nullptr, call, std::move(done));
+}
+
+void Proxy::submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) {
+  enqueue(&room, call, std::move(done));
+}
+
+void Proxy::enqueue(api::ResponseRoom* room, const api::AnyCall& call, Done done) {
   if (parts_->is_stopped) return done(api::Refusal::stopped);
   if (parts_->calls.fetch_add(1) >= kCallsMax) {
     --parts_->calls;
     return done(api::Refusal::too_many_requests);
   }
-  parts_->loop.post([&parts = *parts_, call, done = std::move(done)] {
+  parts_->loop.post([&parts = *parts_, room, call, done = std::move(done)] {
     const auto answered = [&parts, done](const api::Outcome& outcome) {
       --parts.calls;
       done(outcome);
     };
     if (parts.core == nullptr) return answered(api::Refusal::stopped);
+    if (room != nullptr) return parts.core->submit_in(*room, call, answered);
     parts.core->submit(call, answered);
   });
 }

@@ -51,6 +51,7 @@ class Proxy final : public front::RequestHandler {
   void stop();
 
   void submit(const api::AnyCall& call, Done done) override;
+  void submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) override;
   void snapshot(const api::Credentials* credentials,
                 std::function<void(std::shared_ptr<front::SnapshotPieces>)> opened) override;
   void abandon(const google::protobuf::Message* response, std::function<void()> forgotten) override;
@@ -66,6 +67,7 @@ class Proxy final : public front::RequestHandler {
   class Stream;
   class Pieces;
   explicit Proxy(std::unique_ptr<Parts> parts);
+  void enqueue(api::ResponseRoom* room, const api::AnyCall& call, Done done);
 
   const std::unique_ptr<Parts> parts_;
 };

@@ -32,12 +32,14 @@ std::uint32_t by_table(std::string_view bytes, std::uint32_t crc) {
 __attribute__((target("sse4.2"))) std::uint32_t by_instruction(std::string_view bytes,
                                                                std::uint32_t crc) {
   std::uint64_t wide = crc;
-  while (bytes.size() >= 8) {
+  const std::size_t words = bytes.size() / 8;
+#pragma GCC unroll 4
+  for (std::size_t i = 0; i < words; ++i) {
     std::uint64_t word = 0;
-    std::memcpy(&word, bytes.data(), 8);
+    std::memcpy(&word, bytes.data() + 8 * i, 8);
     wide = _mm_crc32_u64(wide, word);
-    bytes.remove_prefix(8);
   }
+  bytes.remove_prefix(8 * words);
   auto narrow = static_cast<std::uint32_t>(wide);
   for (const char byte : bytes) narrow = _mm_crc32_u8(narrow, static_cast<unsigned char>(byte));
   return narrow;

@@ -33,6 +33,8 @@ class WatchSink {
 
   // The credentials that the client has sent; null if there are none. Every call returns the same.
   virtual const api::Credentials* credentials() const { return nullptr; }
+  // Where a long response may grow until it is delivered; null: it does not count.
+  virtual std::shared_ptr<api::ResponseRoom> room() const { return nullptr; }
 };
 
 // The requests of one watch stream. Calls may come from any thread; the thread that drives the node

@@ -1,5 +1,8 @@
 #include "conclave/mvcc/revision.h"
 
+#include <array>
+#include <cstring>
+
 #include "conclave/base/bytes.h"
 
 namespace conclave::mvcc {
@@ -11,13 +14,14 @@ constexpr std::size_t kDeletionKeySize = 18;
 }  // namespace
 
 std::string record_key(Revision revision, bool deletion) {
-  std::string key;
-  key.reserve(kDeletionKeySize);
-  append_be(key, revision.main);
-  key.push_back('_');
-  append_be(key, revision.sub);
-  if (deletion) key.push_back('t');
-  return key;
+  const std::uint64_t main = __builtin_bswap64(static_cast<std::uint64_t>(revision.main));
+  const std::uint64_t sub = __builtin_bswap64(static_cast<std::uint64_t>(revision.sub));
+  std::array<char, kDeletionKeySize> key{};
+  std::memcpy(key.data(), &main, sizeof(main));
+  key[8] = '_';
+  std::memcpy(&key[9], &sub, sizeof(sub));
+  key.back() = 't';
+  return {key.data(), deletion ? kDeletionKeySize : kPutKeySize};
 }
 
 std::optional<RecordKey> parse_record_key(std::string_view bytes) {

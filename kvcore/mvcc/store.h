@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "conclave/api/errors.h"
@@ -143,6 +144,10 @@ class Store {
   // Refusals: lease_not_found; key_not_found (ignore_value or ignore_lease on an absent key).
   api::Reply<Applied<etcdserverpb::PutResponse>> put(const etcdserverpb::PutRequest& request,
                                                      const LeaseChecker& leases);
+  // The same, but fills in the caller's response, if there is one.
+  api::Reply<Applied<std::monostate>> put(const etcdserverpb::PutRequest& request,
+                                          const LeaseChecker& leases,
+                                          etcdserverpb::PutResponse* response);
   // Deletes the keys of the range that exist. If there are none, that is no error and makes no
   // revision.
   api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> delete_range(

@@ -28,14 +28,26 @@ api::Reply<Applied<Response>> in_one_go(WriteWalk walk, const LeaseChecker& leas
 
 api::Reply<Applied<etcdserverpb::PutResponse>> Store::put(const etcdserverpb::PutRequest& request,
                                                           const LeaseChecker& leases) {
+  etcdserverpb::PutResponse response;
+  auto applied = put(request, leases, &response);
+  if (!applied) return applied.error();
+  return Applied<etcdserverpb::PutResponse>{std::move(response), std::move(applied->events),
+                                            std::move(applied->lease_changes)};
+}
+
+api::Reply<Applied<std::monostate>> Store::put(const etcdserverpb::PutRequest& request,
+                                               const LeaseChecker& leases,
+                                               etcdserverpb::PutResponse* response) {
   if (auto checked = check_lease(request, leases); !checked) return checked.error();
   if (auto checked = check_ignored(request); !checked) return checked.error();
   Changes changes(*this);
   WalkBudget budget = WalkBudget::unlimited();
   const std::optional<Revision> replaced = changes.put(request, budget);
-  auto applied = published<etcdserverpb::PutResponse>(changes);
-  applied.response.mutable_header()->set_revision(current_);
-  if (replaced && request.prev_kv()) read_record(*replaced, *applied.response.mutable_prev_kv());
+  auto applied = published<std::monostate>(changes);
+  if (response != nullptr) {
+    response->mutable_header()->set_revision(current_);
+    if (replaced && request.prev_kv()) read_record(*replaced, *response->mutable_prev_kv());
+  }
   if (failure_) return api::Refusal::corrupt;
   return applied;
 }

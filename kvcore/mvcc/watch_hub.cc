@@ -20,6 +20,11 @@ std::uint64_t memory_of(const RevisionEvents& events) {
 // One take() looks at no further revision once it has looked at this many events.
 constexpr std::size_t kExaminedPerTake = 16'384;
 
+bool may_meet(const WatchSpec& spec, const KeyBounds& keys) {
+  if (spec.key > keys.last) return false;
+  return spec.key >= keys.first || !KeyRange(spec.key, spec.range_end).is_past(keys.first);
+}
+
 }  // namespace
 
 bool empty_range(std::string_view key, std::string_view range_end) {
@@ -94,6 +99,7 @@ void WatchHub::add(WatcherId id, WatchSpec spec) {
   set_lagging(*watcher, watcher->next <= current);
   if (watcher->lagging) announce(*watcher);
   index_.add(id, watcher->spec.key, watcher->spec.range_end);
+  ids_.insert(ids_.end(), id);
   const bool is_new = watchers_.emplace(id, std::move(watcher)).second;
   CONCLAVE_CHECK(is_new, "a watcher id was used twice");
 }
@@ -104,6 +110,7 @@ bool WatchHub::remove(WatcherId id) {
   index_.remove(id, it->second->spec.key, it->second->spec.range_end);
   set_lagging(*it->second, false);
   watchers_.erase(it);
+  ids_.erase(id);
   return true;
 }
 
@@ -133,16 +140,76 @@ const SharedEvents* WatchHub::find_recent(std::int64_t revision) const {
 
 void WatchHub::notify(const SharedEvents& events) {
   if (!events) return;
-  CONCLAVE_CHECK(events->revision > routed_, "revisions must come in order");
-  if (events->unheld) return notify_unheld(events->revision, *events->unheld);
-  routed_ = events->revision;
-  found_.clear();
-  for (const mvccpb::Event& event : events->events) {
-    index_.find(event.kv().key(), events->revision, found_);
+  CONCLAVE_CHECK(events->revision > (is_routing() ? unrouted_.back().last : routed_),
+                 "revisions must come in order");
+  if (watchers_.empty() && !is_routing()) {
+    routed_ = events->unheld ? store_.current_revision() : events->revision;
+    return;
   }
-  if (events->events.size() > 1) std::sort(found_.begin(), found_.end());
-  for (const WatcherId id : found_) {
-    Watcher& watcher = *watchers_.at(id);
+  enqueue(events);
+  route();
+}
+
+void WatchHub::enqueue(const SharedEvents& events) {
+  const std::int64_t last = events->unheld ? store_.current_revision() : events->revision;
+  const bool is_full = unrouted_.size() >= options_.max_unrouted_revisions ||
+                       unrouted_bytes_ > options_.max_recent_bytes;
+  if (unrouted_.size() > 1 && (is_full || unrouted_.back().events == nullptr)) {
+    unrouted_.resize(2);  // the first is under way
+    unrouted_.back() = {nullptr, unrouted_.back().first, last};
+    unrouted_bytes_ = 0;
+    return;
+  }
+  unrouted_.push_back({events, events->revision, last});
+  if (events->is_held()) unrouted_bytes_ += memory_of(*events);
+}
+
+void WatchHub::route() {
+  while (is_routing() && routing_work_ < options_.max_routed_watchers) {
+    Unrouted& next = unrouted_.front();
+    const bool is_held = next.events != nullptr && next.events->is_held();
+    if (is_held && found_.empty() && !find_watchers(*next.events)) {
+      next.events = nullptr;
+      continue;
+    }
+    if (!(is_held ? hand_out(next.events) : make_lag(next))) return;
+    routed_ = next.last;
+    if (is_held) unrouted_bytes_ -= std::min(unrouted_bytes_, memory_of(*next.events));
+    unrouted_.pop_front();
+    begin_next_revision();
+  }
+}
+
+void WatchHub::begin_next_revision() {
+  found_.clear();
+  next_found_ = 0;
+  next_id_ = 0;
+  if (!is_routing()) unrouted_bytes_ = 0;
+}
+
+// False if many events meet many ranges: then it is cheaper that each watcher looks for itself.
+bool WatchHub::find_watchers(const RevisionEvents& events) {
+  constexpr std::size_t kRangesMax = 1 << 18;
+  std::size_t ranges = 0;
+  for (const mvccpb::Event& event : events.events) {
+    if (ranges > kRangesMax) return false;
+    const std::size_t seen = index_.find(event.kv().key(), events.revision, found_);
+    ranges += seen;
+    routing_work_ += seen / 4;
+  }
+  if (events.events.size() > 1 && found_.size() <= options_.max_routed_watchers) {
+    std::sort(found_.begin(), found_.end());
+  }
+  return true;
+}
+
+// Returns false if watchers are left.
+bool WatchHub::hand_out(const SharedEvents& events) {
+  for (; next_found_ < found_.size(); ++next_found_, ++routing_work_) {
+    if (routing_work_ >= options_.max_routed_watchers) return false;
+    const auto found = watchers_.find(found_[next_found_]);
+    if (found == watchers_.end()) continue;
+    Watcher& watcher = *found->second;
     if (watcher.lagging || events->revision < watcher.next || !watcher.may_want(*events)) continue;
     if (watcher.pending.size() >= options_.max_pending_revisions) {
       set_lagging(watcher, true);
@@ -150,31 +217,34 @@ void WatchHub::notify(const SharedEvents& events) {
     } else {
       keep_recent(events);
       watcher.pending.push_back(events->revision);
+      watcher.next = events->revision + 1;
     }
     announce(watcher);
   }
+  return true;
 }
 
-// The watchers that may be concerned read this revision, and those after it, from the store.
-void WatchHub::notify_unheld(std::int64_t revision, const KeyBounds& keys) {
-  routed_ = store_.current_revision();
-  std::vector<WatcherId> concerned;
-  for (const auto& [id, watcher] : watchers_) {
-    const WatchSpec& spec = watcher->spec;
-    if (watcher->lagging || watcher->next > routed_ || spec.key > keys.last) continue;
-    if (spec.key < keys.first && KeyRange(spec.key, spec.range_end).is_past(keys.first)) continue;
-    concerned.push_back(id);
-  }
-  std::sort(concerned.begin(), concerned.end());
-  for (const WatcherId id : concerned) {
-    Watcher& watcher = *watchers_.at(id);
-    watcher.next = std::max(watcher.next, revision);
+// The watchers that may be concerned read these revisions, and those after them, from the store.
+// Returns false if watchers are left.
+bool WatchHub::make_lag(const Unrouted& revisions) {
+  const KeyBounds* keys = nullptr;
+  if (revisions.events != nullptr && revisions.events->unheld) keys = &*revisions.events->unheld;
+  for (auto id = ids_.lower_bound(next_id_); id != ids_.end(); ++id, ++routing_work_) {
+    next_id_ = *id;
+    if (routing_work_ >= options_.max_routed_watchers) return false;
+    Watcher& watcher = *watchers_.at(*id);
+    if (watcher.lagging || watcher.next > revisions.last) continue;
+    if (keys != nullptr && !may_meet(watcher.spec, *keys)) continue;
+    watcher.next = std::max(watcher.next, revisions.first);
     set_lagging(watcher, true);
     announce(watcher);
   }
+  return true;
 }
 
 void WatchHub::store_replaced() {
+  unrouted_.clear();
+  begin_next_revision();
   pages_.clear();
   for (auto& [id, watcher] : watchers_) {
     if (!watcher->lagging) {
@@ -192,6 +262,9 @@ void WatchHub::store_replaced() {
 }
 
 std::vector<WatcherId> WatchHub::take_ready() {
+  routing_work_ = 0;
+  route();
+  routing_work_ = 0;
   std::vector<WatcherId> ready;
   ready.swap(ready_);
   std::erase_if(ready, [this](WatcherId id) { return !watchers_.contains(id); });
@@ -324,7 +397,8 @@ std::optional<std::int64_t> WatchHub::progress_revision(WatcherId id) const {
   if (it == watchers_.end()) return std::nullopt;
   const Watcher& watcher = *it->second;
   if (CONCLAVE_PLANTED(progress_overtakes_events)) return routed_;
-  const bool has_begun = watcher.spec.start_revision <= routed_;
+  // While revisions are being routed, the watcher may know a later one than routed_.
+  const bool has_begun = watcher.spec.start_revision <= routed_ && !is_routing();
   if (watcher.lagging || !watcher.pending.empty() || !has_begun) return std::nullopt;
   return routed_;
 }

@@ -5,6 +5,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -71,6 +72,10 @@ struct WatchHubOptions {
   // How many pages read by catch-up steps are kept for other watchers that catch up at about the
   // same revisions.
   std::size_t max_pages = 8;
+  // How many watchers are looked at between two calls of take_ready(): a few milliseconds. The
+  // revisions that are left wait. Beyond the limit for those, all watchers read them from the store.
+  std::size_t max_routed_watchers = 32'768;
+  std::size_t max_unrouted_revisions = 256;
 };
 
 // Routes the events of every revision to the watchers that want them.
@@ -114,9 +119,11 @@ class WatchHub {
   void store_replaced();
 
   // Returns, each once, the watchers for which new events or a catch-up have come since the last
-  // call.
+  // call. Goes on with the revisions that are not routed yet.
   std::vector<WatcherId> take_ready();
-  bool has_ready() const { return !ready_.empty(); }
+  bool has_ready() const { return !ready_.empty() || is_routing(); }
+  // Whether some watchers have yet to learn of a revision: then call take_ready() again soon.
+  bool is_routing() const { return !unrouted_.empty(); }
 
   // Takes at most `max_revisions` (above 0) revisions and not many more than `max_bytes` bytes. If
   // there are no pieces but `more` is set, a catch-up step found nothing for this watcher. If there
@@ -145,9 +152,20 @@ class WatchHub {
     std::size_t revisions;
     std::uint64_t bytes;
   };
+  // Revisions that some watchers have yet to learn of.
+  struct Unrouted {
+    SharedEvents events;  // null: they may concern any watcher
+    std::int64_t first;
+    std::int64_t last;
+  };
   void announce(Watcher& watcher);
   void set_lagging(Watcher& watcher, bool lagging);
-  void notify_unheld(std::int64_t revision, const KeyBounds& keys);
+  void enqueue(const SharedEvents& events);
+  void route();
+  bool find_watchers(const RevisionEvents& events);
+  bool hand_out(const SharedEvents& events);
+  bool make_lag(const Unrouted& revisions);
+  void begin_next_revision();
   void keep_recent(const SharedEvents& events);
   const SharedEvents* find_recent(std::int64_t revision) const;
   void take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& delivery);
@@ -159,14 +177,21 @@ class WatchHub {
   WatcherIndex index_;
   std::unordered_map<WatcherId, std::unique_ptr<Watcher>> watchers_;
   std::vector<WatcherId> ready_;
-  std::vector<WatcherId> found_;  // scratch space of notify(), kept to reuse its memory
+  std::set<WatcherId> ids_;  // of watchers_, for a walk that can be interrupted
+  std::deque<Unrouted> unrouted_;
+  std::uint64_t unrouted_bytes_ = 0;
+  std::size_t routing_work_ = 0;  // since the last take_ready()
+  // How far the first of unrouted_ has got: its watchers and the next of them, or the next id.
+  std::vector<WatcherId> found_;
+  std::size_t next_found_ = 0;
+  WatcherId next_id_ = 0;
   // The last revisions that some watcher gets live, ascending; `pending` of a watcher refers to
   // them.
   std::deque<SharedEvents> recent_;
   std::uint64_t recent_bytes_ = 0;
   std::deque<std::shared_ptr<const Page>> pages_;  // the last used first; empty if no watcher lags
   std::size_t lagging_count_ = 0;
-  std::int64_t routed_;  // the last revision that notify() routed
+  std::int64_t routed_;  // the last revision that all watchers have learned of
 };
 
 // Whether no key can be in the range: `range_end` is not empty, not "\0", and not above `key`.

@@ -86,14 +86,14 @@ struct WatcherIndex::Node {
     return tree;
   }
 
-  static void collect(Node* node, std::string_view key, std::int64_t question,
-                      std::vector<WatcherId>& found) {
-    if (node == nullptr) return;
-    if (!node->farthest->unbounded() && node->farthest->end <= key) return;
-    collect(node->left.get(), key, question, found);
-    if (node->begin > key) return;
+  static std::size_t collect(Node* node, std::string_view key, std::int64_t question,
+                             std::vector<WatcherId>& found) {
+    if (node == nullptr) return 0;
+    if (!node->farthest->unbounded() && node->farthest->end <= key) return 0;
+    const std::size_t seen = 1 + collect(node->left.get(), key, question, found);
+    if (node->begin > key) return seen;
     if (node->range().contains(key)) node->watchers.append_to(question, found);
-    collect(node->right.get(), key, question, found);
+    return seen + collect(node->right.get(), key, question, found);
   }
 };
 
@@ -153,12 +153,12 @@ void WatcherIndex::remove(WatcherId id, std::string_view key, std::string_view r
   if (node->watchers.empty()) ranges_ = Node::erase(std::move(ranges_), key, range_end);
 }
 
-void WatcherIndex::find(std::string_view key, std::int64_t question,
-                        std::vector<WatcherId>& found) {
+std::size_t WatcherIndex::find(std::string_view key, std::int64_t question,
+                               std::vector<WatcherId>& found) {
   if (const auto it = single_.find(key); it != single_.end()) {
     it->second.append_to(question, found);
   }
-  Node::collect(ranges_.get(), key, question, found);
+  return Node::collect(ranges_.get(), key, question, found);
 }
 
 }  // namespace conclave::mvcc

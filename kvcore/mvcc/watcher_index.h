@@ -36,8 +36,8 @@ class WatcherIndex {
 
   // Appends the watchers whose range contains `key`, in no particular order. Watchers that a former
   // call with the same `question` has found are left out: so a caller that looks up several keys
-  // under one `question` gets each watcher once.
-  void find(std::string_view key, std::int64_t question, std::vector<WatcherId>& found);
+  // under one `question` gets each watcher once. Returns how many ranges it has looked at.
+  std::size_t find(std::string_view key, std::int64_t question, std::vector<WatcherId>& found);
 
  private:
   struct Node;

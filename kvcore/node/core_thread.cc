@@ -228,7 +228,7 @@ void CoreThread::step() {
     replica_->submit(slot, submission.call, now);
   }
   taken_submissions_.clear();
-  give_up_abandoned();
+  if (!abandoned_.empty()) give_up_abandoned();
   const auto steady = steady_clock::now();
   const bool tick_due = steady >= next_tick_;
   // Skip missed ticks: replaying them after a process stall would trigger an immediate election.
@@ -237,6 +237,7 @@ void CoreThread::step() {
   if (tick_due) {
     replica_->tick(now);
     note_space();
+    check_directory(now);
     close_idle_snapshots(now);
   }
   if (stopping_) replica_->flush();
@@ -283,13 +284,24 @@ void CoreThread::note_space() {
                   : "the alarm NOSPACE is cleared: puts and new leases are accepted again");
 }
 
+// A check in each sync would slow down every write. So a member goes on for a moment.
+void CoreThread::check_directory(Instant now) {
+  constexpr Duration kPause = std::chrono::milliseconds(250);
+  if (now - directory_checked_at_ < kPause || is_checking_directory_.exchange(true)) return;
+  directory_checked_at_ = now;
+  store_thread_->run_soon([this] {
+    is_checking_directory_ = false;
+    return directory_check_.run();
+  });
+}
+
 void CoreThread::carry_out(replica::Output output) {
   // If there are entries to sync, sends them to the followers first, so that they sync them at the
   // same time as this member. Otherwise answers clients first; followers learn of the commit later.
   const bool peers_first = replica::must_sync(output.log_writes);
   if (!peers_first) answer(output);
   if (!failure_) {
-    disk_order_.add(std::move(output.log_writes));
+    if (!output.log_writes.empty()) disk_order_.add(std::move(output.log_writes));
     if (unanswered_ > 1) write_log();
     if (output.batch) store_thread_->commit(std::move(output.batch));
     if (output.defragment) store_thread_->defragment();

@@ -13,6 +13,7 @@
 
 #include "conclave/base/os/work_thread.h"
 #include "conclave/node/data_directory.h"
+#include "conclave/node/directory_check.h"
 #include "conclave/node/node.h"
 #include "conclave/node/node_threads.h"
 #include "conclave/node/password_thread.h"
@@ -122,6 +123,7 @@ class CoreThread final : public Node {
   bool finished();
   void note_leader(Instant now);
   void note_space();
+  void check_directory(Instant now);
   void close_streams();
 
   const Duration tick_;
@@ -185,6 +187,9 @@ class CoreThread final : public Node {
   std::map<std::uint64_t, std::weak_ptr<Pieces>> open_pieces_;
 
   const DataDirectory directory_;
+  const DirectoryCheck directory_check_{directory_};
+  Instant directory_checked_at_{};
+  std::atomic<bool> is_checking_directory_{false};
   const Duration snapshot_idle_timeout_;
   const std::function<void(const std::string&)> notice_;
   std::shared_ptr<lmdb::Store> store_;

@@ -42,7 +42,9 @@ const Entry& Log::at(Index index) const {
 }
 
 std::vector<Entry> Log::slice(Index from, Index to, std::uint64_t max_bytes) const {
+  constexpr Index kReservedMax = 256;
   std::vector<Entry> out;
+  if (from <= to) out.reserve(std::min(to - from + 1, kReservedMax));
   std::uint64_t bytes = 0;
   for (Index index = from; index <= to; ++index) {
     const Entry& entry = at(index);

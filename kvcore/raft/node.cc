@@ -179,12 +179,14 @@ Ready Node::take_ready() {
     ready.must_sync = true;
   }
   if (const Index to = committable(); to > applying_) {
-    ready.committed = log_.slice(applying_ + 1, to, options_.max_bytes_per_apply);
-    applying_ = ready.committed.back().index;
+    if (options_.copies_committed) {
+      ready.committed = log_.slice(applying_ + 1, to, options_.max_bytes_per_apply);
+    }
+    ready.last_committed = applying_ = ready.committed.empty() ? to : ready.committed.back().index;
   }
-  ready.messages = std::exchange(messages_, {});
-  ready.messages_after_persist = std::exchange(messages_after_persist_, {});
-  ready.read_states = std::exchange(read_states_, {});
+  ready.messages.swap(messages_);
+  ready.messages_after_persist.swap(messages_after_persist_);
+  ready.read_states.swap(read_states_);
   // A driver need not report a Ready that has nothing to write.
   if (ready.hard_state || ready.snapshot || !ready.entries.empty()) {
     unpersisted_.push_back(unpersisted);

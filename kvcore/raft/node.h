@@ -37,6 +37,8 @@ struct Options {
   // anything. Then a Ready's `committed` may include its own `entries`. For tests and simple
   // drivers.
   bool synchronous_storage = false;
+  // False: Ready::committed stays empty, for a driver that reads the entries from log().
+  bool copies_committed = true;
   std::uint64_t max_bytes_per_append = 1 << 20;  // payload bytes; one entry always fits
   std::uint64_t max_bytes_per_apply = 64
                                       << 20;    // in one Ready's `committed`; one entry always fits
@@ -121,6 +123,7 @@ struct Ready {
   std::vector<Message> messages_after_persist;
 
   std::vector<Entry> committed;
+  Index last_committed = 0;  // the index of the last of them; 0: there are none
   std::vector<ReadState> read_states;
 
   // Whether the write must be synced before persisted(): there are entries, the term or vote

@@ -9,6 +9,7 @@ namespace conclave::raft {
 
 Index majority_index(const std::set<NodeId>& voters, const IndexOf& index_of) {
   if (voters.empty()) return kEverything;
+  if (voters.size() == 1) return index_of(*voters.begin());
   std::vector<Index> indexes;
   indexes.reserve(voters.size());
   for (const NodeId voter : voters) indexes.push_back(index_of(voter));

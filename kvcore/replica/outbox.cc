@@ -51,7 +51,7 @@ void Outbox::send(std::vector<raft::Message> messages) {
   core_.output.to_peers.reserve(core_.output.to_peers.size() + kept.size());
   for (raft::Message* message : kept) {
     const raft::NodeId to = message->to;
-    core_.output.to_peers.push_back({to, std::move(*message)});
+    core_.send(to, std::move(*message));
   }
 }
 

@@ -124,6 +124,8 @@ std::string encode(const PeerContent& content) {
     packet.mutable_hash_answer()->set_number(answer->number);
     packet.mutable_hash_answer()->set_compact_revision(answer->compact_revision);
     packet.mutable_hash_answer()->set_hash(answer->hash);
+  } else if (const auto* notice = std::get_if<RemovalNotice>(&content)) {
+    packet.mutable_removal_notice()->set_is_answer(notice->is_answer);
   } else {
     packet.mutable_log_lost();
   }
@@ -159,6 +161,8 @@ std::optional<PeerContent> decode_peer_content(std::string_view bytes) {
     case PeerPacket::kHashAnswer:
       return HashAnswer{packet.hash_answer().number(), packet.hash_answer().compact_revision(),
                         packet.hash_answer().hash()};
+    case PeerPacket::kRemovalNotice:
+      return RemovalNotice{packet.removal_notice().is_answer()};
     case PeerPacket::CONTENT_NOT_SET:
       return std::nullopt;
   }

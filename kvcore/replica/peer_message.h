@@ -42,8 +42,16 @@ struct LogLost {
   friend bool operator==(const LogLost&, const LogLost&) = default;
 };
 
-using PeerContent =
-    std::variant<raft::Message, Forward, ForwardRefused, LogLost, HashQuestion, HashAnswer>;
+// The leader is about to remove the receiver from the cluster. The receiver answers once the keys
+// of its waiting Lock and Campaign calls are gone, since it can propose nothing afterwards.
+struct RemovalNotice {
+  bool is_answer = false;
+
+  friend bool operator==(const RemovalNotice&, const RemovalNotice&) = default;
+};
+
+using PeerContent = std::variant<raft::Message, Forward, ForwardRefused, LogLost, HashQuestion,
+                                 HashAnswer, RemovalNotice>;
 
 // Whether the message may be large or one of many, so that it must not delay votes and heartbeats.
 bool is_bulk(const PeerContent& content);

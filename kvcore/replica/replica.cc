@@ -161,7 +161,8 @@ void Replica::tick(Instant now) {
   leases_.tick(now);
   quota_.tick(now);
   proposals_.send_again(now);
-  elections_.hand_over_if_disk_hangs(outbox_.oldest_unsynced(), checkpoints_.awaited_batch(), now);
+  elections_.hand_over_if_disk_hangs(outbox_.oldest_unsynced(), checkpoints_.awaited_batch(),
+                                     checkpoints_.time_for_batch(), now);
   corruption_.tick(now);
   compactions_.tick(now);
 }
@@ -211,6 +212,7 @@ Result<void> Replica::process(Instant now) {
     }
   }
   members_.answer_moves();
+  turns_.answer_removal_notice();
   snapshots_.discard_unwanted();
   watches_.collect({core_.options.cluster_id, core_.options.self.id, core_.raft.term()}, now,
                    core_.output.deliveries);
@@ -228,7 +230,7 @@ Result<void> Replica::process(Instant now) {
 void Replica::go_on_with_own_calls(Instant now) {
   do {
     own_calls_.proceed(now);
-    turns_.proceed(now);
+    if (turns_.has_more() || core_.draining) turns_.proceed(now);
   } while (own_calls_.has_more());
 }
 
@@ -261,7 +263,7 @@ void Replica::notice_leader(Instant now) {
 
 void Replica::take_ready(Instant now) {
   raft::Ready ready = core_.raft.take_ready();
-  outbox_.send(std::move(ready.messages));
+  if (!ready.messages.empty()) outbox_.send(std::move(ready.messages));
   if (ready.snapshot) {
     snapshots_.install(ready);
     outbox_.expect_sync(ready.number);
@@ -274,7 +276,7 @@ void Replica::take_ready(Instant now) {
     outbox_.send_when_synced(ready.number, std::move(ready.messages_after_persist));
   }
   notice_leader(now);
-  if (!ready.committed.empty()) backlog_.committed(ready.committed.back().index);
+  if (ready.last_committed != 0) backlog_.committed(ready.last_committed);
   reads_.confirm(ready.read_states);
 }
 
@@ -364,6 +366,8 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
     corruption_.receive(from, *question, now);
   } else if (const auto* answer = std::get_if<HashAnswer>(&content)) {
     corruption_.receive(from, *answer);
+  } else if (const auto* notice = std::get_if<RemovalNotice>(&content)) {
+    notice->is_answer ? members_.may_remove(from) : turns_.prepare_for_removal(from, now);
   } else {
     core_.raft.reset_progress(from);
   }

@@ -1,6 +1,8 @@
 #include "conclave/wal/format.h"
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
@@ -22,18 +24,24 @@ constexpr std::uint64_t padded(std::uint64_t bytes) {
 }
 
 // Begins a body: its type byte, a second byte, and zeros, so that the first number is aligned.
-void begin_body(std::string& out, RecordType type, std::uint8_t second = 0) {
-  append_le(out, static_cast<std::uint8_t>(type));
-  append_le(out, second);
-  out.append(6, '\0');
+// The numbers follow. Leaves room for the frame before it, and returns where that begins.
+template <class... Numbers>
+std::size_t begin_record(std::string& out, RecordType type, std::uint8_t second,
+                         Numbers... numbers) {
+  static_assert(((sizeof(Numbers) == 8) && ...));
+  const std::array<std::uint64_t, 2 + sizeof...(numbers)> words{
+      0, static_cast<std::uint8_t>(type) | std::uint64_t{second} << 8, numbers...};
+  const std::size_t start = out.size();
+  out.append(reinterpret_cast<const char*>(words.data()), sizeof(words));
+  return start;
 }
 
 std::uint32_t record_crc(std::uint64_t segment, std::uint32_t length, std::string_view padded_body,
                          std::uint32_t chain) {
-  std::string prefix;
-  append_le(prefix, segment);
-  append_le(prefix, length);
-  return crc32c(padded_body, crc32c(prefix, chain));
+  std::array<char, sizeof(segment) + sizeof(length)> prefix{};
+  std::memcpy(prefix.data(), &segment, sizeof(segment));
+  std::memcpy(&prefix[sizeof(segment)], &length, sizeof(length));
+  return crc32c(padded_body, crc32c({prefix.data(), prefix.size()}, chain));
 }
 
 // Writes the frame into the space reserved at `start`, after the body has been appended.
@@ -47,11 +55,6 @@ void frame_record(std::string& out, std::size_t start, std::uint64_t segment,
   chain = record_crc(segment, length, body, chain);
   std::memcpy(out.data() + start, &length, sizeof(length));
   std::memcpy(out.data() + start + sizeof(length), &chain, sizeof(chain));
-}
-
-std::size_t begin_record(std::string& out) {
-  out.append(kFrameBytes, '\0');
-  return out.size() - kFrameBytes;
 }
 
 }  // namespace
@@ -112,12 +115,9 @@ HeaderRead decode_header(std::string_view file) {
 }
 
 void encode_mark(std::string& out, std::uint64_t segment, std::uint32_t& chain, const Mark& mark) {
-  const std::size_t start = begin_record(out);
-  begin_body(out, RecordType::mark, mark.closing ? 1 : 0);
-  append_le(out, mark.self.segment);
-  append_le(out, mark.self.offset);
-  append_le(out, mark.synced_end.segment);
-  append_le(out, mark.synced_end.offset);
+  const std::size_t start =
+      begin_record(out, RecordType::mark, mark.closing ? 1 : 0, mark.self.segment, mark.self.offset,
+                   mark.synced_end.segment, mark.synced_end.offset);
   append_le(out, crc32c(std::string_view(out).substr(start + kFrameBytes)));
   frame_record(out, start, segment, chain);
   CONCLAVE_CHECK(out.size() - start == kMarkBytes, "a mark has one size");
@@ -125,30 +125,22 @@ void encode_mark(std::string& out, std::uint64_t segment, std::uint32_t& chain, 
 
 void encode_entry(std::string& out, std::uint64_t segment, std::uint32_t& chain,
                   const raft::Entry& entry) {
-  const std::size_t start = begin_record(out);
-  begin_body(out, RecordType::entry, static_cast<std::uint8_t>(entry.kind));
-  append_le(out, entry.term);
-  append_le(out, entry.index);
+  const std::size_t start = begin_record(
+      out, RecordType::entry, static_cast<std::uint8_t>(entry.kind), entry.term, entry.index);
   out += entry.payload;
   frame_record(out, start, segment, chain);
 }
 
 void encode_hard_state(std::string& out, std::uint64_t segment, std::uint32_t& chain,
                        const raft::HardState& hard_state) {
-  const std::size_t start = begin_record(out);
-  begin_body(out, RecordType::hard_state);
-  append_le(out, hard_state.term);
-  append_le(out, hard_state.vote);
-  append_le(out, hard_state.commit);
+  const std::size_t start = begin_record(out, RecordType::hard_state, 0, hard_state.term,
+                                         hard_state.vote, hard_state.commit);
   frame_record(out, start, segment, chain);
 }
 
 void encode_place(std::string& out, std::uint64_t segment, std::uint32_t& chain, RecordType type,
                   raft::Index index, raft::Term term) {
-  const std::size_t start = begin_record(out);
-  begin_body(out, type);
-  append_le(out, index);
-  append_le(out, term);
+  const std::size_t start = begin_record(out, type, 0, index, term);
   frame_record(out, start, segment, chain);
 }
 
@@ -162,7 +154,7 @@ std::optional<Record> read_record(std::string_view file, std::uint64_t offset,
   ByteReader reader(file.substr(offset));
   const auto length = reader.le<std::uint32_t>();
   const auto crc = reader.le<std::uint32_t>();
-  // Every body has at least the bytes of begin_body(); zeros here are space that was never written.
+  // Every body has at least the type and its padding; zeros here are space that was never written.
   if (!crc || *length < 8) return std::nullopt;
   const auto body = reader.take(padded(*length));
   if (!body) return std::nullopt;

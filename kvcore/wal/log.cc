@@ -52,6 +52,8 @@ void Log::record_written(const std::string& out) {
 void Log::start_chunk() {
   pending_.push_back({.start = end_, .bytes = {}});
   std::string& out = pending_.back().bytes;
+  constexpr std::size_t kUsualChunkBytes = 4000;
+  out.reserve(kUsualChunkBytes);
   write_mark(out, end_, false);
   record_written(out);
 }

@@ -28,10 +28,11 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
                                                                     std::size_t patience,
                                                                     mvcc::WalkBudget& budget) {
   was_asked_ = true;
+  lacks_room_ = false;
   if (fetched_.revision == wanted.revision && gets_the_same(fetched_.spec, wanted.spec)) {
     if (auto shared = share_fetched()) return shared;
   }
-  if (making_ && making_->walk.revision() < store_.compact_revision()) making_.reset();
+  if (making_ && making_->walk.revision() < store_.compact_revision()) drop_making();
   bool is_own = making_ && making_->walk.revision() == wanted.revision &&
                 gets_the_same(making_->walk.spec(), wanted.spec);
   if (!is_own) {
@@ -41,12 +42,23 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
     budget.take(kLittleOfRevision.work - little.work);
     if (own.is_done) return own.responses;
     is_own = !making_ || (making_->is_done && ++making_->passed_over > patience);
-    if (is_own) making_ = std::move(own);
+    if (is_own) {
+      drop_making();
+      making_.emplace(std::move(own));
+    }
   }
   if (!making_) return nullptr;
-  if (!making_->is_done) advance(*making_, budget);
-  if (!is_own || !making_->is_done) return nullptr;
-  std::shared_ptr<const Responses> responses = std::move(making_->responses);
+  Making& making = *making_;
+  if (!making.is_done) {
+    lacks_room_ = !find_room(making, wanted.room);
+    if (lacks_room_) return nullptr;
+    making.measuring ? measure(making, budget) : advance(making, budget);
+    if (room_ != nullptr) room_->grew(making.byte_count(), false);
+  }
+  if (!is_own || !making.is_done) return nullptr;
+  charge_to(wanted.room);
+  if (room_ != nullptr) std::exchange(room_, nullptr)->grew(making.byte_count(), true);
+  std::shared_ptr<const Responses> responses = std::move(making.responses);
   making_.reset();
   const Bodies& bodies = responses->bodies;
   fetched_ = {wanted.revision,
@@ -54,6 +66,26 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
               {bodies.begin(), bodies.end()},
               bodies.size() > 1 ? bodies : Bodies()};
   return responses;
+}
+
+// Stays in the room that it has for as long as it may grow there.
+bool LongRevisions::find_room(const Making& making,
+                              const std::shared_ptr<api::ResponseRoom>& room) {
+  using Verdict = api::ResponseRoom::Verdict;
+  if (making.measuring || (room_ != nullptr && room_->ask() == Verdict::go)) return true;
+  if (room != nullptr && room->ask() != Verdict::go) return false;
+  charge_to(room);
+  return true;
+}
+
+void LongRevisions::charge_to(const std::shared_ptr<api::ResponseRoom>& room) {
+  if (room_ != nullptr && room_ != room) room_->start_over();
+  room_ = room;
+}
+
+void LongRevisions::drop_making() {
+  charge_to(nullptr);
+  making_.reset();
 }
 
 // Null if a part of the responses is freed.
@@ -67,11 +99,24 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::share_fetched() {
   return responses;
 }
 
+// A response that doubled as it grew would be copied in one step, and be in memory twice.
+void LongRevisions::measure(Making& making, mvcc::WalkBudget& budget) {
+  if (!making.measuring) return;
+  mvcc::EncodedEvents events;
+  const bool is_measured = making.measuring->step(budget, events);
+  making.measured_bytes += events.bytes.size();
+  if (making.measured_bytes > making.bytes_max) {
+    *making.responses = {{}, true};
+    std::string().swap(making.events.bytes);
+    making.is_done = true;
+  } else if (is_measured) {
+    making.measuring.reset();
+    making.events.bytes.reserve(making.measured_bytes + making.header.size());
+  }
+}
+
 void LongRevisions::advance(Making& making, mvcc::WalkBudget& budget) const {
   std::string& bytes = making.events.bytes;
-  // Growing would copy it all in one step. Room that stays unused takes no memory.
-  const std::size_t room = making.bytes_max + 4 * kStepOfRevision.bytes;
-  if (!making.walk.spec().fragment && bytes.size() > kStepOfRevision.bytes) bytes.reserve(room);
   making.is_done = making.walk.step(budget, making.events);
   if (making.body_bytes + bytes.size() > making.bytes_max) {
     *making.responses = {{}, true};
@@ -83,10 +128,15 @@ void LongRevisions::advance(Making& making, mvcc::WalkBudget& budget) const {
     cut_fragments(making);
   } else {
     making.events.ends.clear();
+    if (!making.is_done && making.measured_bytes == 0 && bytes.size() > 2 * kStepOfRevision.bytes) {
+      making.measuring.emplace(making.walk);
+      making.measured_bytes = bytes.size();
+    }
   }
   if (!making.is_done || bytes.empty()) return;
   bytes += making.header;  // the fields of a message may come in any order
-  making.responses->bodies.push_back(std::make_shared<const std::string>(std::move(bytes)));
+  making.body_bytes += bytes.size();
+  making.responses->bodies.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
 }
 
 // Makes bodies of the fragments that are full. The last event always stays, since only the end of
@@ -113,13 +163,15 @@ void LongRevisions::cut_fragments(Making& making) const {
 void LongRevisions::tick(Instant now) {
   constexpr Duration kKept = std::chrono::seconds(30);
   if (std::exchange(was_asked_, false)) last_asked_ = now;
-  if (now - last_asked_ > kKept) making_.reset();
+  const bool has_lost_client =
+      room_ != nullptr && room_->ask() == api::ResponseRoom::Verdict::refuse;
+  if (now - last_asked_ > kKept || has_lost_client) drop_making();
   if (!std::exchange(fetched_.was_taken, false)) fetched_.fragments.clear();
 }
 
 // Makes one step for a watcher whose next revision is long, and sends it if it is complete. Returns
-// the share of a whole step that this took, in 1/256.
-std::uint64_t Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t revision) {
+// false if the watcher has to wait for memory.
+bool Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t revision) {
   Watcher& watcher = watchers_.at(id);
   const std::int64_t watch_id = watcher.watch_id;
   const mvcc::WatchSpec& spec = *hub_.spec(id);
@@ -128,8 +180,12 @@ std::uint64_t Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t 
   etcdserverpb::WatchResponse response;
   const api::WatchMessage header = encode(watch_id, response, revision);
   mvcc::WalkBudget budget = kStepOfRevision;
-  const auto responses =
-      long_revisions_.step({revision, spec, *header.body, bytes_max}, 2 * watchers_.size(), budget);
+  const auto responses = long_revisions_.step(
+      {revision, spec, *header.body, bytes_max, round.stream.room}, 2 * watchers_.size(), budget);
+  if (long_revisions_.lacks_room()) {
+    spent_bytes_ += kBytesPerCollect / 32;  // for kLittleOfRevision
+    return false;
+  }
   if (responses && responses->is_too_large) {
     response.set_canceled(true);
     response.set_cancel_reason("the events of one revision take more than " +
@@ -150,8 +206,9 @@ std::uint64_t Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t 
     hub_.pass(id);
   }
   constexpr std::uint64_t kWhole = 256;
-  if (!responses || budget.spent()) return kWhole;
-  return kWhole * (kStepOfRevision.work - budget.work) / kStepOfRevision.work;
+  const std::uint64_t share = kWhole * (kStepOfRevision.work - budget.work) / kStepOfRevision.work;
+  spent_bytes_ += kBytesPerCollect / kWhole * (!responses || budget.spent() ? kWhole : share);
+  return true;
 }
 
 }  // namespace conclave::watch

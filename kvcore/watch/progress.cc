@@ -16,6 +16,7 @@ using etcdserverpb::WatchResponse;
 
 // How soon to try again if the watcher or its client was behind when the notification was due.
 constexpr Duration kProgressRetry = std::chrono::seconds(1);
+constexpr std::size_t kProgressPerTick = 4096;  // a few milliseconds
 
 }  // namespace
 
@@ -33,7 +34,9 @@ void Streams::tick(Instant now) {
   now_ = now;
   long_revisions_.tick(now);
   if (active_.empty() && held_.empty()) forget_long_bodies();
-  while (!progress_due_.empty() && progress_due_.begin()->first <= now) {
+  wake_postponed();
+  for (std::size_t count = 0; count < kProgressPerTick; ++count) {
+    if (progress_due_.empty() || progress_due_.begin()->first > now) break;
     const mvcc::WatcherId id = progress_due_.begin()->second;
     progress_due_.erase(progress_due_.begin());
     const auto watcher = watchers_.find(id);
@@ -48,6 +51,17 @@ void Streams::tick(Instant now) {
     } else {
       set_progress_due(id, watcher->second, now + kProgressRetry);
     }
+  }
+}
+
+void Streams::wake_postponed() {
+  for (const StreamId id : std::exchange(postponed_, {})) {
+    const auto found = streams_.find(id);
+    if (found == streams_.end()) continue;
+    Stream& stream = found->second;
+    stream.ready.insert(stream.ready.end(), stream.roomless.begin(), stream.roomless.end());
+    stream.roomless = {};
+    activate(id, stream);
   }
 }
 
@@ -73,6 +87,10 @@ bool Streams::send_progress(mvcc::WatcherId id, const Watcher& watcher) {
 // behind.
 void Streams::answer_progress_request(Round& round) {
   Stream& stream = round.stream;
+  if (hub_.is_routing() || !stream.roomless.empty()) {
+    postponed_.insert(round.delivery.stream);
+    return;
+  }
   stream.progress_wanted = false;
   const std::int64_t revision = store_.current_revision();
   while (!stream.not_begun.empty() && stream.not_begun.begin()->first <= revision) {

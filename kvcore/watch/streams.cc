@@ -15,9 +15,7 @@ using etcdserverpb::WatchResponse;
 
 constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();  // a revision
 constexpr std::size_t kRevisionsPerTake = 1000;
-// The budget of one collect(), which keeps it from delaying writes. It charges for the bytes that
-// it returns, and also per watcher and per event examined, since unwanted events take time too.
-constexpr std::uint64_t kBytesPerCollect = 4 << 20;
+// Beside bytes, collect() charges per watcher and per event examined: unwanted events take time too.
 constexpr std::uint64_t kCostOfTake = 256;
 constexpr std::uint64_t kCostOfEvent = 64;
 constexpr std::uint64_t kCostOfCatchUp = kBytesPerCollect / 2;
@@ -70,8 +68,8 @@ void Streams::activate(StreamId id, Stream& stream) {
   active_.push_back(id);
 }
 
-void Streams::open(StreamId stream) {
-  streams_.try_emplace(stream);
+void Streams::open(StreamId stream, std::shared_ptr<api::ResponseRoom> room) {
+  streams_[stream].room = std::move(room);
 }
 
 // The order of the checks is etcd's.
@@ -349,8 +347,10 @@ void Streams::take(Round& round) {
     return;
   }
   bool more = taken.more;
-  if (taken.long_revision != 0) {
-    spent_bytes_ += kBytesPerCollect / 256 * take_long(round, id, taken.long_revision);
+  if (taken.long_revision != 0 && !take_long(round, id, taken.long_revision)) {
+    stream.roomless.push_back(id);
+    postponed_.insert(round.delivery.stream);
+    return;
   }
   if (!taken.pieces.empty()) {
     watcher->second.last_sent = now_;

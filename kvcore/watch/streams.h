@@ -22,6 +22,8 @@ namespace conclave::watch {
 
 using StreamId = std::uint64_t;
 inline constexpr std::int64_t kNoWatchId = -1;  // for responses about the whole stream
+// The budget of one Streams::collect(), which keeps it from delaying writes.
+inline constexpr std::uint64_t kBytesPerCollect = 4 << 20;
 
 struct Delivery {
   StreamId stream;
@@ -90,7 +92,8 @@ class Streams {
   // Ten minutes unless set.
   void set_progress_interval(Duration interval) { progress_interval_ = interval; }
 
-  void open(StreamId stream);
+  // `room`: where the responses for long revisions grow while they are made; may be null.
+  void open(StreamId stream, std::shared_ptr<api::ResponseRoom> room = nullptr);
   // Many watchers are removed in steps, by the next calls of collect().
   void close(StreamId stream);
   // WatchBatch::requests_taken counts each create() or refuse(), cancel() and request_progress().
@@ -117,7 +120,7 @@ class Streams {
   void collect(const HeaderBase& header, Instant now, std::vector<Delivery>& out);
 
   // Some streams had no turn: call collect() again soon.
-  bool has_more() const { return !active_.empty() || !closing_.empty(); }
+  bool has_more() const { return !active_.empty() || !closing_.empty() || hub_.is_routing(); }
   // The time at which history may be read again, if a stream waits for that.
   std::optional<Instant> next_deadline() const {
     return held_.empty() ? std::nullopt : std::optional(reading_free_at_);
@@ -152,6 +155,8 @@ class Streams {
     // room. They are sent first, in order.
     std::deque<Answer> answers;
     std::deque<mvcc::WatcherId> ready;  // all watchers that have events, and some cancelled ones
+    std::vector<mvcc::WatcherId> roomless;  // have events, but wait for memory until the next tick
+    std::shared_ptr<api::ResponseRoom> room;
     bool progress_wanted = false;
     // The stream answers no progress request while this set is not empty. It holds (start revision,
     // watch id) of watchers that start in the future, and (kNever, watch id) of those that a
@@ -197,7 +202,8 @@ class Streams {
   bool is_full(const Round& round) const;
   void send(Round& round, api::WatchMessage message);
   void take(Round& round);
-  std::uint64_t take_long(Round& round, mvcc::WatcherId id, std::int64_t revision);
+  bool take_long(Round& round, mvcc::WatcherId id, std::int64_t revision);
+  void wake_postponed();
   void let_held_go_on();
   bool hold_back(Round& round);
   void pay_for_reading(const mvcc::WatchDelivery& taken);
@@ -232,6 +238,7 @@ class Streams {
   std::deque<StreamId> closing_;   // closed, but some of their watchers are left
   std::size_t removed_ = 0;        // watchers of closed streams, since the last collect()
   std::deque<StreamId> held_;      // wait until history may be read
+  std::set<StreamId> postponed_;   // go on after the next tick
   Instant collecting_at_{};        // of this collect()
   Instant reading_free_at_{};      // history may be read again from this time on
   HeaderBase header_;              // of this collect()

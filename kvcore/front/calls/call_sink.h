@@ -20,8 +20,12 @@ template <class Call>
 class CallSink final : public WatchSink, public std::enable_shared_from_this<CallSink<Call>> {
  public:
   CallSink(std::shared_ptr<Mailbox> mailbox, Call& call,
-           std::shared_ptr<const api::Credentials> credentials)
-      : mailbox_(std::move(mailbox)), credentials_(std::move(credentials)), call_(&call) {}
+           std::shared_ptr<const api::Credentials> credentials,
+           std::shared_ptr<api::ResponseRoom> room = nullptr)
+      : mailbox_(std::move(mailbox)),
+        credentials_(std::move(credentials)),
+        room_(std::move(room)),
+        call_(&call) {}
 
   void deliver(api::WatchBatch batch) override {
     hand_on([self = this->shared_from_this(), batch = std::move(batch)]() mutable {
@@ -34,6 +38,7 @@ class CallSink final : public WatchSink, public std::enable_shared_from_this<Cal
     });
   }
   const api::Credentials* credentials() const override { return credentials_.get(); }
+  std::shared_ptr<api::ResponseRoom> room() const override { return room_; }
   void forget() { call_ = nullptr; }
 
  private:
@@ -48,6 +53,7 @@ class CallSink final : public WatchSink, public std::enable_shared_from_this<Cal
 
   const std::shared_ptr<Mailbox> mailbox_;
   const std::shared_ptr<const api::Credentials> credentials_;
+  const std::shared_ptr<api::ResponseRoom> room_;
   Call* call_;  // only for the mailbox's thread
 };
 

@@ -1,5 +1,6 @@
 #include "conclave/front/connections/connections.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace conclave::front {
@@ -35,7 +36,13 @@ void Connections::look_after() {
   for (auto next = open_.begin(); next != open_.end();) (next++)->look_after();
   const Tally& held = calls_->account->held();
   calls_->counts.held_bytes = held.counted() + held.overdrawn();
-  if (calls_->account->take_demand()) evict(in_the_way);
+  const bool is_demanded = calls_->account->take_demand();
+  // Before the eviction, at which another thread could take the overdraft.
+  const auto abuses = [](const Connection& connection) {
+    return connection.holder().is_slow && connection.holder().held->overdrawn() > 0;
+  };
+  calls_->account->choose_next_overdraft(is_demanded && std::ranges::any_of(open_, abuses));
+  if (is_demanded) evict(in_the_way);
 }
 
 Time Connections::after_turn() {

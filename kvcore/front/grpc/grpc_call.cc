@@ -5,6 +5,7 @@
 #include <charconv>
 #include <utility>
 
+#include <google/protobuf/arena.h>
 #include <google/protobuf/io/coded_stream.h>
 
 #include "conclave/front/grpc/grpc_head.h"
@@ -15,6 +16,8 @@ namespace {
 
 constexpr HeaderField kStatus{":status", "200"};
 constexpr HeaderField kContentType{"content-type", "application/grpc"};
+// Decoding a message of this size takes 64 KiB at most, whatever is in it.
+constexpr std::size_t kShortMessageBytes = 1024;
 
 OpenCall::Terms terms_of(const Fields& head, Time now, bool is_endless) {
   OpenCall::Terms terms{.is_endless = is_endless, .wants_leader = head.find("hasleader") == "true"};
@@ -77,6 +80,11 @@ GrpcStatus missing_request() {
 }
 
 bool decode(std::string_view bytes, google::protobuf::MessageLite& message) {
+  // Faster, but limited to the default depth.
+  if (bytes.size() <= kShortMessageBytes &&
+      message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return true;
+  }
   google::protobuf::io::CodedInputStream input(reinterpret_cast<const std::uint8_t*>(bytes.data()),
                                                static_cast<int>(bytes.size()));
   input.SetRecursionLimit(kNestingMax);
@@ -188,6 +196,14 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
   // A shorter request cannot take much more than the session counts for its stream.
   constexpr std::size_t kHarmlessBytes = 64;
   decoded_bytes_ = message.size();
+  // An arena tells afterwards what a short request takes, which is cheaper than to work it out.
+  const google::protobuf::Arena* arena = request.GetArena();
+  if (arena != nullptr && message.size() <= kShortMessageBytes && !is_long_request_ &&
+      request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
+    if (message.size() <= kHarmlessBytes) return std::nullopt;
+    decoded_bytes_ += arena->SpaceUsed();
+    return client_->share.keeps_too_much() ? std::optional(too_much_kept()) : std::nullopt;
+  }
   if (message.size() > kHarmlessBytes) {
     const google::protobuf::Descriptor& type = *request.GetDescriptor();
     const RequestCost cost = cost_of(message, type, calls_->limits.fields_max);
@@ -204,7 +220,7 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
 }
 
 void GrpcCall::take_messages() {
-  while (!is_ended_ && !is_held_back_ && may_take_next()) {
+  while (!is_ended_ && !is_held_back_ && deframer_.has_rest() && may_take_next()) {
     const auto message = deframer_.next();
     if (!message) break;
     ++counts_->received;
@@ -214,7 +230,7 @@ void GrpcCall::take_messages() {
     reserved_.set(0);
   }
   if ((is_held_back_ || is_waiting()) && !is_ended_) return;
-  consume(std::exchange(unconsumed_bytes_, 0));
+  if (unconsumed_bytes_ > 0) consume(std::exchange(unconsumed_bytes_, 0));
   if (is_ended_) return;
   if (deframer_.is_too_long()) return end(too_long_request(calls_->limits.message_bytes_max));
   if (!is_complete_) return;

@@ -74,6 +74,7 @@ class GrpcCall : public Exchange,
 
   Calls& calls() const { return *calls_; }
   Client& client() const { return *client_; }
+  std::shared_ptr<Share> lasting_share() const { return {client_, &client_->share}; }
 
   // For on_message(): decodes the request, unless that would cost too much. Returns the status with
   // which to refuse it.

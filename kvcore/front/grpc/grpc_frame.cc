@@ -13,13 +13,22 @@ std::size_t message_bytes(std::string_view frame) {
   return size;
 }
 
-std::string frame_head(std::size_t message_bytes) {
+namespace {
+
+// The head of a frame, and `room_bytes` after it.
+std::string begun_frame(std::size_t message_bytes, std::size_t room_bytes) {
   CONCLAVE_CHECK(message_bytes <= UINT32_MAX, "a message too long for a frame");
-  std::string head(kFrameHeadBytes, '\0');
+  std::string head(kFrameHeadBytes + room_bytes, '\0');
   for (std::size_t i = 1; i < kFrameHeadBytes; ++i) {
     head[i] = static_cast<char>(message_bytes >> (8 * (kFrameHeadBytes - 1 - i)));
   }
   return head;
+}
+
+}  // namespace
+
+std::string frame_head(std::size_t message_bytes) {
+  return begun_frame(message_bytes, 0);
 }
 
 std::string framed(const google::protobuf::MessageLite& message) {
@@ -27,8 +36,7 @@ std::string framed(const google::protobuf::MessageLite& message) {
 }
 
 std::string framed(const google::protobuf::MessageLite& message, std::size_t size) {
-  std::string frame = frame_head(size);
-  frame.resize(kFrameHeadBytes + size);
+  std::string frame = begun_frame(size, size);
   message.SerializeWithCachedSizesToArray(
       reinterpret_cast<std::uint8_t*>(frame.data() + kFrameHeadBytes));
   return frame;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -19,7 +20,7 @@ class Fields {
   explicit Fields(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   void clear() {
-    bytes_.clear();
+    size_ = 0;
     places_.clear();
     is_too_long_ = false;
   }
@@ -33,27 +34,32 @@ class Fields {
 
   // `name` must be in lower case. HTTP/2 sends it so; for HTTP/1.1 the caller converts it.
   void add(std::string_view name, std::string_view value) {
-    if (bytes_.size() + name.size() + value.size() > bytes_max_) {
+    const std::size_t end = size_ + name.size() + value.size();
+    if (end > bytes_max_) {
       is_too_long_ = true;
       return;
     }
-    places_.push_back({static_cast<std::uint32_t>(bytes_.size()),
-                       static_cast<std::uint32_t>(name.size()),
+    places_.push_back({static_cast<std::uint32_t>(size_), static_cast<std::uint32_t>(name.size()),
                        static_cast<std::uint32_t>(value.size())});
-    bytes_.append(name).append(value);
+    if (end > bytes_.size()) bytes_.resize(end);
+    std::copy(value.begin(), value.end(),
+              std::copy(name.begin(), name.end(), bytes_.data() + size_));
+    size_ = end;
   }
 
   // The first field of this name; empty if there is none.
   std::string_view find(std::string_view name) const {
     for (const Place& place : places_) {
-      if (std::string_view(bytes_).substr(place.begin, place.name_size) == name) {
-        return std::string_view(bytes_).substr(place.begin + place.name_size, place.value_size);
+      if (place.name_size != name.size()) continue;
+      const char* begin = bytes_.data() + place.begin;
+      if (std::string_view(begin, name.size()) == name) {
+        return {begin + name.size(), place.value_size};
       }
     }
     return {};
   }
 
-  std::size_t size_bytes() const { return bytes_.size(); }
+  std::size_t size_bytes() const { return size_; }
   bool is_too_long() const { return is_too_long_; }
 
  private:
@@ -65,6 +71,7 @@ class Fields {
 
   const std::size_t bytes_max_;
   std::string bytes_;
+  std::size_t size_ = 0;  // the part of bytes_ that is in use
   std::vector<Place> places_;
   bool is_too_long_ = false;
 };

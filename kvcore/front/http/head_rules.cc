@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstring>
 
 namespace conclave::front {
 namespace {
@@ -15,6 +16,12 @@ bool is_name(std::string_view text) {
 }
 
 bool is_value(std::string_view text) {
+  // Passes over eight bytes at a time while none of them is '\r' or below.
+  constexpr std::uint64_t kOnes = 0x0101010101010101;
+  for (std::uint64_t word = 0; text.size() >= sizeof(word); text.remove_prefix(sizeof(word))) {
+    std::memcpy(&word, text.data(), sizeof(word));
+    if (((word - kOnes * ('\r' + 1)) & ~word & (kOnes * 0x80)) != 0) break;
+  }
   return std::none_of(text.begin(), text.end(),
                       [](char byte) { return byte == '\0' || byte == '\r' || byte == '\n'; });
 }
@@ -26,7 +33,8 @@ void HeadRules::add(std::string_view name, std::string_view value) {
     add_pseudo(name, value);
   } else {
     has_regular_ = true;
-    if (!is_name(name) || !allows(name, value)) is_broken_ = true;
+    const bool is_usual = name == "content-type" || name == "user-agent" || name == "te";
+    if ((!is_usual && !is_name(name)) || !allows(name, value)) is_broken_ = true;
   }
   if (!is_value(value)) is_broken_ = true;
 }

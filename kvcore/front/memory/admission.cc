@@ -65,6 +65,7 @@ bool Admission::admit_waiters(Client& client) {
 
 bool Admission::begin_turn() {
   spent_bytes_ = 0;
+  if (clients_.empty()) return false;
   bool any = false;
   // Connections for which this turn has no time left are the first in the next one.
   for (std::size_t left = clients_.size(); left > 0 && spent_bytes_ < kBytesPerTurn; --left) {

@@ -47,10 +47,18 @@ bool Share::is_reading() const {
   return held_.of(Use::unsent) < account_->bytes_max_ / 32;
 }
 
-bool Share::may_grow(const void* response) const {
+bool Share::may_overdraw(const Claim& response) const {
+  if (response.ticket == 0) response.ticket = ++account_->tickets_;
+  const std::uint64_t ticket = response.ticket;
+  if (overdraws(nullptr) && ticket >= account_->next_overdraft_) return true;
+  if (ticket > account_->last_waiting_) account_->last_waiting_ = ticket;
+  return false;
+}
+
+bool Share::may_grow(const Claim* response) const {
   if (has_output_room() || overdraws(response)) return true;
   if (!is_reading()) return false;
-  if (overdraws(nullptr)) return true;
+  if (may_overdraw(*response)) return true;
   if (held_.overdrawn() == 0) account_->is_demanded_.store(true, std::memory_order_relaxed);
   return false;
 }
@@ -60,14 +68,17 @@ void Share::set_overdrawn(std::uint64_t bytes) {
   account_->held_.overdrawn_.store(bytes, std::memory_order_relaxed);
 }
 
-void Share::note_growth(const void* response, std::uint64_t bytes) {
+void Share::note_growth(const Claim* response, std::uint64_t bytes) {
   if (!overdraws(response) && (has_output_room() || !is_reading())) return;
   const std::lock_guard lock(account_->overdraft_mutex_);
-  if (overdraws(nullptr)) account_->overdrawer_ = response;
+  if (!overdraws(response) && may_overdraw(*response)) {
+    account_->overdrawer_ = response;
+    account_->next_overdraft_ = 0;
+  }
   if (overdraws(response)) set_overdrawn(bytes);
 }
 
-void Share::note_completion(const void* response) {
+void Share::note_completion(const Claim* response) {
   if (!overdraws(response)) return;
   const Tally& all = account_->held_;
   if (all.output() + all.overdrawn() < account_->output_bytes_max()) end_overdraft(response);
@@ -80,7 +91,7 @@ void Share::note_sending() {
   if (left < held_.overdrawn()) set_overdrawn(left);
 }
 
-void Share::end_overdraft(const void* response) {
+void Share::end_overdraft(const Claim* response) {
   if (!overdraws(response)) return;
   const std::lock_guard lock(account_->overdraft_mutex_);
   if (!overdraws(response)) return;

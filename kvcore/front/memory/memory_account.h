@@ -40,6 +40,12 @@ class Tally {
   std::atomic<std::uint64_t> overdrawn_{0};
 };
 
+// Stands for a response that may have to overdraw the account.
+struct Claim {
+  // Counts up in the order in which responses first lack room; 0: it never has.
+  mutable std::atomic<std::uint64_t> ticket{0};
+};
+
 // All memory that one front holds for its clients. Each connection has a Share of it.
 //
 // Long requests and responses each have a part of the account, and wait for room in it. A share has
@@ -47,7 +53,9 @@ class Tally {
 // of it at most, and however many connections are greedy, something is left for the next one.
 //
 // A response may be larger than the whole account, as a list of all keys can be. So one response at
-// a time may *overdraw* it: it goes on without room, and does not count.
+// a time may *overdraw* it: it goes on without room, and does not count. Whether a client reads
+// shows only once its response is made. So after one that did not, the response that came last has
+// the next turn: those that waited longer are likely to be the same client's.
 //
 // Thread-safe. Pure.
 class MemoryAccount {
@@ -60,6 +68,11 @@ class MemoryAccount {
 
   // Whether, since the last call, somebody had to wait for memory that other connections hold.
   bool take_demand() { return is_demanded_.exchange(false, std::memory_order_relaxed); }
+  // Call it twice a second. `was_abused`: the connection that overdrew was just ended as slow.
+  void choose_next_overdraft(bool was_abused) {
+    const std::uint64_t last = last_waiting_.exchange(0);
+    next_overdraft_ = was_abused ? last : 0;
+  }
 
  private:
   friend class Share;
@@ -72,7 +85,10 @@ class MemoryAccount {
   std::atomic<bool> is_demanded_{false};
   std::atomic<std::uint64_t> shares_{0};
   std::mutex overdraft_mutex_;                    // for changes of overdrawer_ and the amounts
-  std::atomic<const void*> overdrawer_{nullptr};  // stands for a response
+  std::atomic<const Claim*> overdrawer_{nullptr};
+  std::atomic<std::uint64_t> tickets_{0};
+  std::atomic<std::uint64_t> last_waiting_{0};    // the highest ticket that was refused lately
+  std::atomic<std::uint64_t> next_overdraft_{0};  // lower tickets have to wait
 };
 
 // The part of the account that one connection holds. Thread-safe.
@@ -89,16 +105,16 @@ class Share {
   bool keeps_too_much() const { return held_.of(Use::kept) > account_->bytes_max_ / 2; }
   // Whether a long request may arrive.
   bool may_receive() const;
-  // Whether this response may grow. `response` is any address that stands for it.
-  bool may_grow(const void* response) const;
+  // Whether this response may grow.
+  bool may_grow(const Claim* response) const;
 
   // Call it when a response has grown to `bytes`. It overdraws the account if it must and may.
-  void note_growth(const void* response, std::uint64_t bytes);
+  void note_growth(const Claim* response, std::uint64_t bytes);
   // Call it when a response is complete: its overdraft ends if it fits into the account.
-  void note_completion(const void* response);
+  void note_completion(const Claim* response);
   // Call it when bytes were sent: no more is overdrawn than is left.
   void note_sending();
-  void end_overdraft(const void* response);
+  void end_overdraft(const Claim* response);
 
  private:
   friend class Charge;
@@ -106,7 +122,8 @@ class Share {
   void add(Use use, std::uint64_t bytes);  // wraps around to subtract
   bool has_output_room() const;
   bool is_reading() const;
-  bool overdraws(const void* response) const { return account_->overdrawer_.load() == response; }
+  bool overdraws(const Claim* response) const { return account_->overdrawer_.load() == response; }
+  bool may_overdraw(const Claim& response) const;
   void set_overdrawn(std::uint64_t bytes);
 
   const std::shared_ptr<MemoryAccount> account_;

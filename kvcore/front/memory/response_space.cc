@@ -13,7 +13,7 @@ std::uint64_t ResponseSpace::object_bytes() const {
 
 ResponseSpace::Verdict ResponseSpace::ask() const {
   if (is_closed_.load(std::memory_order_relaxed) || is_too_large()) return Verdict::refuse;
-  return share_.may_grow(this) ? Verdict::go : Verdict::wait;
+  return share_.may_grow(&claim_) ? Verdict::go : Verdict::wait;
 }
 
 void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
@@ -26,14 +26,14 @@ void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
   // If it overdrew the account meanwhile, they would wait for it, and it for them.
   const bool may_queue = !is_complete && charge_.bytes() == 0;
   charge_.set(bytes + object_bytes());
-  if (bytes >= kShortBytes && !may_queue) share_.note_growth(this, charge_.bytes());
+  if (bytes >= kShortBytes && !may_queue) share_.note_growth(&claim_, charge_.bytes());
 }
 
 void ResponseSpace::start_over() {
   free_ranges(response_);
   is_packed_ = false;
   charge_.set(object_bytes());
-  share_.end_overdraft(this);
+  share_.end_overdraft(&claim_);
 }
 
 bool ResponseSpace::is_long() const {
@@ -42,7 +42,7 @@ bool ResponseSpace::is_long() const {
 }
 
 void ResponseSpace::release() {
-  share_.note_completion(this);
+  share_.note_completion(&claim_);
   charge_.set(0);
 }
 

@@ -19,7 +19,7 @@ class ResponseSpace final : public api::ResponseRoom {
  public:
   ResponseSpace(Share& share, google::protobuf::Message& response)
       : share_(share), response_(response), charge_(share, Use::response) {}
-  ~ResponseSpace() { share_.end_overdraft(this); }
+  ~ResponseSpace() { share_.end_overdraft(&claim_); }
   ResponseSpace(const ResponseSpace&) = delete;
   ResponseSpace& operator=(const ResponseSpace&) = delete;
 
@@ -31,7 +31,7 @@ class ResponseSpace final : public api::ResponseRoom {
   // The response is freed, or passed to the session, which counts it from now on.
   void release();
   // The client has read everything that it was sent.
-  void drained() { share_.end_overdraft(this); }
+  void drained() { share_.end_overdraft(&claim_); }
   // The client has gone.
   void close() { is_closed_.store(true, std::memory_order_relaxed); }
 
@@ -46,6 +46,7 @@ class ResponseSpace final : public api::ResponseRoom {
 
   Share& share_;
   google::protobuf::Message& response_;
+  Claim claim_;
   Charge charge_;
   std::uint64_t bytes_max_ = UINT64_MAX;
   bool is_packed_ = false;

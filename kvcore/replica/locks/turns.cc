@@ -38,6 +38,7 @@ bool will_pass(Refusal refusal) {
 
 std::optional<Refusal> Turns::enter(RequestId id, const Call& call, Instant now) {
   if (contenders_.size() >= core_.options.max_waiting_calls) return Refusal::too_many_requests;
+  if (closed_until_) return Refusal::no_leader;
   Contender entering;
   entering.caller = id;
   entering.call = call;
@@ -163,7 +164,9 @@ void Turns::take_look(Number number, std::optional<Refusal> refusal, const TxnRe
   if (ahead.kvs_size() > 0) contender->ahead = {ahead.kvs(0).key(), ahead.kvs(0).create_revision()};
   if (!contender->is_awaited) return leave(number, *contender, now);
   if (ahead.kvs_size() == 0) return take_turn(number, *contender, response.header());
-  if (core_.draining) return send_away(number, *contender, refusal_when_draining());
+  if (core_.draining || closed_until_) {
+    return send_away(number, *contender, refusal_when_draining());
+  }
   park(number, *contender);
 }
 
@@ -333,12 +336,22 @@ void Turns::drain() {
   }
 }
 
+void Turns::prepare_for_removal(raft::NodeId leader, Instant now) {
+  closed_until_ = now + 4 * core_.options.election_timeout();
+  notice_from_ = leader;
+  drain();
+}
+
 // `no_leader` makes the clients of a cluster ask another member.
 Refusal Turns::refusal_when_draining() const {
   return core_.is_grouped() ? Refusal::no_leader : Refusal::stopped;
 }
 
 void Turns::expire(Instant now) {
+  if (closed_until_ && *closed_until_ <= now) {
+    closed_until_.reset();
+    notice_from_ = 0;
+  }
   for (; !entries_.empty() && entries_.front().first <= now; entries_.pop_front()) {
     Contender* contender = find(entries_.front().second);
     // Skip calls that are already answered: another call may now use their response's address.

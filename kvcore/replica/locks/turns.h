@@ -38,9 +38,10 @@ namespace conclave::replica {
 // The member authenticates a client once, on arrival, since a wait may outlast its token. Each
 // later step checks the user's current permissions, except the removal of the key.
 //
-// A member that is told to stop removes the keys first. One that is killed, removed from the
-// cluster or without a quorum cannot: those keys stay until their leases end, and their clients
-// keep their places if they call another member with the same lease.
+// A member that is told to stop, or is about to be removed, removes the keys first. One that is
+// killed or without a quorum cannot: those keys stay until their leases end, and their clients keep
+// their places if they call another member with the same lease. Nor can it do so after a restart:
+// no record says which calls were granted, and the key that blocks a queue may be a holder's.
 class Turns {
  public:
   using Call = std::variant<api::LockCall, api::CampaignCall>;
@@ -61,6 +62,13 @@ class Turns {
   void give_up(const google::protobuf::Message* response);
   // Refuses the parked calls, so that their clients ask another member, and removes their keys.
   void drain();
+  // The same for a RemovalNotice. New calls are refused, too, until the removal must have failed.
+  void prepare_for_removal(raft::NodeId leader, Instant now);
+  // Tells that leader once no contender is left.
+  void answer_removal_notice() {
+    if (notice_from_ == 0 || !contenders_.empty()) return;
+    core_.send(std::exchange(notice_from_, 0), RemovalNotice{.is_answer = true});
+  }
 
   // The contenders that are entering or leaving a queue, or looking at it. Parked ones do not
   // count: a member that stops need not wait for them.
@@ -128,6 +136,8 @@ class Turns {
   std::deque<std::pair<Instant, Number>> entries_;  // when a call that has not entered times out
   std::vector<Number> due_;                         // go on in the next proceed()
   std::optional<Instant> stops_at_;  // of a member that drains: when it gives up the keys
+  std::optional<Instant> closed_until_;             // since a RemovalNotice
+  raft::NodeId notice_from_ = 0;                    // waits for the answer
   std::vector<Number> later_;                       // go on after the next tick
 };
 

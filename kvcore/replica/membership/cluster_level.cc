@@ -15,9 +15,37 @@ namespace {
 // beyond a budget. This is half of that budget, since more keys may come before it is applied.
 constexpr mvcc::WalkBudget kComparesOfAllLevels{.work = 1'000'000, .bytes = 64 << 20};
 
+// The lengths of values are found key by key, so a compare of more values counts as costly.
+constexpr std::size_t kWeighedValuesMax = 2048;
+
+// Takes from the budget the most that the compares can cost, in whichever branch. It reads only
+// the index, since the compares themselves would hold up the member.
+void weigh_compares(const mvcc::Store& store, const etcdserverpb::TxnRequest& txn,
+                    mvcc::WalkBudget& budget, std::size_t& values) {
+  for (const etcdserverpb::Compare& compare : txn.compare()) {
+    if (budget.spent()) return;
+    const mvcc::KeyRange range(compare.key(), compare.range_end());
+    const std::size_t keys = range.is_single() ? 1 : store.weigh(range, budget.work);
+    budget.take(keys);
+    if (compare.target() != etcdserverpb::Compare::VALUE) continue;
+    values += keys;
+    if (values > kWeighedValuesMax) budget = {};
+    if (budget.spent()) return;
+    budget.take(keys * mvcc::WalkBudget::kWorkOfValue, store.value_bytes(range));
+  }
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& operation : *branch) {
+      if (operation.has_request_txn())
+        weigh_compares(store, operation.request_txn(), budget, values);
+    }
+  }
+}
+
 bool has_costly_compares(const mvcc::Store& store, const etcdserverpb::TxnRequest& txn) {
   mvcc::WalkBudget budget = kComparesOfAllLevels;
-  return !mvcc::BranchWalk(store, txn).step(budget);
+  std::size_t values = 0;
+  weigh_compares(store, txn, budget, values);
+  return budget.spent();
 }
 
 bool may_lack_accounts_level(const PeerLevels& levels, const Member& member) {
@@ -60,8 +88,8 @@ Level cluster_level(const StateMachine& state) {
 }
 
 std::optional<api::Refusal> refuse_for_level(const Core& core, const Proposal& proposal) {
-  if (cluster_level(core.state) >= kAccountsLevel || !core.is_grouped()) return std::nullopt;
   if (!concerns_accounts(proposal) && !proposal.has_txn()) return std::nullopt;
+  if (cluster_level(core.state) >= kAccountsLevel || !core.is_grouped()) return std::nullopt;
   if (CONCLAVE_PLANTED(proposes_above_level) || members_in_the_way(core).empty()) {
     return std::nullopt;
   }

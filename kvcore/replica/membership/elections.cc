@@ -110,10 +110,11 @@ Duration Elections::Wait::note(std::uint64_t oldest, Instant now) {
 // leader's disk may be just as slow. The wait for the store counts only while this member leads:
 // where all stores are slow, leaders would otherwise change at every tick, though they could serve.
 void Elections::hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number,
-                                        Instant now) {
+                                        Duration time_for_batch, Instant now) {
   if (!core_.leads() || CONCLAVE_PLANTED(hung_store_keeps_leader)) batch_number = 0;
-  const Duration longest =
-      std::max(for_log_.note(ready_number, now), for_store_.note(batch_number, now));
+  // A large batch is as large on every other member.
+  const Duration longest = std::max(for_log_.note(ready_number, now),
+                                    for_store_.note(batch_number, now) - time_for_batch);
   if (longest >= 3 * core_.options.election_timeout()) hand_over();
 }
 

@@ -45,8 +45,9 @@ class Elections {
   // Returns the reachable voter with the longest log that can take over; 0 if there is none.
   raft::NodeId best_successor() const;
   // `ready_number`: the oldest write to the log that is not synced yet; 0: none. `batch_number`:
-  // the batch that the store has yet to commit; 0: none.
-  void hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number, Instant now);
+  // the batch that the store has yet to commit; 0: none. Its size may take `time_for_batch`.
+  void hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number,
+                               Duration time_for_batch, Instant now);
 
  private:
   Duration campaign_wait();

@@ -43,6 +43,9 @@ std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::s
     elections_.hand_over();
     return Refusal::no_leader;
   }
+  if (change.kind() == MemberChange::REMOVE && !has_had_notice(change.member().id(), now)) {
+    return Refusal::no_leader;  // so it is proposed again
+  }
   raft::ConfigChange config;
   config.steps.push_back(step_of(change));
   config.context = std::move(payload);
@@ -57,6 +60,23 @@ std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::s
     default:
       return Refusal::no_leader;
   }
+}
+
+// A member that does not answer is removed after an election timeout.
+bool MemberChanges::has_had_notice(raft::NodeId member, Instant now) {
+  if (core_.peer_levels.present(member) < kStatedLevel || !contacts_.is_there(member, now) ||
+      !core_.raft.config().is_voter(member)) {
+    return true;
+  }
+  const auto [notice, is_new] = notices_.try_emplace(member, Notice{now});
+  if (is_new) core_.send(member, RemovalNotice{});
+  return notice->second.is_answered ||
+         now - notice->second.sent >= core_.options.election_timeout();
+}
+
+void MemberChanges::may_remove(raft::NodeId member) {
+  const auto notice = notices_.find(member);
+  if (notice != notices_.end()) notice->second.is_answered = true;
 }
 
 std::optional<Refusal> MemberChanges::refusal_of(const MemberChange& change, Instant now) const {
@@ -196,6 +216,10 @@ void MemberChanges::answer_moves() {
 }
 
 void MemberChanges::expire(Instant now) {
+  // Before the member takes calls again: Turns::prepare_for_removal().
+  std::erase_if(notices_, [&](const auto& notice) {
+    return now - notice.second.sent >= 2 * core_.options.election_timeout();
+  });
   std::erase_if(moves_, [&](const LeaderMove& move) {
     if (move.deadline > now) return false;
     core_.answer(move.id, Refusal::leader_transfer_timeout);

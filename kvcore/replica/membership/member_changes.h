@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -23,6 +24,8 @@ class MemberChanges {
   // Appends a change to the log. Only for the leader. `payload`: the whole proposal. Only one
   // change is under way at a time, so what is checked here still holds when it is applied.
   std::optional<api::Refusal> propose(const MemberChange& change, std::string payload, Instant now);
+  // This member has answered its RemovalNotice.
+  void may_remove(raft::NodeId member);
   // Fills in the response of the call once the change is applied.
   void fill(const MemberChange& change, google::protobuf::Message& response) const;
 
@@ -41,6 +44,12 @@ class MemberChanges {
     Instant deadline;
   };
 
+  struct Notice {
+    Instant sent;
+    bool is_answered = false;
+  };
+
+  bool has_had_notice(raft::NodeId member, Instant now);
   std::optional<api::Refusal> refusal_of(const MemberChange& change, Instant now) const;
   std::optional<api::Refusal> refuse_addition(const etcdserverpb::Member& member,
                                               Instant now) const;
@@ -57,6 +66,7 @@ class MemberChanges {
   Elections& elections_;
   Contacts contacts_;
   std::vector<LeaderMove> moves_;
+  std::map<raft::NodeId, Notice> notices_;  // of the removals that are asked for
 };
 
 }  // namespace conclave::replica

@@ -6,6 +6,14 @@
 #include "conclave/base/planted_bugs.h"
 
 namespace conclave::replica {
+namespace {
+
+// At 16 MB and 100,000 records a second.
+Duration time_to_commit(const mvcc::Batch& batch) {
+  return std::chrono::microseconds(batch.byte_count / 16 + batch.writes.size() * 10);
+}
+
+}  // namespace
 
 Checkpoints::Checkpoints(Core& core, const mvcc::Storage& storage, Instant now)
     : core_(core),
@@ -36,6 +44,7 @@ void Checkpoints::take_batch(Instant now) {
   core_.output.batch = core_.state.take_batch();
   CONCLAVE_CHECK(core_.output.batch != nullptr, "a batch with the applied index is never empty");
   batch_out_ = true;
+  time_for_batch_ = time_to_commit(*core_.output.batch);
   ++taken_count_;
   flush_wanted_ = false;
   entry_count_ = 0;

@@ -30,6 +30,8 @@ class Checkpoints {
   std::uint64_t committed_count() const { return batch_out_ ? taken_count_ - 1 : taken_count_; }
   // The number of the batch that the store should be committing now; 0: none.
   std::uint64_t awaited_batch() const;
+  // How long a slow but sound disk may take for that batch's size.
+  Duration time_for_batch() const { return time_for_batch_; }
   // Whether everything applied is committed to the store.
   bool is_settled() const { return !batch_out_ && entry_count_ == 0; }
   bool has_all_taken() const {
@@ -63,6 +65,7 @@ class Checkpoints {
   Core& core_;
   bool paused_ = false;
   bool batch_out_ = false;
+  Duration time_for_batch_{};
   std::uint64_t taken_count_ = 0;
   bool flush_wanted_ = false;
   Instant since_{};  // when the next batch began to gather

@@ -6,6 +6,9 @@ namespace conclave::replica {
 
 bool parse_proposal(const std::string& payload, Proposal& proposal) {
   constexpr int kNestingMax = 400;
+  constexpr std::size_t kShortBytes = 4096;
+  // Faster, but limited to protobuf's default depth.
+  if (payload.size() <= kShortBytes && proposal.ParseFromString(payload)) return true;
   google::protobuf::io::CodedInputStream input(
       reinterpret_cast<const std::uint8_t*>(payload.data()), static_cast<int>(payload.size()));
   input.SetRecursionLimit(kNestingMax);

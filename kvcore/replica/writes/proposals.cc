@@ -136,10 +136,9 @@ void Proposals::send_kept(const PendingCalls::Pending& call, Instant now) {
 }
 
 void Proposals::forward(std::uint64_t sequence, std::string proposal) {
-  core_.output.to_peers.push_back(
-      {core_.raft.leader(),
-       Forward{core_.raft.term(), core_.options.incarnation, sequence, std::move(proposal),
-               std::min(pending_.oldest(sequence), sequence)}});
+  core_.send(core_.raft.leader(),
+             Forward{core_.raft.term(), core_.options.incarnation, sequence, std::move(proposal),
+                     std::min(pending_.oldest(sequence), sequence)});
 }
 
 // Sets `payload` to the entry's bytes, which the caller keeps, to propose them again if the entry
@@ -194,8 +193,7 @@ void Proposals::send_again(Instant now) {
 
 void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
   const auto refuse = [&](Refusal refusal) {
-    core_.output.to_peers.push_back(
-        {from, ForwardRefused{forward.incarnation, forward.sequence, refusal}});
+    core_.send(from, ForwardRefused{forward.incarnation, forward.sequence, refusal});
   };
   // A follower may retry a refused write under a new sequence number, so refusing a duplicate of an
   // appended write could apply it twice. This member recognizes duplicates only for the last term

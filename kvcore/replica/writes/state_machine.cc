@@ -195,16 +195,14 @@ std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) c
 StateMachine::Outcome StateMachine::apply_put(const etcdserverpb::PutRequest& request,
                                               google::protobuf::Message* response) {
   Outcome outcome;
-  auto applied = store_->put(request, checker_of(lessor_));
+  auto applied =
+      store_->put(request, checker_of(lessor_), static_cast<etcdserverpb::PutResponse*>(response));
   if (!applied) {
     outcome.refusal = applied.error();
     return outcome;
   }
   move_keys(applied->lease_changes);
   keep(std::move(applied->events), outcome);
-  if (response == nullptr) return outcome;
-  // Swap() would copy both ways, since the caller's response is on an arena.
-  *static_cast<etcdserverpb::PutResponse*>(response) = std::move(applied->response);
   return outcome;
 }
 
