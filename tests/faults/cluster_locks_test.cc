@@ -159,5 +159,30 @@ TEST(ClusterLocks, OneHolderAtATimeAndNobodyWaitsForEver) {
   EXPECT_TRUE(cluster.wait_until_equal());
 }
 
+TEST(ClusterLocks, AMemberThatIsRemovedLeavesNoWaitersKey) {
+  ConclaveCluster cluster(3);
+  ASSERT_TRUE(cluster.wait_until_ready());
+  const std::size_t leader = cluster.wait_for_leader();
+  const std::size_t leaving = (leader + 1) % 3;
+  Client staying = *Client::connect({.endpoints = {cluster.endpoint(leader)}});
+  const auto told = cluster.status(leaving);
+  ASSERT_TRUE(told);
+  const auto stub = v3lockpb::Lock::NewStub(
+      grpc::CreateChannel(cluster.endpoint(leaving), grpc::InsecureChannelCredentials()));
+  const auto lock = [&stub] {
+    grpc::ClientContext context;
+    context.set_deadline(std::chrono::system_clock::now() + 50s);
+    v3lockpb::LockRequest request;
+    request.set_name("called");
+    v3lockpb::LockResponse response;
+    return stub->Lock(&context, request, &response);
+  };
+  ASSERT_TRUE(lock().ok());
+  const std::jthread waiter([&] { EXPECT_EQ(lock().error_message(), "etcdserver: no leader"); });
+  ASSERT_TRUE(wait_until([&] { return keys_in_queue(staying) == 2; }));
+  ASSERT_TRUE(cluster.remove(told->header().member_id()));
+  EXPECT_EQ(keys_in_queue(staying), 1) << "the holder's";
+}
+
 }  // namespace
 }  // namespace conclave::test

@@ -248,5 +248,16 @@ TEST(PackedRangesTest, PackedResponsesReadTheSame) {
   }
 }
 
+TEST_F(MemoryAccountTest, AfterAnUnreadListTheLastToComeIsNext) {
+  std::deque<Lister> unread;
+  for (int i = 0; i < 20; ++i) unread.emplace_back(account_).grow(200 * kMiB);
+  Lister last(account_);
+  EXPECT_LT(last.grow(200 * kMiB), 200 * kMiB);
+  account_->choose_next_overdraft(/*was_abused=*/true);
+  unread.pop_front();
+  for (Lister& each : unread) EXPECT_LT(each.grow(200 * kMiB), 200 * kMiB);
+  EXPECT_EQ(last.grow(200 * kMiB), 200 * kMiB);
+}
+
 }  // namespace
 }  // namespace conclave::front

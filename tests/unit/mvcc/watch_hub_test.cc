@@ -392,5 +392,32 @@ TEST(EmptyRange, IsNoRangeToWatch) {
   EXPECT_FALSE(empty_range("b", "c"));
 }
 
+TEST_F(WatchHubTest, ManyWatchersLearnOfRevisionsInSlices) {
+  WatchHub sliced(*store, {.max_routed_watchers = 10, .max_unrouted_revisions = 3});
+  WatchSpec spec;
+  spec.key = "a";
+  std::vector<Seen> got(101);
+  for (WatcherId id = 1; id < got.size(); ++id) sliced.add(id, spec);
+  Seen all;
+  for (int i = 0; i < 8; ++i) {
+    store.put("a", "v");
+    sliced.notify(store.events.back());
+    all.push_back(std::to_string(store.events.back()->revision) + ":a");
+  }
+  EXPECT_FALSE(sliced.progress_revision(100));
+  while (sliced.has_ready()) {
+    const std::vector<WatcherId> ready = sliced.take_ready();
+    EXPECT_LE(ready.size(), 20U);
+    for (const WatcherId id : ready) {
+      for (bool more = true; more;) {
+        const WatchDelivery delivery = sliced.take(id, 100);
+        for (const std::string& event : seen(delivery)) got[id].push_back(event);
+        more = delivery.more;
+      }
+    }
+  }
+  for (WatcherId id = 1; id < got.size(); ++id) EXPECT_EQ(got[id], all) << id;
+}
+
 }  // namespace
 }  // namespace conclave::mvcc::testing

@@ -190,5 +190,21 @@ TEST_F(NodeTest, ASecondNodeOnTheSameDirectoryIsRefusedWithItsPath) {
   EXPECT_EQ(put("a", "1"), std::nullopt);
 }
 
+TEST_F(NodeTest, StopsWhenItsFilesAreDeleted) {
+  for (const char* part : {"data", "data/log", "data/store"}) {
+    start();
+    ASSERT_EQ(put("k", "v"), std::nullopt);
+    std::filesystem::remove_all(dir_.path() / part);
+    ASSERT_TRUE(test::wait_until([this] {
+      const std::lock_guard guard(mutex_);
+      return failure_.has_value();
+    })) << part;
+    EXPECT_NE(put("k", "lost"), std::nullopt);
+    node_.reset();
+    failure_.reset();
+    std::filesystem::remove_all(dir_.path() / "data");
+  }
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -447,5 +447,47 @@ TEST_F(CoreTest, ARefusedRenewalDisturbsNoOther) {
   EXPECT_EQ(refused.outcome->code(), api::StatusCode::permission_denied);
 }
 
+TEST_F(CoreTest, ALongListIsReadInPagesAtOneRevision) {
+  struct Room final : api::ResponseRoom {
+    std::uint64_t client() const override { return 1; }
+    Verdict ask() const override { return verdict; }
+    void grew(std::uint64_t, bool) override {}
+    void start_over() override {}
+    bool is_long() const override { return true; }
+    Verdict verdict = Verdict::wait;
+  } room;
+  Asked<api::RangeCall> list;
+  list.request.set_key("a");
+  list.request.set_range_end("z");
+  core_->submit_in(room, api::RangeCall{{&list.request, &list.response}},
+                   [&list](const api::Outcome& outcome) { list.outcome = outcome; });
+  const auto answer = [this](const std::string& key, std::int64_t revision, std::int64_t count) {
+    executor_.advance(10ms);
+    auto call = network_.take_call();
+    RangeResponse page;
+    page.mutable_header()->set_revision(revision);
+    page.set_count(count);
+    page.set_more(count > 1);
+    page.add_kvs()->set_key(key);
+    page.mutable_kvs(0)->set_value(std::string(1 << 20, 'v'));
+    call.answer(page);
+    executor_.advance(10ms);
+    RangeRequest request;
+    EXPECT_TRUE(request.ParseFromString(call.request));
+    return request;
+  };
+  EXPECT_EQ(answer("b", 5, 2).limit(), PagedLists::kFirstPageKeys);
+  EXPECT_FALSE(network_.has_call()) << "the response has no room";
+  room.verdict = Room::Verdict::go;
+  const RangeRequest second = answer("c", 9, 1);
+  EXPECT_EQ(second.key(), std::string("b\0", 2));
+  EXPECT_EQ(second.revision(), 5);
+  EXPECT_TRUE(list.outcome.has_value());
+  EXPECT_EQ(list.response.kvs_size(), 2);
+  EXPECT_EQ(list.response.count(), 2);
+  EXPECT_EQ(list.response.header().revision(), 5);
+  EXPECT_FALSE(list.response.more());
+}
+
 }  // namespace
 }  // namespace conclave::proxy

@@ -171,5 +171,22 @@ TEST(LevelOfMembership, AHigherOneThanThisBuildsIsRefused) {
       state.apply({.term = 1, .index = 1, .payload = {}}, level_proposal(kOwnLevel + 1), nullptr));
 }
 
+TEST_F(LevelGateTest, ComparesAreWeighedAndNotCarriedOut) {
+  Core core = core_with();
+  core.peer_levels.greeted(3, kFirstLevel);
+  etcdserverpb::PutRequest put;
+  for (int i = 0; i < 3000; ++i) {
+    put.set_key("k" + std::to_string(i));
+    ASSERT_TRUE(core.state.store().put(put, [](std::int64_t) { return true; }));
+  }
+  Proposal proposal;
+  auto& compare = *proposal.mutable_txn()->add_failure()->mutable_request_txn()->add_compare();
+  compare.set_key("k");
+  compare.set_range_end("l");
+  EXPECT_EQ(refuse_for_level(core, proposal), std::nullopt);
+  compare.set_target(etcdserverpb::Compare::VALUE);
+  EXPECT_EQ(refuse_for_level(core, proposal), api::Refusal::upgrade_needed);
+}
+
 }  // namespace
 }  // namespace conclave::replica

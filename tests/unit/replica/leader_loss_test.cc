@@ -184,5 +184,17 @@ TEST_F(LeaderLossTest, ALeaderIsNotCutOff) {
   }
 }
 
+TEST_F(LeaderLossTest, ALargeBatchGetsMoreTime) {
+  lead();
+  EXPECT_FALSE(hands_over_within(10));
+  request_.set_key("k");
+  request_.set_value(std::string(1'400'000, 'v'));
+  for (int i = 0; i < 11; ++i) put();
+  store_hangs_ = true;
+  acknowledge_all();
+  EXPECT_FALSE(hands_over_within(38));
+  EXPECT_TRUE(hands_over_within(10));
+}
+
 }  // namespace
 }  // namespace conclave::replica

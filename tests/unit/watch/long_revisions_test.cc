@@ -171,5 +171,30 @@ TEST_F(WatchStreamsTest, LongPreviousValuesAreReadInStepsAndUpToALimit) {
   EXPECT_NE(last[1].cancel_reason().find("12582912 bytes"), std::string::npos);
 }
 
+TEST_F(LongRevisionsTest, ARevisionCountsWhileItIsMadeAndWaitsForRoom) {
+  struct Room final : api::ResponseRoom {
+    std::uint64_t client() const override { return 1; }
+    Verdict ask() const override { return verdict; }
+    void grew(std::uint64_t now, bool) override { bytes = now; }
+    void start_over() override { bytes = 0; }
+    bool is_long() const override { return true; }
+    Verdict verdict = Verdict::wait;
+    std::uint64_t bytes = 0;
+  };
+  const auto room = std::make_shared<Room>();
+  streams_.open(kStream, room);
+  streams_.create(kStream, all_keys(1));
+  read_all();
+  erase("k", "l");
+  streams_.request_progress(kStream);
+  EXPECT_TRUE(read_all().empty());
+  room->verdict = Room::Verdict::go;
+  streams_.tick(later());
+  const auto responses = read_all();
+  ASSERT_FALSE(responses.empty());
+  EXPECT_EQ(responses[0]->events_size(), kKeys);
+  EXPECT_GT(room->bytes, kKeys * 20U);
+}
+
 }  // namespace
 }  // namespace conclave::watch
