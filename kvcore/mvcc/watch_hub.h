@@ -73,7 +73,7 @@ struct WatchHubOptions {
   // same revisions.
   std::size_t max_pages = 8;
   // How many watchers are looked at between two calls of take_ready(): a few milliseconds. The
-  // revisions that are left wait. Beyond the limit for those, all watchers read them from the store.
+  // revisions that are left wait. Beyond their limit, all watchers read them from the store.
   std::size_t max_routed_watchers = 32'768;
   std::size_t max_unrouted_revisions = 256;
 };

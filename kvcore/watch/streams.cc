@@ -15,7 +15,7 @@ using etcdserverpb::WatchResponse;
 
 constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();  // a revision
 constexpr std::size_t kRevisionsPerTake = 1000;
-// Beside bytes, collect() charges per watcher and per event examined: unwanted events take time too.
+// Beside bytes, collect() charges per watcher and per event examined, wanted or not.
 constexpr std::uint64_t kCostOfTake = 256;
 constexpr std::uint64_t kCostOfEvent = 64;
 constexpr std::uint64_t kCostOfCatchUp = kBytesPerCollect / 2;
