@@ -187,7 +187,8 @@ TEST_F(LongRevisionsTest, ARevisionCountsWhileItIsMadeAndWaitsForRoom) {
   read_all();
   erase("k", "l");
   streams_.request_progress(kStream);
-  EXPECT_TRUE(read_all().empty());
+  for (int i = 0; i < 20; ++i) EXPECT_TRUE(collect().empty());
+  EXPECT_FALSE(streams_.has_more()) << "it waits for the next tick";
   room->verdict = Room::Verdict::go;
   streams_.tick(later());
   const auto responses = read_all();
