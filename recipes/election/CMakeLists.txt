@@ -1,4 +1,4 @@
 conclave_room(election
-  SOURCES election.cc observer.cc observer_core.cc observer_machine.cc
+  SOURCES async_calls.cc election.cc observer.cc observer_core.cc observer_machine.cc
   DEPENDS base store machine session
   PUBLIC_HEADERS election.h)

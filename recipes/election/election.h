@@ -81,6 +81,8 @@ class Observer {
   // requested; timed_out: `deadline` has passed; after both, call again, and no change is lost.
   // permission_denied and other refusals end the observer: each further call returns the same.
   Result<LeaderChange> next(std::stop_token stop = {}, std::optional<Instant> deadline = {});
+  // The same with a handler (session/handler.h). Of several waits, the oldest gets the next change.
+  void async_next(AsyncOptions options, Handler<LeaderChange> done);
 
  private:
   friend class Election;
@@ -112,6 +114,8 @@ class Election {
   // Blocks until we lead. Errors: those of Mutex::acquire(); no key is left after any of them.
   Result<Leadership> campaign(std::string value, std::stop_token stop = {});
   Result<Leadership> campaign(std::string value, const AcquireOptions& options);
+  // The same with a handler instead of a waiting thread; see session/handler.h.
+  void async_campaign(std::string value, AsyncOptions options, Handler<Leadership> done);
 
   // As campaign(), but would_block at once if somebody leads or waits. Costs one round trip, and no
   // key is ever made if there is a leader. Waits 5 s for an answer.

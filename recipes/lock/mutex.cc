@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/lock/lock_config.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {
@@ -18,11 +20,7 @@ Mutex::Mutex(Session& session, std::string name, MutexOptions options)
     : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
 
 session::TurnConfig Mutex::turn_config() const {
-  session::TurnConfig config;
-  config.name = name_;
-  config.kind = "lock";
-  config.value = HolderInfo::of_this_process(options_.label).encode();
-  return config;
+  return locks::lock_config({name_}, options_.label, /*shared=*/false);
 }
 
 Result<Lock> Mutex::acquire(std::stop_token stop) {
@@ -35,6 +33,12 @@ Result<Lock> Mutex::acquire(const AcquireOptions& options) {
   auto turn = session::wait_for_turn(session_, turn_config(), options);
   if (!turn) return turn.error();
   return Lock(*std::move(turn));
+}
+
+void Mutex::async_acquire(AsyncOptions options, Handler<Lock> done) {
+  session::async_wait_for_turn(
+      session_, turn_config(), std::move(options),
+      session::with_handle(std::move(done), [](auto turn) { return Lock(std::move(turn)); }));
 }
 
 Result<Lock> Mutex::try_acquire() {
@@ -52,9 +56,7 @@ Result<Lock> Mutex::try_acquire_until(Instant deadline, std::stop_token stop) {
 }
 
 Result<Lock> Mutex::try_acquire_for(Duration timeout, std::stop_token stop) {
-  const Instant now = session_->executor().now();
-  // A timeout may be as long as a Duration can be.
-  const Instant deadline = timeout < Instant::max() - now ? now + timeout : Instant::max();
+  const Instant deadline = locks::deadline_after(session_->executor().now(), timeout);
   return try_acquire_until(deadline, std::move(stop));
 }
 

@@ -61,6 +61,9 @@ struct MutexOptions {
 // key `deploy/state` without a lease. But etcdctl and Go's concurrency wait for it for ever, and
 // whoever queues behind them waits, too. list() names such keys.
 //
+// shared_mutex.h has readers beside writers, multi_mutex.h several locks at once, detached_lock.h a
+// lock that outlasts the process, and lock_list.h all locks of a store.
+//
 // Not recursive: a thread that acquires twice waits for itself. Threads may share a Mutex; each
 // acquire is a contender of its own. Lifetime: the Session's Client must outlive the Mutex; the
 // Session should.
@@ -87,6 +90,8 @@ class Mutex {
   // respond. permission_denied, resource_exhausted, refused: the store's error, with its message.
   Result<Lock> acquire(std::stop_token stop = {});
   Result<Lock> acquire(const AcquireOptions& options);
+  // The same with a handler instead of a waiting thread; see session/handler.h.
+  void async_acquire(AsyncOptions options, Handler<Lock> done);
 
   // Like acquire(), but returns would_block at once, without creating a key, if the lock has a
   // holder or a waiter. Costs one round trip, and waits up to 5 s for the response.
@@ -124,8 +129,8 @@ class Mutex {
   // read.
   static Result<QueueState> list(Store& store, const std::string& name);
 
-  // For an operator: takes the lock from the holder with that fence, and from nobody else. The
-  // holder learns of it by lost(), perhaps late, and may work on until then: only its writes
+  // For an operator: takes the lock from the holder with that fence, which may be one of several
+  // readers, and from nobody else. The holder learns of it by lost(), perhaps late, and may work on until then: only its writes
   // through txn() and those under its fence are refused at once. Errors: not_held: that holder has
   // gone already. unknown_outcome, unavailable: list() again.
   static Result<void> break_holder(Store& store, const std::string& name, Fence holder);

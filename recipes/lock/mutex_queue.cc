@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <utility>
 
 #include "conclave/lock/mutex.h"
@@ -14,9 +15,10 @@ Result<void> Mutex::break_holder(Store& store, const std::string& name, Fence ho
   const Result<QueueState> queue = list(store, name);
   if (!queue) return queue.error();
   const Error gone{Errc::not_held, "that holder of " + name + " has gone"};
-  if (queue->contenders.empty() || queue->contenders.front().fence != holder) return gone;
-  // The first in the queue stays the first for as long as its key has this create revision.
-  const std::string key = queue->contenders.front().key;
+  const auto found = std::ranges::find(queue->contenders, holder, &Contender::fence);
+  if (found == queue->contenders.end() || !found->holds) return gone;
+  // A holder stays one for as long as its key has this create revision.
+  const std::string& key = found->key;
   Txn txn;
   txn.compares.push_back(created_at(key, holder.revision));
   Delete erase;

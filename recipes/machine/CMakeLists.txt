@@ -1,3 +1,3 @@
 conclave_room(machine
-  SOURCES mirror.cc
+  SOURCES mirror.cc wait_list.cc
   DEPENDS base store)

@@ -8,6 +8,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/actions.h"
+#include "conclave/machine/wait_list.h"
 #include "conclave/store/executor.h"
 #include "conclave/store/store.h"
 
@@ -60,6 +61,13 @@ class Driver : public std::enable_shared_from_this<Host> {
   Store& store() const { return store_; }
   Executor& executor() const { return store_.executor(); }
 
+  // Attempts the wait now and after each input of the machine, until it ends or the host stops.
+  void add_wait(ChangeWait wait) {
+    if (!waits_) waits_ = std::make_shared<WaitList>(executor());
+    if (stopped_) waits_->close();
+    waits_->add(std::move(wait));
+  }
+
  protected:
   explicit Driver(Store& store) : store_(store) {}
   ~Driver() = default;
@@ -80,14 +88,16 @@ class Driver : public std::enable_shared_from_this<Host> {
     if (stopped_) return;
     arm_timer();
     host().after_actions();
+    if (waits_) waits_->wake();
   }
 
-  // Cancels the watches and the timer. The driver then gives the machine no more input, and ignores
-  // its actions.
+  // Cancels the watches, the timer and the waits. The driver then gives the machine no more input,
+  // and ignores its actions.
   void stop() {
     stopped_ = true;
     watches_.clear();
     executor().cancel(std::exchange(timer_, 0));
+    if (waits_) waits_->close();
   }
   bool stopped() const { return stopped_; }
 
@@ -176,6 +186,7 @@ class Driver : public std::enable_shared_from_this<Host> {
   Store& store_;
   std::map<WatchId, std::unique_ptr<WatchHandle>> watches_;
   Executor::TimerId timer_ = 0;
+  std::shared_ptr<WaitList> waits_;  // made for the first wait
   bool stopped_ = false;
 };
 

@@ -7,7 +7,9 @@
 #include <optional>
 #include <stop_token>
 
+#include "conclave/base/check.h"
 #include "conclave/base/clock.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::machine {
@@ -25,6 +27,7 @@ bool wait_until(const Executor& executor, std::condition_variable_any& changed,
     Duration slice = std::chrono::seconds(1);
     if (deadline) slice = std::min(slice, *deadline - executor.now());
     if (stop.stop_requested() || slice <= Duration(0)) return false;
+    CONCLAVE_CHECK(!is_own_thread(executor), "a completion handler must not block");
     changed.wait_for(lock, stop, slice, ready);
   }
   return true;

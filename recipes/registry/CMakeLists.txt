@@ -1,5 +1,5 @@
 conclave_room(registry
-  SOURCES balancer.cc following/copy_keeper.cc directory.cc following/directory_copy.cc following/directory_core.cc following/directory_machine.cc following/directory_state.cc
+  SOURCES async_next.cc balancer.cc following/copy_keeper.cc directory.cc following/directory_copy.cc following/directory_core.cc following/directory_machine.cc following/directory_state.cc
           directory_view.cc entries.cc instance.cc following/missing_instances.cc other_forms.cc registration_core.cc
           registration_machine.cc registry.cc registry_core.cc
   DEPENDS base store machine session

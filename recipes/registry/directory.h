@@ -12,6 +12,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/registry/directory_view.h"
+#include "conclave/session/handler.h"
 #include "conclave/store/store.h"
 
 namespace conclave {
@@ -102,6 +103,10 @@ class Directory {
   Result<std::shared_ptr<const DirectoryView>> next(
       const std::shared_ptr<const DirectoryView>& seen, std::stop_token stop = {},
       std::optional<Instant> deadline = {}) const;
+
+  // next() with a handler instead of a waiting thread; see session/handler.h.
+  void async_next(std::shared_ptr<const DirectoryView> seen, AsyncOptions options,
+                  Handler<std::shared_ptr<const DirectoryView>> done) const;
 
   DirectoryStatus status() const;
 

@@ -30,7 +30,7 @@ Permit::~Permit() {
 }
 
 void Permit::leave_unfinished() {
-  if (!terms_) return;
+  if (!terms_ || is_releasing()) return;
   // No later holder can resume a run that has no id.
   if (!terms_->checkpoint_key.empty()) terms_->run_end = RunEnd::unfinished;
   if (valid() && terms_->durable) let_go();

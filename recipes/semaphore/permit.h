@@ -67,6 +67,8 @@ class [[nodiscard]] Permit : private Holding {
   // succeeds. A run that is overdue counts as a failure all the same. Errors: as of
   // Lock::release().
   Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  // release() with a handler (session/handler.h). A run that is overdue stays unfinished.
+  void async_release(Handler<void> done);
   // Call this instead of release() if the work has not begun. It leaves an earlier holder's run,
   // checkpoint and durable permit in place.
   Result<void> release_unused(std::chrono::milliseconds timeout = std::chrono::seconds(5));

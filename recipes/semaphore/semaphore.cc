@@ -129,6 +129,11 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options) {
   }
 }
 
+Result<PermitConfig> Semaphore::checked_config(const PermitOptions& options) const {
+  if (Result<void> good = check(name_, options_, options); !good) return good.error();
+  return config_of(name_, options_, options);
+}
+
 Result<Permit> Semaphore::try_acquire(PermitOptions options) {
   options.deadline = session_->executor().now() + kTryTimeout;
   return acquire(options, true);

@@ -19,6 +19,10 @@
 
 namespace conclave {
 
+namespace semaphore {
+struct PermitConfig;
+}
+
 struct SemaphoreOptions {
   // nullopt: use the stored limit. The first contender that specifies a limit stores it. After that
   // only set_limit() changes it, and acquire() rejects a different one.
@@ -104,6 +108,8 @@ class Semaphore {
   Result<Permit> acquire(const PermitOptions& options = {});
   // The same, but would_block at once if there is no room, or others wait.
   Result<Permit> try_acquire(PermitOptions options = {});
+  // acquire() with a handler instead of a waiting thread (session/handler.h); on_wait is not called.
+  void async_acquire(PermitOptions options, Handler<Permit> done);
 
   // For operators. `store` may be a Client. Each call waits 5 s at most. Errors: not_found: there
   // is no such semaphore, holder or run; those of a transaction. After an error nothing has
@@ -127,6 +133,7 @@ class Semaphore {
 
  private:
   Result<Permit> acquire(const PermitOptions& options, bool only_if_free);
+  Result<semaphore::PermitConfig> checked_config(const PermitOptions& options) const;
 
   std::shared_ptr<session::SessionCore> session_;
   std::string name_;

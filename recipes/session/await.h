@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/machine/own_thread.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::session {
@@ -56,10 +57,12 @@ class Completion {
 };
 
 // Runs `begin(set)` as a task and waits for the first call of set(value). T is a Result; in a
-// forked child, where no task runs, it returns forked_child_error().
+// forked child, where no task runs, it returns forked_child_error(), and in a completion handler
+// own_thread_error().
 template <class T, class Begin>
 T await(Executor& executor, Begin begin) {
   if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) return machine::own_thread_error();
   const auto completion = std::make_shared<Completion<T>>();
   executor.post([completion, begin = std::move(begin)]() mutable {
     begin([completion](T value) { completion->set(std::move(value)); });

@@ -26,6 +26,7 @@ GuardedTxn& GuardedTxn::otherwise(Op operation) {
 Txn GuardedTxn::build() const {
   Txn txn;
   txn.compares.push_back(guard_.compare());
+  for (const Guard& other : others_) txn.compares.push_back(other.compare());
   // The caller's transaction is nested: so a failed guard and a failed condition can be told apart,
   // and neither of its branches runs without the guard.
   txn.success.emplace_back(inner_);
@@ -35,7 +36,8 @@ Txn GuardedTxn::build() const {
 Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
   if (!answer) return answer;
   if (!answer->succeeded) {
-    return Error{Errc::not_held, guard_.key() + " is not held any more; nothing was written"};
+    const std::string what = others_.empty() ? guard_.key() : "one of the locks";
+    return Error{Errc::not_held, what + " is not held any more; nothing was written"};
   }
   if (answer->results.size() != 1) {
     return Error{Errc::refused, "the store's answer does not fit the question"};

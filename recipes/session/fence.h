@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
@@ -33,14 +34,23 @@ class Guard {
  public:
   Guard() = default;
   Guard(std::string key, Fence fence) : key_(std::move(key)), fence_(fence) {}
+  // A guard that also fails once the key has been written again, as by a downgrade.
+  static Guard while_unchanged(std::string key, Fence fence) {
+    Guard guard(std::move(key), fence);
+    guard.unchanged_ = true;
+    return guard;
+  }
 
   const std::string& key() const { return key_; }
   Fence fence() const { return fence_; }
-  Compare compare() const { return created_at(key_, fence_.revision); }
+  Compare compare() const {
+    return unchanged_ ? modified_at(key_, fence_.revision) : created_at(key_, fence_.revision);
+  }
 
  private:
   std::string key_;
   Fence fence_;
+  bool unchanged_ = false;
 };
 
 // A transaction of a holder. The store carries out neither branch unless the name is still held at
@@ -54,6 +64,9 @@ class Guard {
 class GuardedTxn {
  public:
   GuardedTxn(Store& store, Guard guard) : store_(&store), guard_(std::move(guard)) {}
+  // For a holder of several names: all guards have to hold.
+  GuardedTxn(Store& store, Guard guard, std::vector<Guard> others)
+      : store_(&store), guard_(std::move(guard)), others_(std::move(others)) {}
 
   GuardedTxn& when(Compare compare);
   GuardedTxn& then(Op operation);
@@ -78,6 +91,7 @@ class GuardedTxn {
  private:
   Store* store_;
   Guard guard_;
+  std::vector<Guard> others_;
   Txn inner_;
 };
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
 
@@ -32,6 +33,14 @@ Holding::~Holding() {
 Result<void> Holding::give_back(std::chrono::milliseconds timeout) {
   if (!claim_) return {};
   return session::release(claim_, timeout);
+}
+
+void Holding::async_release(Handler<void> done) {
+  session::async_release(claim_, std::chrono::seconds(5), std::move(done));
+}
+
+bool Holding::is_releasing() const {
+  return claim_ && claim_->release_announced();
 }
 
 Fence Holding::fence() const {

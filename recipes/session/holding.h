@@ -9,6 +9,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/session/fence.h"
+#include "conclave/session/handler.h"
 
 namespace conclave {
 
@@ -51,6 +52,10 @@ class Holding {
   Guard guard() const;
   GuardedTxn txn() const;
 
+  // Gives the name back like release() or resign(), but calls `done` instead of blocking; see
+  // handler.h. The handle may be destroyed meanwhile.
+  void async_release(Handler<void> done);
+
  protected:
   explicit Holding(std::shared_ptr<session::Claim> claim);
   Holding(Holding&&) noexcept;
@@ -60,6 +65,8 @@ class Holding {
   Result<void> give_back(std::chrono::milliseconds timeout);
   // Drops the claim without releasing it, and leaves this handle in the moved-from state.
   void let_go() { claim_.reset(); }
+  // A release has begun that nobody waits for.
+  bool is_releasing() const;
   LeaseId lease() const;
   Store& store() const;
 

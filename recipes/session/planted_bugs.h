@@ -27,6 +27,24 @@ struct PlantedBugs {
   bool pass_over_debris = false;
   // Validity counts from the receipt of a renewal's answer, not from the sending of the renewal.
   bool validity_from_receipt = false;
+  // A reader takes the keys of other clients for readers.
+  bool reader_passes_foreigners = false;
+  // A reader joins those that hold, although a writer waits ahead of it.
+  bool reader_passes_waiting_writer = false;
+  // A reader looks for writers only among the nearest keys.
+  bool reader_reads_one_page = false;
+  // A reader goes on waiting for a writer that has become a reader.
+  bool reader_misses_downgrade = false;
+  // A contender for several names waits in the first queue only.
+  bool set_waits_for_first = false;
+  // A contender for several names also waits for younger keys, so two can wait for each other.
+  bool set_waits_for_younger = false;
+  // A contender for several names removes only its first key.
+  bool set_leaves_keys = false;
+  // A holder that loses one of its names gives up the others at once, while it is still at work.
+  bool set_drops_all_on_loss = false;
+  // A cancelled wait calls its handler, but its claim goes on.
+  bool cancel_only_answers = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

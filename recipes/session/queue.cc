@@ -20,6 +20,9 @@ std::string HolderInfo::encode() const {
   fields.set("host", host);
   fields.set("pid", pid);
   fields.set("since_ms", since_ms);
+  if (shared) fields.set("mode", "shared");
+  if (detached_ttl_s != 0) fields.set("detached_ttl_s", detached_ttl_s);
+  for (std::size_t i = 0; i < names.size(); ++i) fields.set("name." + std::to_string(i), names[i]);
   return fields.encode();
 }
 
@@ -29,7 +32,14 @@ std::optional<HolderInfo> HolderInfo::decode(std::string_view value) {
   const std::optional<std::int64_t> pid = fields->number("pid");
   const std::optional<std::int64_t> since_ms = fields->number("since_ms");
   if (!pid || !since_ms) return std::nullopt;
-  return HolderInfo{fields->text("label"), fields->text("host"), *pid, *since_ms};
+  HolderInfo info{fields->text("label"), fields->text("host"), *pid, *since_ms};
+  info.shared = fields->text("mode") == "shared";
+  info.detached_ttl_s = fields->number("detached_ttl_s").value_or(0);
+  for (std::string next = "name.0"; fields->has(next);
+       next = "name." + std::to_string(info.names.size())) {
+    info.names.push_back(fields->text(next));
+  }
+  return info;
 }
 
 HolderInfo HolderInfo::of_this_process(std::string label) {
@@ -68,6 +78,9 @@ QueueState queue_state(const std::string& name, const GetResult& read) {
       contender.age =
           std::chrono::milliseconds(std::max<std::int64_t>(0, now_ms - contender.info->since_ms));
     }
+    contender.shared = is_reader(prefix, kv);
+    contender.holds = state.contenders.empty() || (contender.shared && state.contenders.back().shared &&
+                                                   state.contenders.back().holds);
     state.contenders.push_back(std::move(contender));
   }
   return state;

@@ -32,6 +32,10 @@ struct HolderInfo {
   // When the contender began to wait, in milliseconds since 1970 by its own wall clock. Use it for
   // display only, because clocks differ.
   std::int64_t since_ms = 0;
+  // Of a lock; written only if they are set.
+  bool shared = false;               // "mode=shared": a reader
+  std::int64_t detached_ttl_s = 0;   // no process renews its lease, which has this TTL
+  std::vector<std::string> names{};  // "name.0", "name.1" …: all locks that it takes together
 
   std::string encode() const;
   // nullopt: the value has another form, so another client has written it.
@@ -42,7 +46,7 @@ struct HolderInfo {
 
 // One key in the queue of a name.
 struct Contender {
-  int position = 1;  // 1: the holder
+  int position = 1;  // 1: the holder, or the first of the readers that hold
   std::string key;
   std::string value;  // as it stands in the store
   Fence fence;
@@ -52,6 +56,8 @@ struct Contender {
   std::optional<HolderInfo> info;  // nullopt: its value has another form
   // Our wall clock minus the contender's `since_ms`; never below 0. nullopt: unknown.
   std::optional<std::chrono::milliseconds> age;
+  bool shared = false;  // a reader; all others are writers
+  bool holds = false;   // it is the first, or a reader with only readers ahead
 };
 
 // The holder and the waiters of a name at one revision, in the order in which they get their turn.
@@ -70,6 +76,7 @@ struct WaitStatus {
   std::optional<Contender> holder;  // nullopt: it has just left
   std::chrono::milliseconds waited{};
   std::vector<std::string> strays{};  // see QueueState
+  std::string name{};                 // of several locks: the one that this is about; else empty
 };
 
 // How to wait for a turn.

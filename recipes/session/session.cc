@@ -21,6 +21,13 @@ std::uint64_t draw_seed() {
 }
 
 void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* result) {
+  if (core->executor().runs_here() && machine::is_own_thread(core->executor())) {
+    core->executor().post([core] {
+      core->close({Errc::session_lost, "the session was closed"}, [core](const Result<void>&) {});
+    });
+    if (result != nullptr) *result = Error{Errc::unknown_outcome, "it closes in the background"};
+    return;
+  }
   Result<void> closed =
       session::await<Result<void>>(core->executor(), [core](SessionCore::Done done) {
         core->close({Errc::session_lost, "the session was closed"}, std::move(done));

@@ -15,6 +15,7 @@
 #include "conclave/session/session.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/entry_gate.h"
 #include "conclave/session/turn/key_remover.h"
 #include "conclave/store/store.h"
 
@@ -61,6 +62,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   // The session holds its members, and tells them when it ends.
   void enlist(std::shared_ptr<SessionMember> member);
   void dismiss(const std::shared_ptr<SessionMember>& member);
+  EntryGate& gate() { return gate_; }
 
   LeaseId lease() const { return lease_.load(); }
   SessionState state() const;
@@ -87,6 +89,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::map<std::uint64_t, std::shared_ptr<KeyRemover>> removers_;
   std::uint64_t last_remover_ = 0;
   std::vector<std::shared_ptr<SessionMember>> members_;  // in the order in which they began
+  EntryGate gate_;
 
   // Read by any thread.
   std::atomic<LeaseId> lease_ = 0;

@@ -114,7 +114,10 @@ void Claim::report(ClaimLost lost) {
 void Claim::on_removed(bool own_key, bool found) {
   if (removals_ > 0) --removals_;
   if (own_key) own_key_found_ = found;
-  if (release_done_ && removals_ == 0) {
+  if (release_done_ && removals_ == 0 && loss_) {
+    // One of several keys was taken away; the others have stayed until now.
+    finish_release(*std::exchange(loss_, std::nullopt));
+  } else if (release_done_ && removals_ == 0) {
     finish_release(own_key_found_ ? Result<void>{}
                                   : Error{Errc::not_held, "somebody else had deleted " + key_});
   }

@@ -44,6 +44,12 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   bool valid() const { return held_.load() && (outlives_session_ || session_->valid()); }
   Instant valid_until() const;
+  // A task that calls release() has been posted, or is about to be.
+  void announce_release() {
+    held_ = false;
+    release_announced_ = true;
+  }
+  bool release_announced() const { return release_announced_.load(); }
   std::stop_token lost() const { return lost_.get_token(); }
   SessionCore& session() const { return *session_; }
 
@@ -85,6 +91,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   Executor::TimerId grace_timer_ = 0;
 
   std::atomic<bool> held_ = false;
+  std::atomic<bool> release_announced_ = false;
   bool outlives_session_ = false;  // read once `held_` is set
   std::stop_source lost_;
 

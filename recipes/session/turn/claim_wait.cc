@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/session/await.h"
+#include "conclave/session/turn/async_wait.h"
 
 namespace conclave::session {
 
@@ -17,6 +18,7 @@ Duration status_lifetime(std::int64_t keys) {
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options) {
   Executor& executor = claim->executor();
   if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) return machine::own_thread_error();
   const auto completion = std::make_shared<Completion<Result<void>>>();
   const Instant started = executor.now();
   const auto moved = std::make_shared<std::atomic<bool>>(false);
@@ -46,6 +48,10 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
 
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
   Executor& executor = claim->executor();
+  if (machine::is_own_thread(executor)) {
+    async_release(claim, timeout, [](const Result<void>&) {});
+    return Error{Errc::unknown_outcome, "the release goes on in the background"};
+  }
   return await<Result<void>>(executor, [claim, timeout, &executor](Claim::Done done) {
     claim->release(executor.now() + timeout, std::move(done));
   });

@@ -17,7 +17,9 @@ QueuePlace place_in(const QueueState& state, const std::string& key, std::int64_
   place.status.strays = state.strays;
   if (!state.contenders.empty()) place.status.holder = state.contenders.front();
   const auto own = std::ranges::find(state.contenders, key, &Contender::key);
-  if (own != state.contenders.end()) place.status.position = own->position;
+  if (own == state.contenders.end()) return place;
+  place.status.position = own->position;
+  place.holds = own->holds;
   return place;
 }
 

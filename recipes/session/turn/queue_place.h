@@ -13,6 +13,7 @@ namespace conclave::session {
 struct QueuePlace {
   WaitStatus status{};    // without `waited`
   std::int64_t keys = 0;  // below the name
+  bool holds = false;     // nobody ahead stands in its way
 };
 
 // Reads the head of the queue and, if `key` is not there, the keys on its shorter side. So a

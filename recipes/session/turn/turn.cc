@@ -10,8 +10,18 @@
 namespace conclave::session {
 namespace {
 
-// How long a try waits for the store's answer.
-constexpr Duration kTryTimeout = std::chrono::seconds(5);
+// The place in the first of the queues in which the contender has to wait.
+Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::string>& names,
+                                      int last_position) {
+  Result<QueuePlace> place = QueuePlace();
+  for (const std::string& name : names) {
+    place = read_place(turn.store(), name, sibling_key(name, turn.key()), last_position);
+    if (!place) break;
+    if (names.size() > 1) place->status.name = name;
+    if (!place->holds) break;
+  }
+  return place;
+}
 
 }  // namespace
 
@@ -31,7 +41,8 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
     return Error{Errc::cancelled, "the wait for " + config.name + " was cancelled"};
   }
   if (options.deadline) config.deadline = *options.deadline;
-  const std::string name = config.name;
+  const std::vector<std::string> names =
+      options.on_wait ? config.names() : std::vector<std::string>();
   const std::shared_ptr<Claim> turn = make_turn(session, std::move(config));
   ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
   QueuePlace place;
@@ -40,8 +51,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
     wait.on_status = [&](Duration waited, bool stale) -> std::int64_t {
       using std::chrono::duration_cast;
       if (stale) {
-        Result<QueuePlace> read =
-            read_place(turn->store(), name, turn->key(), place.status.position);
+        Result<QueuePlace> read = read_waiting_place(*turn, names, place.status.position);
         if (!read) return 0;
         place = *std::move(read);
         read_after = waited;
@@ -53,7 +63,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
       }
       // The read may show this contender as the holder before its machine knows. Call on_wait only
       // if the contender is still behind another.
-      if (status.position > 1) options.on_wait(status);
+      if (status.position > 1 && !place.holds) options.on_wait(status);
       return place.keys;
     };
   }

@@ -12,6 +12,9 @@
 
 namespace conclave::session {
 
+// How long a try waits for the store's answer.
+constexpr Duration kTryTimeout = std::chrono::seconds(5);
+
 // A turn is the claim on the first place of a queue. `config` needs no lease and no nonce, which
 // come from the session.
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config);

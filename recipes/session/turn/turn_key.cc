@@ -26,6 +26,12 @@ bool has_our_tag(std::string_view prefix, std::string_view key) {
          (kind == "lock" || kind == "elect");
 }
 
+bool is_reader(std::string_view prefix, const KeyValue& kv) {
+  // "host" comes before "mode", and no field has a line end within it.
+  return kv.value.find("\nmode=shared\n") != std::string::npos && has_our_tag(prefix, kv.key) &&
+         kv.key.find("+lock-", prefix.size()) != std::string::npos;
+}
+
 Get read_queue(std::string_view name, SortOrder order, std::int64_t limit) {
   Get get;
   get.key = queue_prefix(name);

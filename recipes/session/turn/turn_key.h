@@ -43,6 +43,15 @@ inline bool is_debris(std::string_view prefix, std::string_view key, LeaseId lea
   return lease == 0 && has_our_tag(prefix, key);
 }
 
+// Whether the key is that of a lock of this library, with "mode=shared" in its value. A reader never
+// becomes a writer. Every other contender is a writer.
+bool is_reader(std::string_view prefix, const KeyValue& kv);
+
+// The key that a contender for several names has in the queue of `name`, given any of its keys.
+inline std::string sibling_key(std::string_view name, std::string_view key) {
+  return queue_prefix(name) + std::string(key.substr(key.rfind('/') + 1));
+}
+
 inline std::string contender_key(std::string_view name, LeaseId lease, std::string_view kind,
                                  std::uint64_t nonce) {
   return queue_prefix(name) + hex(static_cast<std::uint64_t>(lease)) + "+" + std::string(kind) +

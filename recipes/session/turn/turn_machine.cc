@@ -11,24 +11,44 @@
 namespace conclave::session {
 namespace {
 
-const GetResult* get_at(const TxnResult& answer, std::size_t index) {
-  if (index >= answer.results.size()) return nullptr;
-  return std::get_if<GetResult>(&answer.results[index]);
+const GetResult& page_of(const OpResult& result) {
+  return std::get<GetResult>(result);
 }
 
 const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
 
 }  // namespace
 
+std::vector<std::string> TurnConfig::names() const {
+  std::vector<std::string> all{name};
+  for (const std::string& other : also) {
+    // One too many is enough to be refused.
+    if (all.size() > kMostNames) break;
+    if (std::ranges::find(all, other) == all.end()) all.push_back(other);
+  }
+  return all;
+}
+
 TurnMachine::TurnMachine(TurnConfig config)
-    : config_(std::move(config)),
-      key_(contender_key(config_.name, config_.lease, config_.kind, config_.nonce)),
-      prefix_(queue_prefix(config_.name)),
-      plain_entry_(!config_.only_if_free) {}
+    : config_(std::move(config)), plain_entry_(!config_.only_if_free) {
+  for (const std::string& name : config_.names()) {
+    const auto index = static_cast<std::uint32_t>(seats_.size());
+    seats_.push_back({.name = name,
+                      .prefix = queue_prefix(name),
+                      .key = contender_key(name, config_.lease, config_.kind, config_.nonce),
+                      .watch = index == 0 ? kOwnKey : WatchId{index + 1}});
+  }
+}
 
 void TurnMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a turn starts once");
-  if (config_.name.empty()) return end({Errc::invalid_argument, "a name must not be empty"});
+  if (std::ranges::any_of(seats_, [](const Seat& seat) { return seat.name.empty(); })) {
+    return end({Errc::invalid_argument, "a name must not be empty"});
+  }
+  if (seats_.size() > kMostNames) {
+    return end({Errc::invalid_argument,
+                "at most " + std::to_string(kMostNames) + " locks can be taken at once"});
+  }
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
   send_enter(moment.now);
@@ -42,34 +62,42 @@ void TurnMachine::send(Instant now, Txn txn) {
 }
 
 // The read fetches values too, because a server may omit leases from a keys-only response.
-Get TurnMachine::read_predecessor(std::int64_t below) const {
-  Get get = read_queue(config_.name, SortOrder::descending, page_size_);
-  get.max_create_revision = below;
+Get TurnMachine::read_predecessor(const Seat& seat, std::int64_t below) const {
+  Get get = read_queue(seat.name, SortOrder::descending, page_size_);
+  get.max_create_revision = seat.horizon != 0 ? seat.horizon : below;
+  if (CONCLAVE_PLANTED(set_waits_for_younger) && seats_.size() > 1) get.max_create_revision = 0;
   return get;
 }
 
 void TurnMachine::send_enter(Instant now) {
   Txn txn;
-  txn.success.emplace_back(read_predecessor(0));
-  txn.success.emplace_back(Put{.key = key_, .value = config_.value, .lease = config_.lease});
-  txn.failure.emplace_back(read_key(key_));
-  if (plain_entry_) {
-    txn.compares.push_back(created_at(key_, 0));
-  } else {
+  for (const Seat& seat : seats_) txn.success.emplace_back(read_predecessor(seat, 0));
+  for (const Seat& seat : seats_) {
+    txn.success.emplace_back(Put{.key = seat.key, .value = config_.value, .lease = config_.lease});
+    txn.failure.emplace_back(read_key(seat.key));
+  }
+  for (const Seat& seat : seats_) {
+    if (plain_entry_) {
+      txn.compares.push_back(created_at(seat.key, 0));
+      continue;
+    }
     // The compare holds if no key below the name has a lease, not even one from our earlier
     // attempt.
     Compare free;
-    free.key = prefix_;
-    free.range_end = prefix_end(prefix_);
+    free.key = seat.prefix;
+    free.range_end = prefix_end(seat.prefix);
     free.target = Compare::Target::lease;
     txn.compares.push_back(std::move(free));
-    txn.failure.emplace_back(read_predecessor(0));
+    txn.failure.emplace_back(read_predecessor(seat, 0));
   }
   send(now, std::move(txn));
 }
 
 void TurnMachine::send_read(Instant now, const std::string& debris) {
-  const std::vector<Op> reads{read_key(key_), read_predecessor(create_revision_ - 1)};
+  std::vector<Op> reads;
+  reads.reserve(2 * seats_.size());
+  for (const Seat& seat : seats_) reads.emplace_back(read_key(seat.key));
+  for (const Seat& seat : seats_) reads.emplace_back(read_predecessor(seat, create_revision_ - 1));
   Txn txn;
   if (!debris.empty()) {
     Compare abandoned;
@@ -83,6 +111,21 @@ void TurnMachine::send_read(Instant now, const std::string& debris) {
   }
   txn.success.insert(txn.success.end(), reads.begin(), reads.end());
   send(now, std::move(txn));
+}
+
+TurnMachine::Reads TurnMachine::reads_at(const TxnResult& answer, std::size_t first) const {
+  const std::size_t count = answer.results.size();
+  if (first > count || count - first < seats_.size()) return {};
+  const Reads reads = Reads(answer.results).subspan(first, seats_.size());
+  const auto is_read = [](const OpResult& one) { return std::holds_alternative<GetResult>(one); };
+  return std::ranges::all_of(reads, is_read) ? reads : Reads();
+}
+
+std::int64_t TurnMachine::found_revision(const TxnResult& answer) const {
+  for (const OpResult& own : reads_at(answer, 0)) {
+    if (!page_of(own).kvs.empty()) return page_of(own).kvs.front().create_revision;
+  }
+  return 0;
 }
 
 void TurnMachine::retry(Instant now, const Error& error) {
@@ -109,42 +152,43 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
     const Error& error = answer.error();
     if (!is_transient(error.code)) {
       const bool lease_gone = error.code == Errc::not_found;
-      if (uncertain_ || error.code == Errc::resource_exhausted) remove_own_key();
+      if (uncertain_ || error.code == Errc::resource_exhausted) remove_own_keys();
       return end(lease_gone ? Error{Errc::session_lost, error.message} : error);
     }
     if (error.code != Errc::unavailable) uncertain_ = true;
     return retry(moment.now, error);
   }
   if (!answer->succeeded) return on_refused_entry(moment, *answer);
-  const GetResult* page = get_at(*answer, 0);
+  const Reads pages = reads_at(*answer, 0);
   create_revision_ = answer->revision;
-  if (page == nullptr) {
-    remove_own_key();
+  if (pages.empty()) {
+    remove_own_keys();
     return end(kMalformed);
   }
   watch_own(answer->revision);
-  decide(moment, answer->revision, *page);
+  decide(moment, answer->revision, pages);
 }
 
 void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
-  const GetResult* own = get_at(answer, 0);
-  if (own != nullptr && !own->kvs.empty()) {
+  create_revision_ = found_revision(answer);
+  if (create_revision_ != 0) {
     // An earlier attempt, whose answer was lost, has created the key.
-    create_revision_ = own->kvs.front().create_revision;
     watch_own(answer.revision);
     phase_ = Phase::waiting;
     return send_read(moment.now);
   }
-  const GetResult* page = get_at(answer, 1);
-  if (plain_entry_ || page == nullptr) {
-    if (uncertain_) remove_own_key();
+  const Reads pages = reads_at(answer, seats_.size());
+  if (plain_entry_ || pages.empty()) {
+    if (uncertain_) remove_own_keys();
     return end(kMalformed);
   }
-  if (std::ranges::any_of(page->kvs, [&](const KeyValue& kv) { return is_ahead(kv); })) {
-    if (uncertain_) remove_own_key();
-    return end({Errc::would_block, config_.name + " is taken"});
+  for (std::size_t i = 0; i < seats_.size(); ++i) {
+    if (find_ahead(seats_[i], page_of(pages[i])) == nullptr) continue;
+    if (uncertain_) remove_own_keys();
+    return end({Errc::would_block, seats_[i].name + " is taken"});
   }
-  // Only keys of nested names exist. They are not contenders, but they make the compare fail.
+  // Only keys of nested names exist, or readers beside a reader. They are not in the way, but they
+  // make the compare fail.
   plain_entry_ = true;
   send_enter(moment.now);
 }
@@ -156,53 +200,66 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
         phase_ == Phase::holding) {
       return retry(moment.now, answer.error());
     }
-    remove_own_key();
+    remove_own_keys();
     return end(answer.error());
   }
-  // The reads are the last two operations, after a deletion perhaps.
+  // The reads are the last operations, after a deletion perhaps.
   const std::size_t count = answer->results.size();
-  const GetResult* own = get_at(*answer, count - 2);
-  const GetResult* page = get_at(*answer, count - 1);
-  if (own == nullptr || page == nullptr) return retry(moment.now, kMalformed);
-  if (own->kvs.empty() || own->kvs.front().create_revision != create_revision_) {
-    return own_key_gone(moment);
+  const Reads own = reads_at(*answer, count - 2 * seats_.size());
+  const Reads pages = reads_at(*answer, count - seats_.size());
+  if (own.empty() || pages.empty()) return retry(moment.now, kMalformed);
+  for (std::size_t i = 0; i < seats_.size(); ++i) {
+    const std::vector<KeyValue>& found = page_of(own[i]).kvs;
+    const bool deleted = found.empty() || found.front().create_revision != create_revision_;
+    if (deleted || found.front().lease == 0) taken_away(moment, seats_[i], !deleted);
+    if (phase_ == Phase::ended) return;
   }
-  if (own->kvs.front().lease == 0) return own_key_overwritten(moment);
-  if (!watching_own_) watch_own(answer->revision);
-  if (phase_ == Phase::waiting) decide(moment, answer->revision, *page);
+  watch_own(answer->revision);
+  if (phase_ == Phase::waiting) decide(moment, answer->revision, pages);
 }
 
-bool TurnMachine::is_ahead(const KeyValue& kv) const {
-  if (kv.key == key_) return false;
-  if (CONCLAVE_PLANTED(wait_for_strays) && is_directly_below(prefix_, kv.key)) return true;
-  return is_contender(prefix_, kv.key, kv.lease);
+bool TurnMachine::is_ahead(const Seat& seat, const KeyValue& kv) const {
+  if (kv.key == seat.key) return false;
+  if (CONCLAVE_PLANTED(wait_for_strays) && is_directly_below(seat.prefix, kv.key)) return true;
+  if (!is_contender(seat.prefix, kv.key, kv.lease)) return false;
+  if (!config_.shared) return true;
+  if (CONCLAVE_PLANTED(reader_passes_foreigners) && !has_our_tag(seat.prefix, kv.key)) return false;
+  return !is_reader(seat.prefix, kv);
 }
 
-// Decides who is next: our key exists at `revision`, and `page` has the keys that are older, the
-// nearest first.
-void TurnMachine::decide(Moment moment, std::int64_t revision, const GetResult& page) {
-  phase_ = Phase::waiting;
+const KeyValue* TurnMachine::find_ahead(const Seat& seat, const GetResult& page) const {
+  if (CONCLAVE_PLANTED(set_waits_for_first) && &seat != &seats_.front()) return nullptr;
+  if (CONCLAVE_PLANTED(reader_passes_waiting_writer) && config_.shared && !page.kvs.empty() &&
+      is_reader(seat.prefix, page.kvs.back())) {
+    return nullptr;
+  }
   const auto ahead =
-      std::ranges::find_if(page.kvs, [&](const KeyValue& kv) { return is_ahead(kv); });
-  if (ahead != page.kvs.end()) {
-    if (config_.only_if_free) {
-      remove_own_key();
-      return end({Errc::would_block, config_.name + " is taken"});
+      std::ranges::find_if(page.kvs, [&](const KeyValue& kv) { return is_ahead(seat, kv); });
+  return ahead == page.kvs.end() ? nullptr : &*ahead;
+}
+
+// Decides who is next: our keys exist at `revision`, and each page has the keys of its queue that
+// are older, the nearest first.
+void TurnMachine::decide(Moment moment, std::int64_t revision, Reads pages) {
+  phase_ = Phase::waiting;
+  for (std::size_t i = 0; i < seats_.size(); ++i) {
+    const KeyValue* ahead = find_ahead(seats_[i], page_of(pages[i]));
+    if (ahead != nullptr) return wait_behind(seats_[i], *ahead, revision);
+  }
+  bool more = false;
+  for (std::size_t i = 0; i < seats_.size(); ++i) {
+    Seat& seat = seats_[i];
+    const GetResult& page = page_of(pages[i]);
+    const auto debris = std::ranges::find_if(page.kvs, [&](const KeyValue& kv) {
+      return kv.key != seat.key && is_debris(seat.prefix, kv.key, kv.lease);
+    });
+    if (debris != page.kvs.end() && !CONCLAVE_PLANTED(pass_over_debris)) {
+      return send_read(moment.now, debris->key);
     }
-    Watch watch;
-    watch.key = ahead->key;
-    watch.start_revision = revision + 1;
-    actions_.emplace_back(StartWatch{kPredecessor, std::move(watch)});
-    actions_.emplace_back(Waiting{ahead->key});
-    return;
+    if (config_.shared && !page.kvs.empty()) seat.horizon = page.kvs.back().create_revision;
+    more = more || page.more;
   }
-  const auto debris = std::ranges::find_if(page.kvs, [&](const KeyValue& kv) {
-    return kv.key != key_ && is_debris(prefix_, kv.key, kv.lease);
-  });
-  if (debris != page.kvs.end() && !CONCLAVE_PLANTED(pass_over_debris)) {
-    return send_read(moment.now, debris->key);
-  }
-  if (page.more) {
+  if (more && !(config_.shared && CONCLAVE_PLANTED(reader_reads_one_page))) {
     page_size_ *= 8;
     return send_read(moment.now);
   }
@@ -212,12 +269,34 @@ void TurnMachine::decide(Moment moment, std::int64_t revision, const GetResult& 
   grant();
 }
 
-void TurnMachine::watch_own(std::int64_t after) {
+void TurnMachine::wait_behind(Seat& seat, const KeyValue& ahead, std::int64_t revision) {
+  if (config_.only_if_free) {
+    remove_own_keys();
+    return end({Errc::would_block, seat.name + " is taken"});
+  }
+  if (config_.shared) {
+    seat.horizon = ahead.create_revision;
+    awaited_prefix_ = seat.prefix;
+  }
   Watch watch;
-  watch.key = key_;
-  watch.start_revision = after + 1;
-  watching_own_ = true;
-  actions_.emplace_back(StartWatch{kOwnKey, std::move(watch)});
+  watch.key = ahead.key;
+  watch.start_revision = revision + 1;
+  actions_.emplace_back(StartWatch{kPredecessor, std::move(watch)});
+  actions_.emplace_back(Waiting{ahead.key});
+}
+
+void TurnMachine::watch_own(std::int64_t after) {
+  for (Seat& seat : seats_) {
+    if (seat.gone || std::exchange(seat.watched, true)) continue;
+    Watch watch;
+    watch.key = seat.key;
+    watch.start_revision = after + 1;
+    actions_.emplace_back(StartWatch{seat.watch, std::move(watch)});
+  }
+}
+
+void TurnMachine::stop_own_watches() {
+  for (const Seat& seat : seats_) actions_.emplace_back(StopWatch{seat.watch});
 }
 
 void TurnMachine::grant() {
@@ -228,7 +307,8 @@ void TurnMachine::grant() {
 
 void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& notice) {
   if (phase_ != Phase::waiting && phase_ != Phase::holding) return;
-  const bool own = watch == kOwnKey;
+  const auto seat = std::ranges::find(seats_, watch, &Seat::watch);
+  const bool own = seat != seats_.end();
   if (own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return;
   switch (notice.kind) {
     case WatchNotice::Kind::created:
@@ -241,8 +321,11 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
       const bool gone = erased || std::ranges::any_of(notice.events, [](const Event& event) {
                           return event.kv.lease == 0;
                         });
-      if (!gone) return;
-      if (own) return erased ? own_key_gone(moment) : own_key_overwritten(moment);
+      if (own && gone) return taken_away(moment, *seat, !erased);
+      const bool downgraded = !own && config_.shared && !notice.events.empty() &&
+                              is_reader(awaited_prefix_, notice.events.back().kv) &&
+                              !CONCLAVE_PLANTED(reader_misses_downgrade);
+      if (!gone && !downgraded) return;
       break;
     }
     case WatchNotice::Kind::compacted:
@@ -250,7 +333,7 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
       break;
   }
   // The predecessor is gone, or the watch has ended and we may have missed something: read again.
-  if (own) watching_own_ = false;
+  if (own) seat->watched = false;
   actions_.emplace_back(StopWatch{watch});
   if (notice.kind == WatchNotice::Kind::failed) {
     if (!pending_) retry(moment.now, notice.error);
@@ -260,23 +343,22 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   send_read(moment.now);
 }
 
-void TurnMachine::own_key_gone(Moment moment) {
-  if (uncertain_) remove_own_key();
-  taken_away(moment, {Errc::not_held, "somebody else has deleted " + key_});
-}
-
-void TurnMachine::own_key_overwritten(Moment moment) {
-  remove_own_key();
-  taken_away(moment, {Errc::not_held, "somebody else has overwritten " + key_});
-}
-
-void TurnMachine::taken_away(Moment moment, const Error& gone) {
+void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
+  if (std::exchange(seat.gone, true)) return;
+  if (overwritten || uncertain_) {
+    actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
+  }
+  const Error gone{Errc::not_held,
+                   (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") +
+                       seat.key};
   if (phase_ == Phase::holding) {
-    phase_ = Phase::ended;
-    actions_.emplace_back(StopWatch{kOwnKey});
-    actions_.emplace_back(ClaimLost{gone});
+    if (std::ranges::all_of(seats_, &Seat::gone)) phase_ = Phase::ended;
+    actions_.emplace_back(StopWatch{seat.watch});
+    if (!std::exchange(lost_, true)) actions_.emplace_back(ClaimLost{gone});
+    if (CONCLAVE_PLANTED(set_drops_all_on_loss)) release();
     return;
   }
+  remove_own_keys();
   // The lease expired and the store deleted the key. If this process was paused, the machine may
   // see the deletion before the session notices the expiry.
   if (!moment.session_valid()) {
@@ -290,8 +372,8 @@ void TurnMachine::on_session_lost(const Error& reason) {
   const Error error{Errc::session_lost, reason.message};
   if (phase_ == Phase::holding) {
     phase_ = Phase::ended;
-    actions_.emplace_back(StopWatch{kOwnKey});
-    actions_.emplace_back(ClaimLost{error});
+    stop_own_watches();
+    if (!lost_) actions_.emplace_back(ClaimLost{error});
     return;
   }
   if (underway()) return end(error);
@@ -307,7 +389,7 @@ void TurnMachine::cancel() {
     phase_ = Phase::abandoned;
     return;
   }
-  if (create_revision_ != 0 || uncertain_) remove_own_key();
+  if (create_revision_ != 0 || uncertain_) remove_own_keys();
   end(error);
 }
 
@@ -315,33 +397,40 @@ void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
   phase_ = Phase::ended;
   if (!answer) {
     const Errc code = answer.error().code;
-    if (code == Errc::resource_exhausted) return remove_own_key();
+    if (code == Errc::resource_exhausted) return remove_own_keys();
     if (is_transient(code) && code != Errc::unavailable) uncertain_ = true;
   } else if (answer->succeeded) {
     create_revision_ = answer->revision;
-  } else if (const GetResult* own = get_at(*answer, 0); own != nullptr && !own->kvs.empty()) {
-    create_revision_ = own->kvs.front().create_revision;
+  } else {
+    create_revision_ = found_revision(*answer);
   }
-  if (create_revision_ != 0 || uncertain_) remove_own_key();
+  if (create_revision_ != 0 || uncertain_) remove_own_keys();
 }
 
 void TurnMachine::release() {
   if (phase_ != Phase::holding) return;
   phase_ = Phase::ended;
-  actions_.emplace_back(StopWatch{kOwnKey});
-  actions_.emplace_back(RemoveKey{key_, create_revision_, uncertain_});
+  stop_own_watches();
+  remove_keys();
 }
 
-void TurnMachine::remove_own_key() {
-  if (CONCLAVE_PLANTED(forget_cancelled_key)) return;
-  actions_.emplace_back(RemoveKey{key_, create_revision_, uncertain_});
+void TurnMachine::remove_keys() {
+  for (const Seat& seat : seats_) {
+    if (!seat.gone) actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
+    if (CONCLAVE_PLANTED(set_leaves_keys)) return;
+  }
+}
+
+// For a wait that ends.
+void TurnMachine::remove_own_keys() {
+  if (!CONCLAVE_PLANTED(forget_cancelled_key)) remove_keys();
 }
 
 void TurnMachine::end(Error error) {
   phase_ = Phase::ended;
   retry_at_ = Instant::max();
   actions_.emplace_back(StopWatch{kPredecessor});
-  actions_.emplace_back(StopWatch{kOwnKey});
+  stop_own_watches();
   actions_.emplace_back(Ended{std::move(error)});
 }
 
@@ -355,7 +444,7 @@ void TurnMachine::on_timer(Moment moment) {
       phase_ = Phase::abandoned;
       return;
     }
-    if (create_revision_ != 0 || uncertain_) remove_own_key();
+    if (create_revision_ != 0 || uncertain_) remove_own_keys();
     return end(error);
   }
   if (moment.now < retry_at_) return;

@@ -1,0 +1,101 @@
+#include "conclave/lock/detached_lock.h"
+
+#include <memory>
+#include <utility>
+
+#include "conclave/lock/lock_config.h"
+#include "conclave/lock/lock_token.h"
+#include "conclave/lock/token_call.h"
+#include "conclave/session/await.h"
+#include "conclave/session/session_core.h"
+#include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/turn.h"
+
+namespace conclave {
+namespace {
+
+using locks::TokenRequest;
+
+constexpr Duration kDetachTimeout = std::chrono::seconds(10);
+constexpr std::chrono::hours kLongestDetachedTtl(8760);
+
+// After a success the claim is dropped, not released. It stays with its session for as long as its
+// keys are there, and then removes what a late request may create.
+Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
+  const Result<Instant> valid_until =
+      session::await<Result<Instant>>(turn->executor(), [turn, ttl](Handler<Instant> done) {
+        locks::start_token_call(
+            turn->store(),
+            {.verb = TokenRequest::Verb::detach,
+             .held = turn->guard(),
+             .deadline = turn->executor().now() + kDetachTimeout,
+             .new_lease = static_cast<LeaseId>((turn->session().draw_nonce() >> 1) | 1),
+             .ttl = ttl},
+            std::move(done));
+      });
+  if (valid_until) return DetachedLock{locks::token_of(turn->guard()), turn->guard(), *valid_until};
+  const Result<void> released = session::release(turn, std::chrono::seconds(2));
+  if (valid_until.error().code == Errc::unknown_outcome) {
+    if (released) return Error{Errc::unavailable, valid_until.error().message};
+    return Error{Errc::unknown_outcome, valid_until.error().message +
+                                            "; it may be held with the token " +
+                                            locks::token_of(turn->guard())};
+  }
+  if (!released && released.error().code == Errc::session_lost) return released.error();
+  return valid_until.error();
+}
+
+// `wait`: nullptr for a try.
+Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
+                                      const DetachOptions& options, const AcquireOptions* wait) {
+  if (options.ttl < std::chrono::seconds(1) || options.ttl > kLongestDetachedTtl) {
+    return Error{Errc::invalid_argument, "the TTL of a detached lock must be from 1 s to a year"};
+  }
+  std::vector<std::string> names = options.also;
+  names.insert(names.begin(), name);
+  session::TurnConfig config = locks::lock_config(names, options.label, options.shared);
+  const auto turn = wait == nullptr
+                        ? session::try_turn(session.core(), std::move(config))
+                        : session::wait_for_turn(session.core(), std::move(config), *wait);
+  if (!turn) return turn.error();
+  return detach_turn(*turn, options.ttl);
+}
+
+Result<Instant> call_with_token(Store& store, TokenRequest::Verb verb, const std::string& name,
+                                const std::string& token, Duration timeout) {
+  Result<Guard> held = locks::guard_of_token(name, token);
+  if (!held) return held.error();
+  return locks::token_call(store, {.verb = verb, .held = *std::move(held)}, timeout);
+}
+
+}  // namespace
+
+Result<DetachedLock> DetachedLock::acquire(Session& session, const std::string& name,
+                                           const DetachOptions& options,
+                                           const AcquireOptions& wait) {
+  return acquire_detached(session, name, options, &wait);
+}
+
+Result<DetachedLock> DetachedLock::try_acquire(Session& session, const std::string& name,
+                                               const DetachOptions& options) {
+  return acquire_detached(session, name, options, nullptr);
+}
+
+Result<Instant> DetachedLock::renew(Store& store, const std::string& name, const std::string& token,
+                                    std::chrono::milliseconds timeout) {
+  return call_with_token(store, TokenRequest::Verb::renew, name, token, timeout);
+}
+
+Result<void> DetachedLock::release(Store& store, const std::string& name, const std::string& token,
+                                   std::chrono::milliseconds timeout) {
+  const auto done = call_with_token(store, TokenRequest::Verb::release, name, token, timeout);
+  return done ? Result<void>() : done.error();
+}
+
+Result<void> DetachedLock::downgrade(Store& store, const std::string& name,
+                                     const std::string& token, std::chrono::milliseconds timeout) {
+  const auto done = call_with_token(store, TokenRequest::Verb::downgrade, name, token, timeout);
+  return done ? Result<void>() : done.error();
+}
+
+}  // namespace conclave

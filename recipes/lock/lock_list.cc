@@ -1,0 +1,150 @@
+#include "conclave/lock/lock_list.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <tuple>
+#include <unordered_set>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/session/await.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/store_calls.h"
+#include "conclave/session/turn/turn.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave {
+namespace {
+
+constexpr std::int64_t kListPageKeys = 10'000;
+constexpr int kListAttempts = 3;
+// The lock of a job is "+once/<job>/lock" (once/entries.h).
+constexpr std::string_view kJobLockBegin = "+once/";
+constexpr std::string_view kJobLockEnd = "/lock";
+
+// The lease that the last part of a key names, in the form of etcdctl and Go; 0: none.
+LeaseId lease_named_by(std::string_view key) {
+  const std::string_view part = key.substr(key.rfind('/') + 1);
+  std::uint64_t id = 0;
+  const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), id, 16);
+  return error == std::errc{} && end == part.data() + part.size() ? static_cast<LeaseId>(id) : 0;
+}
+
+// Collects the contenders below a prefix, by the names of their queues.
+class ContenderScan {
+ public:
+  explicit ContenderScan(Store& store) : store_(store) {}
+
+  Result<void> scan(const std::string& prefix) {
+    Get page{.key = prefix.empty() ? std::string(1, '\0') : prefix,
+             .range_end = prefix_end(prefix),
+             .limit = kListPageKeys,
+             .keys_only = true};
+    for (;;) {
+      const Result<GetResult> keys = session::read(store_, page);
+      if (!keys) return keys.error();
+      if (revision_ == 0) page.revision = revision_ = keys->revision;
+      if (Result<void> fetched = fetch_contenders(keys->kvs); !fetched) return fetched;
+      if (!keys->more || keys->kvs.empty()) return {};
+      page.key = keys->kvs.back().key + '\0';
+    }
+  }
+
+  std::int64_t revision() const { return revision_; }
+  std::map<std::string, GetResult>& queues() { return queues_; }
+
+ private:
+  // Neighbours that may all be contenders are fetched by one request.
+  Result<void> fetch_contenders(const std::vector<KeyValue>& keys) {
+    const auto may_be = [this](const KeyValue& kv) { return may_be_contender(kv.key); };
+    for (auto first = std::ranges::find_if(keys, may_be); first != keys.end();) {
+      const auto end = std::find_if_not(first, keys.end(), may_be);
+      Result<GetResult> run = session::read(
+          store_,
+          {.key = first->key, .range_end = std::prev(end)->key + '\0', .revision = revision_});
+      if (!run) return run.error();
+      for (KeyValue& kv : run->kvs) {
+        const LeaseId named = lease_named_by(kv.key);
+        if (kv.lease == 0 || (named != 0 && named != kv.lease)) continue;
+        GetResult& queue = queues_[kv.key.substr(0, kv.key.rfind('/'))];
+        queue.kvs.push_back(std::move(kv));
+      }
+      first = std::find_if(end, keys.end(), may_be);
+    }
+    return {};
+  }
+
+  bool may_be_contender(std::string_view key) {
+    const std::size_t slash = key.rfind('/');
+    if (slash == std::string_view::npos || slash == 0) return false;
+    // Keys such as "+sem/…" and "+svc/…" belong to other recipes.
+    if (key.starts_with('+') && key.find('/') != slash && !key.starts_with(kJobLockBegin)) {
+      return false;
+    }
+    if (session::has_our_tag(key.substr(0, slash + 1), key)) return true;
+    const LeaseId named = lease_named_by(key);
+    return named != 0 && may_be_lease(named);
+  }
+
+  // Data has keys such as "users/1234", too, and a read without values does not show leases.
+  bool may_be_lease(LeaseId id) {
+    if (!std::exchange(asked_for_leases_, true)) {
+      const auto ids = session::await<Result<std::vector<LeaseId>>>(
+          store_.executor(), [this](Store::Done<std::vector<LeaseId>> done) {
+            store_.leases(store_.executor().now() + std::chrono::seconds(5), std::move(done));
+          });
+      if (ids) leases_.emplace(ids->begin(), ids->end());
+    }
+    // Not every user may list leases. The ids that a store chooses have more than 40 bits.
+    return leases_ ? leases_->contains(id) : (static_cast<std::uint64_t>(id) >> 40) != 0;
+  }
+
+  Store& store_;
+  std::int64_t revision_ = 0;
+  bool asked_for_leases_ = false;
+  std::optional<std::unordered_set<LeaseId>> leases_;
+  std::map<std::string, GetResult> queues_;
+};
+
+ListedQueue listed_queue(const std::string& name, GetResult& read) {
+  std::ranges::sort(read.kvs, {}, &KeyValue::create_revision);
+  ListedQueue listed{.name = name, .queue = session::queue_state(name, read)};
+  const bool locks = std::ranges::any_of(listed.queue.contenders, [&](const Contender& one) {
+    return one.ours ? one.key.find("+lock-", name.size()) != std::string::npos : one.value.empty();
+  });
+  const std::size_t around_job = kJobLockBegin.size() + kJobLockEnd.size();
+  if (name.starts_with(kJobLockBegin) && name.ends_with(kJobLockEnd) && name.size() > around_job) {
+    listed.kind = QueueKind::job;
+    listed.name = session::decode_part(name.substr(kJobLockBegin.size(), name.size() - around_job));
+  } else if (!locks) {
+    listed.kind = QueueKind::election;
+  }
+  return listed;
+}
+
+}  // namespace
+
+Result<LockList> list_locks(Store& store, const std::string& prefix) {
+  for (int attempt = 1;; ++attempt) {
+    ContenderScan scan(store);
+    if (const Result<void> scanned = scan.scan(prefix); !scanned) {
+      if (scanned.error().code == Errc::compacted && attempt < kListAttempts) continue;
+      return scanned.error();
+    }
+    LockList list{.revision = scan.revision(), .queues = {}};
+    list.queues.reserve(scan.queues().size());
+    for (auto& [name, read] : scan.queues()) {
+      read.revision = list.revision;
+      list.queues.push_back(listed_queue(name, read));
+    }
+    std::ranges::sort(list.queues, [](const ListedQueue& left, const ListedQueue& right) {
+      return std::tie(left.name, left.kind) < std::tie(right.name, right.kind);
+    });
+    return list;
+  }
+}
+
+}  // namespace conclave

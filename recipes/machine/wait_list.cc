@@ -1,0 +1,71 @@
+#include "conclave/machine/wait_list.h"
+
+#include <utility>
+
+#include "conclave/machine/own_thread.h"
+#include "conclave/machine/planted_bugs.h"
+
+namespace conclave::machine {
+namespace {
+
+Error cancelled_wait() {
+  return {Errc::cancelled, "the wait was cancelled"};
+}
+
+}  // namespace
+
+void WaitList::add(ChangeWait wait) {
+  mark_own_thread(executor_);
+  if (closed_) return wait.fail(cancelled_wait());
+  // The older waits come first, if a change has come that they have not seen yet.
+  if (woken_) attempt_all();
+  if (!CONCLAVE_PLANTED(wait_misses_earlier_change) && wait.attempt()) return;
+  const std::uint64_t id = ++last_id_;
+  Entry& entry = entries_[id];
+  entry.wait = std::move(wait);
+  if (const std::optional<Instant> deadline = entry.wait.deadline) {
+    entry.timer = executor_.run_at(*deadline, [weak = weak_from_this(), id] {
+      if (const auto self = weak.lock()) self->fail(id, {Errc::timed_out, "no change in time"});
+    });
+  }
+  entry.on_stop.emplace(entry.wait.stop, [weak = weak_from_this(), id, &executor = executor_] {
+    executor.post([weak, id] {
+      if (const auto self = weak.lock()) self->fail(id, cancelled_wait());
+    });
+  });
+}
+
+void WaitList::wake() {
+  if (entries_.empty() || std::exchange(woken_, true)) return;
+  executor_.post([weak = weak_from_this()] {
+    if (const auto self = weak.lock(); self && self->woken_) self->attempt_all();
+  });
+}
+
+// Handlers cannot change the list meanwhile: all that they can call posts a task.
+void WaitList::attempt_all() {
+  woken_ = false;
+  for (auto entry = entries_.begin(); entry != entries_.end();) {
+    if (entry->second.wait.attempt()) {
+      executor_.cancel(entry->second.timer);
+      entry = entries_.erase(entry);
+    } else {
+      ++entry;
+    }
+  }
+}
+
+void WaitList::fail(std::uint64_t id, Error error) {
+  const auto entry = entries_.find(id);
+  if (entry == entries_.end()) return;
+  executor_.cancel(entry->second.timer);
+  entry->second.wait.fail(std::move(error));
+  if (!CONCLAVE_PLANTED(failed_wait_stays) || closed_) entries_.erase(entry);
+}
+
+void WaitList::close() {
+  closed_ = true;
+  while (!entries_.empty()) fail(entries_.begin()->first, cancelled_wait());
+}
+
+}  // namespace conclave::machine
