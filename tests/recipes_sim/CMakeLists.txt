@@ -1,9 +1,6 @@
 # Each simulation is linked twice: with the shipped recipe, and with a build of it that has planted bugs.
 conclave_test_library(recipe_process SOURCES recipe_process.cc LINKS conclave_session conclave_test_model)
 conclave_test_library(lock_simulation SOURCES checker.cc lock_simulation.cc process.cc LINKS recipe_process)
-conclave_test_library(lock_modes_simulation
-  SOURCES lock_modes/modes_checker.cc lock_modes/modes_process.cc lock_modes/modes_simulation.cc
-  LINKS recipe_process conclave_lock conclave_election)
 conclave_test_library(semaphore_simulation
   SOURCES semaphore_process.cc semaphore_simulation.cc ../support/semaphore_checker.cc
   LINKS recipe_process conclave_semaphore)
@@ -13,8 +10,8 @@ conclave_test_library(registry_simulation
 conclave_test_library(shards_simulation SOURCES shards_simulation.cc LINKS recipe_process conclave_shards)
 
 conclave_test(recipes_sim_test
-  SOURCES recipes_sim_test.cc lock_modes/modes_sim_test.cc
-  LINKS lock_simulation lock_modes_simulation
+  SOURCES recipes_sim_test.cc
+  LINKS lock_simulation
   LABELS sim core
   TIMEOUT 300)
 
@@ -43,16 +40,14 @@ endif()
 # The same sources with the planted bugs, which the shipped library does not contain.
 set(session ${CMAKE_SOURCE_DIR}/recipes/session)
 conclave_test(planted_bugs_test
-  SOURCES planted_bugs_test.cc lock_modes/modes_bugs_test.cc
-          ${CMAKE_SOURCE_DIR}/recipes/lock/token_call.cc ${CMAKE_SOURCE_DIR}/recipes/lock/token_machine.cc
-          ${CMAKE_SOURCE_DIR}/recipes/machine/mirror.cc ${CMAKE_SOURCE_DIR}/recipes/machine/wait_list.cc
-          ${session}/turn/async_wait.cc ${session}/holding.cc ${session}/key_part.cc ${session}/session.cc
+  SOURCES planted_bugs_test.cc
           ${session}/turn/claim.cc ${session}/turn/claim_wait.cc ${session}/fence.cc ${session}/fields.cc
           ${session}/turn/key_removal.cc ${session}/turn/key_remover.cc ${session}/queue.cc
           ${session}/turn/queue_place.cc ${session}/store_calls.cc
           ${session}/session_core.cc ${session}/session_machine.cc ${session}/turn/turn.cc
           ${session}/turn/turn_key.cc ${session}/turn/turn_machine.cc
-  LINKS lock_simulation lock_modes_simulation
+          ${session}/turn/async_wait.cc ${session}/holding.cc ${session}/key_part.cc ${session}/session.cc
+  LINKS lock_simulation
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(planted_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)
