@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "conclave/cli/format/json_value.h"
 #include "conclave/election/election.h"
 #include "conclave/session/queue.h"
 
@@ -28,6 +29,7 @@ std::string holder_text(const Contender& holder);
 std::string waiting_text(const std::string& name, const WaitStatus& status);
 // One line for the name and one for each contender.
 std::string queue_text(const std::string& name, const QueueState& queue);
+Json queue_object(const std::string& name, const QueueState& queue);
 std::string queue_json(const std::string& name, const QueueState& queue);
 std::string leader_json(const std::string& name, const std::optional<Leader>& leader);
 

@@ -1,5 +1,6 @@
 #include "conclave/cli/turns/turn_queue.h"
 
+#include <algorithm>
 #include <cstdint>
 
 #include "conclave/cli/turns/queue_text.h"
@@ -46,7 +47,8 @@ int break_holder(const Arguments& arguments, const std::string& name) {
   if (!client) return fail(client.error());
   const auto queue = Mutex::list(*client, name);
   if (!queue) return fail(of_store(queue.error()));
-  if (queue->contenders.empty() || queue->contenders.front().fence.revision != fence) {
+  const auto holder = std::ranges::find(queue->contenders, Fence{fence}, &Contender::fence);
+  if (holder == queue->contenders.end() || !holder->holds) {
     return fail(not_the_holder(name, fence, *queue));
   }
   const auto broken = Mutex::break_holder(*client, name, {.revision = fence});
@@ -55,8 +57,8 @@ int break_holder(const Arguments& arguments, const std::string& name) {
     if (error.code == Errc::not_held) error.code = Errc::refused;
     return fail(error);
   }
-  return print(name_text(name) + " taken from " + contender_text(queue->contenders.front()) +
-               ", fence " + std::to_string(fence) + "\n");
+  return print(name_text(name) + " taken from " + contender_text(*holder) + ", fence " +
+               std::to_string(fence) + "\n");
 }
 
 }  // namespace conclave::cli

@@ -12,7 +12,7 @@ namespace {
 // The prefix of all keys that the verb uses for `name`; "" for a verb that is not about locks,
 // elections, semaphores, jobs or services.
 std::string keys_of(std::string_view verb, const std::string& name) {
-  if (verb == "lock" || verb == "elect") return name + "/";
+  if (verb == "lock" || verb == "unlock" || verb == "elect") return name + "/";
   if (verb == "semaphore") return semaphore::Keys(name).root;
   if (verb == "once") return once::Keys(name).root;
   if (verb == "register" || verb == "discover" || verb == "override") {

@@ -46,7 +46,8 @@ struct [[nodiscard]] DetachedLock {
   // try_acquire(); invalid_argument: a wrong TTL. unknown_outcome: the store stopped answering at
   // the last step; the session removes the lock, or else it expires after `ttl`.
   static Result<DetachedLock> acquire(Session& session, const std::string& name,
-                                      const DetachOptions& options, const AcquireOptions& wait = {});
+                                      const DetachOptions& options,
+                                      const AcquireOptions& wait = {});
   static Result<DetachedLock> try_acquire(Session& session, const std::string& name,
                                           const DetachOptions& options);
 

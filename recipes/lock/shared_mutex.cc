@@ -39,11 +39,10 @@ Result<ReadWriteLock> SharedMutex::take(bool shared, const AcquireOptions* optio
 }
 
 void SharedMutex::take_async(bool shared, AsyncOptions options, Handler<ReadWriteLock> done) {
-  session::async_wait_for_turn(session_, locks::lock_config({name_}, options_.label, shared),
-                               std::move(options),
-                               session::with_handle(std::move(done), [shared](auto turn) {
-                                 return ReadWriteLock(std::move(turn), shared);
-                               }));
+  session::async_wait_for_turn(
+      session_, locks::lock_config({name_}, options_.label, shared), std::move(options),
+      session::with_handle(std::move(done),
+                           [shared](auto turn) { return ReadWriteLock(std::move(turn), shared); }));
 }
 
 Result<ReadWriteLock> SharedMutex::acquire(std::stop_token stop) {
@@ -110,7 +109,8 @@ void SharedMutex::unlock() noexcept {
 ReadWriteLock& SharedMutex::held() {
   const std::lock_guard guard(mutex_);
   const auto [first, end] = held_.equal_range(std::this_thread::get_id());
-  CONCLAVE_CHECK(first != end, "only for a thread that has locked the mutex with one of std's calls");
+  CONCLAVE_CHECK(first != end,
+                 "only for a thread that has locked the mutex with one of std's calls");
   return std::prev(end)->second;
 }
 

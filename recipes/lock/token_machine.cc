@@ -151,8 +151,8 @@ void TokenMachine::on_revoke(Instant now, const Result<void>& answer) {
     return failed(now, answer.error());
   }
   if (missing_.empty()) return finish(now);
-  finish(Error{Errc::not_held,
-               "the lock " + missing_ + " had been taken away; the token's other locks are released"});
+  finish(Error{Errc::not_held, "the lock " + missing_ +
+                                   " had been taken away; the token's other locks are released"});
 }
 
 void TokenMachine::failed(Instant now, const Error& error) {

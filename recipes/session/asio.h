@@ -58,7 +58,9 @@ class Operation : public std::enable_shared_from_this<Operation<Outcome, AsioHan
 #endif
   }
 
-  std::stop_token stop() const { return stop_.get_token(); }
+  std::stop_token stop() const {
+    return stop_.get_token();
+  }
 
   // Everything of Asio's moves into the dispatched function: once that has run, the io_context may
   // be destroyed while the client's thread still has this object.
@@ -122,7 +124,9 @@ template <class SharedMutexType, class Token>
 auto async_acquire_shared(SharedMutexType& mutex, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(mutex.acquire_shared())>(
       std::move(options),
-      [&mutex](auto own, auto done) { mutex.async_acquire_shared(std::move(own), std::move(done)); },
+      [&mutex](auto own, auto done) {
+        mutex.async_acquire_shared(std::move(own), std::move(done));
+      },
       std::forward<Token>(token));
 }
 template <class SharedMutexType, class Token>

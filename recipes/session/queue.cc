@@ -79,8 +79,9 @@ QueueState queue_state(const std::string& name, const GetResult& read) {
           std::chrono::milliseconds(std::max<std::int64_t>(0, now_ms - contender.info->since_ms));
     }
     contender.shared = is_reader(prefix, kv);
-    contender.holds = state.contenders.empty() || (contender.shared && state.contenders.back().shared &&
-                                                   state.contenders.back().holds);
+    contender.holds =
+        state.contenders.empty() ||
+        (contender.shared && state.contenders.back().shared && state.contenders.back().holds);
     state.contenders.push_back(std::move(contender));
   }
   return state;

@@ -348,9 +348,9 @@ void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
   if (overwritten || uncertain_) {
     actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
   }
-  const Error gone{Errc::not_held,
-                   (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") +
-                       seat.key};
+  const Error gone{
+      Errc::not_held,
+      (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") + seat.key};
   if (phase_ == Phase::holding) {
     if (std::ranges::all_of(seats_, &Seat::gone)) phase_ = Phase::ended;
     actions_.emplace_back(StopWatch{seat.watch});
