@@ -56,3 +56,12 @@ foreach(recipe IN ITEMS semaphore registry shards)
   recipe_on_store(${recipe} conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
   recipe_on_store(${recipe} members CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved> CONCLAVE_TEST_MEMBERS=3)
 endforeach()
+# Readers, several locks, tokens and the waits without a thread.
+conclave_test(recipes_lock_modes_test
+  SOURCES lock_modes_test.cc
+  LINKS conclave_client conclave_lock conclave_election conclave_registry conclave_semaphore Boost::headers
+  LABELS etcd
+  TIMEOUT 300)
+target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+add_dependencies(recipes_lock_modes_test conclaved)
+recipe_on_store(lock_modes conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)

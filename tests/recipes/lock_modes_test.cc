@@ -1,0 +1,177 @@
+// Readers, several locks, tokens, the list and the waits without a thread, on real stores.
+
+#include <atomic>
+#include <filesystem>
+#include <shared_mutex>
+#include <utility>
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <gtest/gtest.h>
+
+#include "conclave/client/client.h"
+#include "conclave/election/election.h"
+#include "conclave/lock/detached_lock.h"
+#include "conclave/lock/lock_list.h"
+#include "conclave/lock/multi_mutex.h"
+#include "conclave/lock/shared_mutex.h"
+#include "conclave/registry/directory.h"
+#include "conclave/semaphore/semaphore.h"
+#include "conclave/session/asio.h"
+
+#include "tests/support/etcd_cluster.h"
+
+namespace conclave {
+namespace {
+
+using namespace std::chrono_literals;
+
+class LockModesTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
+    if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
+    cluster_ = std::make_unique<test::EtcdCluster>(binary, 1);
+    client_ =
+        std::make_unique<Client>(Client::connect({.endpoints = cluster_->endpoints()}).value());
+    ASSERT_TRUE(test::wait_until([&] { return client_->get("ready").has_value(); }));
+    session_ = std::make_unique<Session>(Session::open(*client_, {.ttl = 60s}).value());
+  }
+
+  std::unique_ptr<test::EtcdCluster> cluster_;
+  std::unique_ptr<Client> client_;
+  std::unique_ptr<Session> session_;
+};
+
+TEST_F(LockModesTest, ReadersShareAndWritersDowngrade) {
+  SharedMutex mutex(*session_, "n");
+  ReadWriteLock writer = mutex.acquire().value();
+  EXPECT_FALSE(mutex.try_lock_shared());
+  const GuardedTxn late = writer.txn().then(Put{.key = "data"});
+  ASSERT_TRUE(writer.downgrade());
+  EXPECT_EQ(late.commit().error().code, Errc::not_held);
+  const std::shared_lock reading(mutex);
+  EXPECT_GT(mutex.held().fence(), writer.fence());
+  EXPECT_EQ(Mutex(*session_, "n").try_acquire().error().code, Errc::would_block);
+  EXPECT_TRUE(Mutex::break_holder(*client_, "n", mutex.held().fence()));
+  EXPECT_TRUE(writer.valid());
+}
+
+TEST_F(LockModesTest, ASetIsTakenWholeAndKeptUntilItsRelease) {
+  MultiLock both = MultiMutex(*session_, {"a", "b", "a"}).acquire().value();
+  EXPECT_EQ(MultiMutex(*session_, {"c", "b"}).try_acquire().error().code, Errc::would_block);
+  EXPECT_TRUE(Mutex(*session_, "c").try_acquire());
+  ASSERT_TRUE(Mutex::break_holder(*client_, "b", both.fence()));
+  EXPECT_EQ(both.txn().then(Put{.key = "data"}).commit().error().code, Errc::not_held);
+  ASSERT_TRUE(test::wait_until([&] { return both.lost().stop_requested(); }));
+  EXPECT_FALSE(Mutex(*session_, "a").try_acquire());
+  EXPECT_EQ(both.release().error().code, Errc::not_held);
+  EXPECT_TRUE(Mutex(*session_, "a").try_acquire());
+}
+
+TEST_F(LockModesTest, ATokenOutlastsItsSessionAndIsListed) {
+  const DetachOptions options{.ttl = 1h, .also = {"b"}};
+  const std::string stale = DetachedLock::acquire(*session_, "a", options).value().token;
+  ASSERT_TRUE(DetachedLock::release(*client_, "b", stale));
+  const std::string token = DetachedLock::acquire(*session_, "a", options).value().token;
+  const Leadership term = Election(*session_, "e").campaign("me").value();
+  const Lock job = Mutex(*session_, "+once/j/lock").acquire().value();
+  ASSERT_TRUE(client_->put("users/1234", "data"));
+  std::vector<std::pair<std::string, QueueKind>> listed;
+  const LockList list = list_locks(*client_).value();
+  listed.reserve(list.queues.size());
+  for (const ListedQueue& one : list.queues) listed.emplace_back(one.name, one.kind);
+  EXPECT_EQ(listed, (decltype(listed){{"a", QueueKind::lock},
+                                      {"b", QueueKind::lock},
+                                      {"e", QueueKind::election},
+                                      {"j", QueueKind::job}}));
+  ASSERT_TRUE(session_->close());
+  EXPECT_EQ(DetachedLock::release(*client_, "a", stale).error().code, Errc::not_held);
+  EXPECT_EQ(DetachedLock::renew(*client_, "a", "41").error().code, Errc::invalid_argument);
+  EXPECT_TRUE(DetachedLock::renew(*client_, "a", token));
+  EXPECT_TRUE(DetachedLock::release(*client_, "a", token));
+  EXPECT_TRUE(list_locks(*client_).value().queues.empty());
+}
+
+// Each kind of wait, 10,000 in all. Only 1,000 are contenders, since each costs a synced write.
+TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
+  const auto threads = [] {
+    return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
+  };
+  Mutex mutex(*session_, "n");
+  Election election(*session_, "e");
+  Semaphore semaphore(*session_, "s", {.limit = SemaphoreLimit{.total = {1}}});
+  const Lock lock = mutex.acquire().value();
+  const Leadership term = election.campaign("me").value();
+  const Permit permit = semaphore.acquire().value();
+  Observer observer = Election::observe(*client_, "other");
+  ASSERT_TRUE(observer.next());
+  const Directory directory = Directory::open(*client_).value();
+  const auto before = threads();
+  std::stop_source stop;
+  const auto cancelled = std::make_shared<std::atomic<int>>(0);
+  const auto count = [cancelled](auto result) {
+    if (!result && result.error().code == Errc::cancelled) ++*cancelled;
+  };
+  const AsyncOptions options{.stop = stop.get_token()};
+  for (int i = 0; i < 100; ++i) semaphore.async_acquire({.stop = options.stop}, count);
+  for (int i = 0; i < 450; ++i) election.async_campaign("other", options, count);
+  for (int i = 0; i < 450; ++i) mutex.async_acquire(options, count);
+  for (int i = 0; i < 4500; ++i) observer.async_next(options, count);
+  for (int i = 0; i < 4500; ++i) directory.async_next(directory.view(), options, count);
+  const auto queued = [&] {
+    return client_->get({.key = "n/", .range_end = "n0", .count_only = true}).value().count;
+  };
+  ASSERT_TRUE(test::wait_until([&] { return queued() == 451; }, 120s));
+  EXPECT_LE(threads(), before);
+  EXPECT_EQ(*cancelled, 0);
+  stop.request_stop();
+  EXPECT_TRUE(test::wait_until([&] { return *cancelled == 10'000 && queued() == 1; }, 120s));
+}
+
+boost::asio::awaitable<void> await_each(Client& client, Session& session, bool& finished) {
+  using boost::asio::use_awaitable;
+  SharedMutex mutex(session, "n");
+  Result<ReadWriteLock> reader = co_await async_acquire_shared(mutex, use_awaitable);
+  const AsyncOptions soon{.deadline = BootClock::now()};
+  const Result<ReadWriteLock> writer = co_await async_acquire(mutex, soon, use_awaitable);
+  EXPECT_EQ(writer.error().code, Errc::would_block);
+  const Result<void> released = co_await async_release(reader.value(), use_awaitable);
+  EXPECT_TRUE(released);
+  Election election(session, "e");
+  const std::string value = "me";
+  const Result<Leadership> term = co_await async_campaign(election, value, use_awaitable);
+  Observer observer = Election::observe(client, "e");
+  const Result<LeaderChange> change = co_await async_next_leader(observer, use_awaitable);
+  EXPECT_EQ(change.value().leader.value().fence, term.value().fence());
+  Semaphore semaphore(session, "s", {.limit = SemaphoreLimit{.total = {1}}});
+  const Result<Permit> permit = co_await async_acquire(semaphore, use_awaitable);
+  EXPECT_TRUE(permit);
+  const Directory directory = Directory::open(client).value();
+  const auto view = co_await async_next_view(directory, nullptr, use_awaitable);
+  finished = view.has_value();
+}
+
+TEST_F(LockModesTest, CoroutinesAwaitEachWait) {
+  boost::asio::io_context io;
+  bool finished = false;
+  boost::asio::co_spawn(io, await_each(*client_, *session_, finished), boost::asio::detached);
+  io.run();
+  EXPECT_TRUE(finished);
+}
+
+TEST_F(LockModesTest, AHandlerMayDropItsLockButNotBlock) {
+  Mutex mutex(*session_, "n");
+  const auto refused = std::make_shared<std::atomic<bool>>(false);
+  mutex.async_acquire({}, [refused](Result<Lock> lock) {
+    *refused = lock && lock->txn().commit().error().code == Errc::invalid_argument;
+  });
+  ASSERT_TRUE(test::wait_until([&] { return refused->load(); }));
+  EXPECT_TRUE(mutex.try_acquire_for(30s));
+}
+
+}  // namespace
+}  // namespace conclave
