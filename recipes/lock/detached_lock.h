@@ -52,8 +52,9 @@ struct [[nodiscard]] DetachedLock {
                                           const DetachOptions& options);
 
   // The calls below act on all locks of the token; `name` is any of them. Each tries until
-  // `timeout`. Errors: invalid_argument: that is no token. not_held: the token is stale, and nothing
-  // has changed. refused: the lock is not detached. unavailable, unknown_outcome: call again.
+  // `timeout`. Errors: invalid_argument: that is no token. not_held: the token is stale, and
+  // nothing has changed. refused: the lock is not detached. unavailable, unknown_outcome: call
+  // again.
 
   // Starts the TTL anew, and returns the new `valid_until`. Works on a full store.
   static Result<Instant> renew(Store& store, const std::string& name, const std::string& token,

@@ -108,7 +108,7 @@ class Semaphore {
   Result<Permit> acquire(const PermitOptions& options = {});
   // The same, but would_block at once if there is no room, or others wait.
   Result<Permit> try_acquire(PermitOptions options = {});
-  // acquire() with a handler instead of a waiting thread (session/handler.h); on_wait is not called.
+  // acquire() with a handler (session/handler.h); on_wait is not called.
   void async_acquire(PermitOptions options, Handler<Permit> done);
 
   // For operators. `store` may be a Client. Each call waits 5 s at most. Errors: not_found: there

@@ -34,7 +34,7 @@
 //
 //   boost::asio::awaitable<void> deploy(conclave::Mutex& mutex) {
 //     using boost::asio::use_awaitable;
-//     conclave::Result<conclave::Lock> lock = co_await conclave::async_acquire(mutex, use_awaitable);
+//     auto lock = co_await conclave::async_acquire(mutex, use_awaitable);
 //     if (!lock) co_return;
 //     co_await roll_out(lock->fence());
 //     static_cast<void>(co_await conclave::async_release(*lock, use_awaitable));

@@ -43,8 +43,8 @@ inline bool is_debris(std::string_view prefix, std::string_view key, LeaseId lea
   return lease == 0 && has_our_tag(prefix, key);
 }
 
-// Whether the key is that of a lock of this library, with "mode=shared" in its value. A reader never
-// becomes a writer. Every other contender is a writer.
+// Whether the key is that of a lock of this library, with "mode=shared" in its value. A reader
+// never becomes a writer. Every other contender is a writer.
 bool is_reader(std::string_view prefix, const KeyValue& kv);
 
 // The key that a contender for several names has in the queue of `name`, given any of its keys.

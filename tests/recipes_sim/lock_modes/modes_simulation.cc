@@ -81,9 +81,10 @@ struct ModesWorld {
     could_hold = std::move(free);
   }
 
-  bool was_broken(const ModesHold& hold) const {
+  bool lacks_a_key(const ModesHold& hold) {
     return std::ranges::any_of(hold.names, [&](const std::string& name) {
-      return broken.contains(session::sibling_key(name, hold.turn->key()));
+      const KeyValue* own = server.store().find(session::sibling_key(name, hold.turn->key()));
+      return own == nullptr || own->create_revision != hold.turn->fence().revision;
     });
   }
 
@@ -213,7 +214,7 @@ class ModesProcess final : public RecipeProcess {
   }
 
   void renew_and_unlock(const HoldPointer& hold) {
-    const bool stale = all_.was_broken(*hold) || !all_.server.store().find(hold->turn->key());
+    const bool stale = all_.lacks_a_key(*hold);
     call(hold, TokenVerb::renew, [this, hold, stale](const Result<Instant>& until) {
       if (stale) ++all_.outcome.counts["stale tokens"];
       if (until && stale) all_.fail("a stale token was renewed");
