@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <filesystem>
+#include <fstream>
 #include <shared_mutex>
 #include <utility>
 
@@ -98,8 +99,15 @@ TEST_F(LockModesTest, ATokenOutlastsItsSessionAndIsListed) {
 
 // Each kind of wait, 10,000 in all. Only 1,000 are contenders, since each costs a synced write.
 TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
+  // gRPC starts and ends threads for its timers as it likes, whatever waits.
   const auto threads = [] {
-    return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
+    int count = 0;
+    for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
+      std::string name;
+      std::ifstream comm(task.path() / "comm");
+      if (comm >> name && !name.starts_with("grpc_global_tim")) ++count;
+    }
+    return count;
   };
   Mutex mutex(*session_, "n");
   Election election(*session_, "e");
