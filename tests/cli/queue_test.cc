@@ -32,6 +32,22 @@ class QueueTest : public CommandTest {
   json contenders() { return in_json({"lock", "--list", name_})["contenders"]; }
 };
 
+TEST_F(QueueTest, ATokenHoldsSeveralLocksUntilItIsUsed) {
+  const std::string other = name_ + "-b";
+  const std::string token =
+      in_json({"lock", name_, "--also", other, "--detach", "--ttl", "30m"})["token"];
+  const Words read{"lock", other, "--shared", "--timeout", "0", "--", "true"};
+  EXPECT_EQ(run(read).status, 120);
+  EXPECT_EQ(run({"lock", name_, "--downgrade", token}).status, 0);
+  EXPECT_EQ(run(read).status, 0);
+  EXPECT_THAT(run({"lock", "--list"}).output, HasSubstr(other + ": held shared by 1"));
+  EXPECT_EQ(run({"lock", name_, "--renew", token}).status, 0);
+  EXPECT_EQ(run({"unlock", name_, token}).status, 0);
+  EXPECT_EQ(run({"unlock", name_, token}).status, 121);
+  EXPECT_EQ(run({"lock", name_, "--detach"}).status, 123);
+  EXPECT_EQ(run({"lock", name_, "--also", "", "--", "true"}).status, 123);
+}
+
 TEST_F(QueueTest, ATakenLockHasItsHolderNamedAndAStatusOfChoice) {
   Process& holder = lock({"--label", "rollout"}, {});
   ASSERT_TRUE(wait_until([&] { return has_contender("(rollout)"); }));

@@ -65,3 +65,6 @@ conclave_test(recipes_lock_modes_test
 target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_lock_modes_test conclaved)
 recipe_on_store(lock_modes conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
+add_test(NAME recipes_lock_modes_long COMMAND recipes_lock_modes_test --gtest_also_run_disabled_tests)
+set_tests_properties(recipes_lock_modes_long PROPERTIES TIMEOUT 600 LABELS long
+  ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")

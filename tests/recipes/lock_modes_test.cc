@@ -140,6 +140,17 @@ TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
   EXPECT_TRUE(test::wait_until([&] { return *cancelled == 10'000 && queued() == 1; }, 120s));
 }
 
+// Under the label `long`.
+TEST_F(LockModesTest, DISABLED_TenThousandContendersGetTheirTurns) {
+  const auto granted = std::make_shared<std::atomic<int>>(0);
+  for (int i = 0; i < 10'000; ++i) {
+    Mutex(*session_, "n" + std::to_string(i % 100)).async_acquire({}, [granted](Result<Lock> lock) {
+      if (lock) ++*granted;
+    });
+  }
+  EXPECT_TRUE(test::wait_until([&] { return *granted == 10'000; }, 280s)) << *granted;
+}
+
 boost::asio::awaitable<void> await_each(Client& client, Session& session, bool& finished) {
   using boost::asio::use_awaitable;
   SharedMutex mutex(session, "n");
