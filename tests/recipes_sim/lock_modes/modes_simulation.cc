@@ -135,8 +135,9 @@ class ModesProcess final : public RecipeProcess {
   }
 
   void observe() {
-    observer_.async_next(draw_options(), [this, answered = false](auto change) mutable {
-      if (std::exchange(answered, true)) all_.fail("an observer's handler is called twice");
+    const auto answered = std::make_shared<bool>(false);  // handlers may be copied
+    observer_.async_next(draw_options(), [this, answered](auto change) {
+      if (std::exchange(*answered, true)) return all_.fail("an observer's handler is called twice");
       if (change) {
         if (!change->gap && change->leader == leader_ && seen_leader_) {
           all_.fail("an observer has missed a change");
