@@ -6,6 +6,7 @@
 namespace conclave::cli {
 
 int run_lock(const Invocation& invocation);
+int run_unlock(const Invocation& invocation);
 
 namespace {
 
@@ -19,7 +20,17 @@ constexpr Flag kLockFlags[] = {
     {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
     kMaxRuntimeFlag,
     kLeaveRunningFlag,
-    kListFlag,
+    {.name = "shared", .help = "hold it as a reader, together with other readers"},
+    {.name = "also",
+     .kind = FlagKind::text,
+     .help = "further locks to take in the same step, without deadlock: B,C",
+     .is_list = true},
+    {.name = "detach", .help = "print a token and exit; the lock stays held for --ttl"},
+    {.name = "renew", .kind = FlagKind::text, .help = "start the --ttl of this token anew instead"},
+    {.name = "downgrade",
+     .kind = FlagKind::text,
+     .help = "make the holder with this token a reader instead"},
+    {.name = "list", .help = "show holders and waiters instead; without NAME, of all locks"},
     kBreakFlag,
 };
 
@@ -41,6 +52,7 @@ constexpr std::string_view kLockDetails =
     "  CONCLAVE_FENCE      a number that grows with every holder; send it along with your writes,\n"
     "                      so that their receiver can refuse those of an earlier holder\n"
     "  CONCLAVE_LOCK_NAME  NAME\n"
+    "  CONCLAVE_LOCK_TOKEN  for --downgrade\n"
     "  ETCD_LOCK_KEY, ETCD_LOCK_REV  the lock's key and its revision, as from etcdctl\n"
     "\n"
     "If --break takes the lock from a holder, its COMMAND is killed. A holder that cannot be\n"
@@ -49,7 +61,7 @@ constexpr std::string_view kLockDetails =
 constexpr VerbRow kLockRows[] = {
     {{.name = "lock",
       .operands = "NAME",
-      .operands_min = 1,
+      .operands_min = 0,
       .operands_max = 1,
       .takes_command = true,
       .holds_turn = true,
@@ -57,10 +69,22 @@ constexpr VerbRow kLockRows[] = {
       .details = kLockDetails,
       .example = "  conclave lock deploy --label rollout -- ./deploy.sh\n"
                  "  conclave lock backup --timeout 0 --quiet -E 0 -- ./backup.sh\n"
+                 "  conclave lock schema --shared -- ./report.sh\n"
+                 "  conclave lock db --also cache -- ./migrate.sh\n"
+                 "  conclave lock deploy --detach --ttl 30m\n"
                  "  conclave lock --list deploy\n"
                  "  conclave lock --break 41 deploy",
       .flags = kLockFlags},
      run_lock},
+    {{.name = "unlock",
+      .operands = "NAME TOKEN",
+      .operands_min = 2,
+      .operands_max = 2,
+      .summary = "release a lock that was taken with lock --detach",
+      .details = "Releases all locks of TOKEN. A token whose lock has expired, or was released or\n"
+                 "broken, frees nothing; the exit status is then 121.",
+      .example = "  conclave unlock deploy 41-694d77aa9e38260f-5c1e0b7d93a2f648"},
+     run_unlock},
 };
 
 }  // namespace

@@ -75,7 +75,7 @@ std::string holder_text(const Contender& holder) {
 }
 
 std::string waiting_text(const std::string& name, const WaitStatus& status) {
-  std::string text = "waiting for " + name_text(name) + ": ";
+  std::string text = "waiting for " + name_text(status.name.empty() ? name : status.name) + ": ";
   if (status.holder) text += holder_text(*status.holder) + "; ";
   text += status.position <= 0 ? "joining the queue" : "you are " + ordinal(status.position);
   for (const std::string& key : status.strays) text += "\n" + stray_text(key);
@@ -92,21 +92,29 @@ std::string queue_text(const std::string& name, const QueueState& queue) {
     who.push_back(contender_text(contender));
     width = std::max(width, who.back().size());
   }
-  std::string out = name + ": held, " + std::to_string(queue.contenders.size() - 1) + " waiting\n";
+  const auto holds = [](const Contender& one) { return one.position == 1 || one.holds; };
+  const std::int64_t holders = std::ranges::count_if(queue.contenders, holds);
+  const std::int64_t waiters = std::ssize(queue.contenders) - holders;
+  std::string out = name + ": held";
+  if (queue.contenders.front().shared) out += " shared by " + std::to_string(holders);
+  out += ", " + std::to_string(waiters) + " waiting\n";
   for (std::size_t i = 0; i < who.size(); ++i) {
     const Contender& contender = queue.contenders[i];
     std::string line = "  " + ordinal(contender.position) + "  ";
-    line += contender.position == 1 ? "holds    " : "waits    ";
+    line += holds(contender) ? "holds    " : "waits    ";
     line += who[i] + std::string(width - who[i].size() + 2, ' ');
     std::string age = contender.age ? age_text(*contender.age) : "-";
     age.resize(std::max<std::size_t>(age.size(), 8), ' ');
     out += line + age + "fence " + std::to_string(contender.fence.revision) + "  " +
-           printable(contender.key) + "\n";
+           printable(contender.key);
+    if (contender.shared) out += "  shared";
+    if (contender.info && contender.info->detached_ttl_s != 0) out += "  detached";
+    out += "\n";
   }
   return out + strays;
 }
 
-std::string queue_json(const std::string& name, const QueueState& queue) {
+Json queue_object(const std::string& name, const QueueState& queue) {
   const auto contender_json = [](const Contender& contender) {
     Json out = Json::object().add("position", contender.position).add("key", contender.key);
     out.add("fence", contender.fence.revision).add("lease", lease_text(contender.lease));
@@ -117,11 +125,19 @@ std::string queue_json(const std::string& name, const QueueState& queue) {
       out.add("value", contender.value);
     }
     if (contender.age) out.add("age_ms", contender.age->count());
+    if (contender.shared) out.add("shared", true).add("holds", contender.holds);
+    if (contender.info && contender.info->detached_ttl_s != 0) {
+      out.add("detached_ttl_s", contender.info->detached_ttl_s);
+    }
     return out;
   };
   Json out = Json::object().add("name", name).add("revision", queue.revision);
   out.add("contenders", Json::array(queue.contenders, contender_json));
-  return out.add("strays", Json::array(queue.strays)).line();
+  return std::move(out).add("strays", Json::array(queue.strays));
+}
+
+std::string queue_json(const std::string& name, const QueueState& queue) {
+  return queue_object(name, queue).line();
 }
 
 std::string leader_json(const std::string& name, const std::optional<Leader>& leader) {
