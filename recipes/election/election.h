@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
@@ -19,8 +20,10 @@
 namespace conclave {
 
 namespace election {
+class Campaign;
+class CandidateThread;
 class ObserverCore;
-}
+}  // namespace election
 namespace session {
 struct TurnConfig;
 }
@@ -37,13 +40,24 @@ class [[nodiscard]] Leadership : public Holding {
 
   // Ends the term. Whatever it returns, this handle no longer leads. Errors: those of
   // Lock::release().
-  Result<void> resign(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
-    return give_back(timeout);
-  }
+  Result<void> resign(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+
+  // The next two are for a term from Election::stand().
+
+  // Fires when an operator or a preempting candidate asks for the turn. Stop leading, and call
+  // resign(), which then gives the turn to the successor. Its callbacks run as those of lost() do.
+  std::stop_token asked_to_resign() const;
+  // Ends the term, and gives the turn to the candidate with that value. Errors: those of
+  // Election::hand_over(), after which we still lead; those of resign(); invalid_argument: the term
+  // is not from stand(), or the value is our own.
+  Result<void> hand_over(const std::string& successor);
 
  private:
   friend class Election;
+  friend class election::CandidateThread;
   explicit Leadership(std::shared_ptr<session::Claim> turn) : Holding(std::move(turn)) {}
+
+  std::shared_ptr<election::Campaign> campaign_;  // of a term from stand()
 };
 
 struct Leader {
@@ -54,6 +68,44 @@ struct Leader {
   std::int64_t mod_revision = 0;  // of its last proclamation
 
   friend bool operator==(const Leader&, const Leader&) = default;
+};
+
+// How a candidate stands; see Election::stand().
+struct StandOptions {
+  // When a term ends, the candidate with the highest priority leads; of equals the first in line.
+  std::int64_t priority = 0;
+  // Asks a leader of a lower priority to resign, unless an operator has chosen that leader.
+  bool preempt = false;
+  // As try_campaign().
+  bool only_if_free = false;
+  AcquireOptions wait{};
+};
+
+struct HandOver {
+  Leader former{};
+  Leader leader{};  // the same as `former` if the successor led already
+};
+
+struct CandidateStatus {
+  // `info` and `age` are set if it takes part. The age is that of its term, or else of its
+  // candidacy. One that does not stand has position 0, no key, and 200 bytes of its value at most.
+  Contender contender{};
+  bool takes_part = false;  // in priorities and hand-overs
+  // nullopt: it has none, or ranks last since its number is unknown or its promotion has failed.
+  std::optional<std::int64_t> priority{};
+  bool preempts = false;
+  std::string hindrance{};  // why it does not stand, in words
+};
+
+// An election at one revision.
+struct ElectionStatus {
+  std::string name{};
+  std::int64_t revision = 0;
+  std::vector<CandidateStatus> candidates{};  // in line, the leader first
+  std::vector<CandidateStatus> aside{};       // those that do not stand now
+  bool leader_acts = false;                   // its promotion has succeeded, or it takes no part
+  std::optional<std::string> successor{};     // the value of the one that a hand-over is to
+  std::vector<std::string> strays{};          // see QueueState
 };
 
 // The leader, if any, from `revision` on.
@@ -117,6 +169,14 @@ class Election {
   // key is ever made if there is a leader. Waits 5 s for an answer.
   Result<Leadership> try_campaign(std::string value);
 
+  // As campaign(), but takes part in priorities and hand-overs: it passes the turn to a waiting
+  // candidate of a higher priority, queues again when the turn goes to one behind it, and may be
+  // asked to resign. Candidates from campaign(), etcdctl and Go take no part: they keep their
+  // places, and nobody gets past them. It needs the rights to "+elect/<name>/"; without them it
+  // takes no part either, or returns permission_denied if `priority` or `preempt` is set.
+  // To stand again after each term, use Candidate (candidate.h).
+  Result<Leadership> stand(std::string value, const StandOptions& options = {});
+
   // Campaigns, calls `while_leading` on this thread with the leadership and a token that fires when
   // the leadership is lost or `stop` is requested, and resigns when it returns; one term. Errors:
   // those of campaign(); not_held or session_lost if the term ended before `while_leading`
@@ -132,6 +192,23 @@ class Election {
 
   // Leader and candidates in line, from one read at one revision.
   static Result<QueueState> list(Store& store, const std::string& name);
+
+  // As list(), with hosts, priorities and those that do not stand. For a user without the right to
+  // read "+elect/<name>/", no candidate seems to take part.
+  static Result<ElectionStatus> status(Store& store, const std::string& name);
+
+  // All elections in which a candidate of this library stands or waits, by name, each at a revision
+  // of its own. It walks the names of all keys; for a user who may not, those below "+elect/".
+  static Result<std::vector<ElectionStatus>> list_all(Store& store);
+
+  // Asks the leader to stop and to give the turn to the candidate whose value is `successor`.
+  // Blocks until that one acts as leader. Errors after which nothing has changed: not_found: it is
+  // not standing; mismatch: the leader or a candidate ahead takes no part; would_block: another
+  // hand-over is under way; unavailable; the store's refusals. refused: it has failed, and the
+  // message says who has the turn. timed_out, cancelled, unknown_outcome: it may still come about.
+  static Result<HandOver> hand_over(Store& store, const std::string& name,
+                                    const std::string& successor, const std::stop_token& stop = {},
+                                    std::optional<Instant> deadline = {});
 
   // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with
   // the current leader. The observer's next() reports any error.

@@ -1,0 +1,229 @@
+// Election::stand() and the hand-over: blocking calls on the machines in standing/.
+
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
+#include "conclave/election/election.h"
+#include "conclave/election/standing/candidate_core.h"
+#include "conclave/election/standing/hand_over.h"
+#include "conclave/machine/wait_until.h"
+#include "conclave/session/await.h"
+#include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/queue_place.h"
+
+namespace conclave {
+namespace election {
+namespace {
+
+constexpr Duration kOwnRequestTimeout = std::chrono::seconds(5);
+
+Result<HandOver> run_hand_over(Store& store, HandOverConfig config, const std::stop_token& stop) {
+  Executor& executor = store.executor();
+  if (!executor.runs_here()) return forked_child_error();
+  const auto core = std::make_shared<HandOverCore>(store, std::move(config));
+  const auto completion = std::make_shared<session::Completion<Result<HandOver>>>();
+  executor.post([core, completion] {
+    core->start([completion](Result<HandOver> result) { completion->set(std::move(result)); });
+  });
+  const std::stop_callback on_stop(stop, [&] { executor.post([core] { core->cancel(); }); });
+  return completion->wait();
+}
+
+// What the core has told, for the thread that waits.
+struct CampaignNews {
+  std::mutex mutex;
+  std::condition_variable_any changed;
+  std::shared_ptr<session::Claim> turn;
+  std::string key;  // in the queue, while it waits
+  bool moved = false;
+  bool is_asked = false;
+  std::optional<Finished> finished;
+  std::stop_source asked;
+
+  template <class Change>
+  void tell(Change change) {
+    const std::lock_guard lock(mutex);
+    change();
+    changed.notify_all();
+  }
+};
+
+}  // namespace
+
+// One candidacy on a user's session, up to the end of its first term.
+class Campaign {
+ public:
+  Campaign(const std::shared_ptr<session::SessionCore>& session, CandidateConfig config)
+      : name_(config.name), core_(std::make_shared<CandidateCore>(session, std::move(config))) {}
+  Campaign(const Campaign&) = delete;
+  Campaign& operator=(const Campaign&) = delete;
+  ~Campaign() { static_cast<void>(end(std::chrono::seconds(1))); }
+
+  Result<std::shared_ptr<session::Claim>> win(const AcquireOptions& options);
+  // True: the turn was handed over.
+  Result<bool> end(Duration timeout);
+  Result<void> ask_for(const std::string& own_key, const std::string& successor);
+  std::stop_token asked() const { return news_->asked.get_token(); }
+
+ private:
+  void start();
+
+  std::string name_;
+  std::shared_ptr<CandidateCore> core_;
+  std::shared_ptr<CampaignNews> news_ = std::make_shared<CampaignNews>();
+  bool ended_ = false;
+};
+
+void Campaign::start() {
+  CandidateListener listener;
+  listener.order = [news = news_, core = core_.get()](const Order& order,
+                                                      const std::shared_ptr<session::Claim>& turn) {
+    if (order.kind == Order::Kind::lead) {
+      core->executor().post([self = core->shared_from_this()] { self->on_report(Report::promoted); });
+      news->tell([&] { news->turn = turn; });
+    } else if (order.kind == Order::Kind::stop && order.reason == StopReason::hand_over) {
+      news->asked.request_stop();
+      news->tell([&] { news->is_asked = true; });
+    }
+  };
+  listener.waiting = [news = news_](const std::string& key) {
+    news->tell([&] {
+      news->key = key;
+      news->moved = true;
+    });
+  };
+  listener.finished = [news = news_](const Finished& finished) {
+    news->tell([&] { news->finished = finished; });
+  };
+  core_->executor().post([core = core_, listener = std::move(listener)] { core->start(listener); });
+}
+
+Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& options) {
+  using std::chrono::duration_cast;
+  Executor& executor = core_->executor();
+  const Instant started = executor.now();
+  start();
+  const std::stop_callback on_stop(options.stop,
+                                   [&] { executor.post([core = core_] { core->quit(); }); });
+  session::QueuePlace place;
+  Instant read_at{};
+  std::optional<Instant> tell_at;
+  std::unique_lock lock(news_->mutex);
+  for (;;) {
+    machine::wait_until(executor, news_->changed, lock, {}, tell_at,
+                        [this] { return news_->turn || news_->finished || news_->moved; });
+    if (news_->turn) return news_->turn;
+    if (news_->finished) {
+      return news_->finished->error.value_or(Error{Errc::cancelled, "the wait was cancelled"});
+    }
+    const bool moved = std::exchange(news_->moved, false);
+    if (!options.on_wait) continue;
+    const std::string key = news_->key;
+    lock.unlock();
+    const Instant now = executor.now();
+    if (moved || now >= read_at + session::status_lifetime(place.keys)) {
+      auto read = session::read_place(core_->store(), name_, key, place.status.position);
+      place = read ? *std::move(read) : session::QueuePlace{};
+      read_at = now;
+    }
+    WaitStatus status = place.status;
+    status.waited = duration_cast<std::chrono::milliseconds>(now - started);
+    if (status.position > 1) options.on_wait(status);
+    tell_at = executor.now() + options.status_interval;
+    lock.lock();
+  }
+}
+
+Result<bool> Campaign::end(Duration timeout) {
+  Executor& executor = core_->executor();
+  if (std::exchange(ended_, true) || !executor.runs_here()) return false;
+  executor.post([core = core_] {
+    core->quit();
+    core->on_report(Report::demoted);
+  });
+  std::unique_lock lock(news_->mutex);
+  machine::wait_until(executor, news_->changed, lock, {}, executor.now() + timeout,
+                      [this] { return news_->finished.has_value(); });
+  const std::optional<Finished>& finished = news_->finished;
+  if (!finished) {
+    return Error{Errc::unknown_outcome, "no answer to the release; the key goes with the session"};
+  }
+  if (finished->error) return *finished->error;
+  return finished->last_term == StopReason::hand_over;
+}
+
+Result<void> Campaign::ask_for(const std::string& own_key, const std::string& successor) {
+  Executor& executor = core_->executor();
+  const Instant deadline = executor.now() + kOwnRequestTimeout;
+  const Result<HandOver> asked = run_hand_over(
+      core_->store(),
+      {.name = name_, .successor = successor, .deadline = deadline, .own_key = own_key}, {});
+  if (!asked) return asked.error();
+  if (asked->leader.value == successor) {
+    return Error{Errc::invalid_argument, "the successor has the leader's own value"};
+  }
+  std::unique_lock lock(news_->mutex);
+  if (machine::wait_until(executor, news_->changed, lock, {}, deadline,
+                          [this] { return news_->is_asked; })) {
+    return {};
+  }
+  return Error{Errc::timed_out, "the hand-over has not begun in time"};
+}
+
+}  // namespace election
+
+Result<Leadership> Election::stand(std::string value, const StandOptions& options) {
+  Executor& executor = session_->executor();
+  if (!executor.runs_here()) return forked_child_error();
+  const AcquireOptions& wait = options.wait;
+  if (wait.stop.stop_requested()) {
+    return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};
+  }
+  const Instant try_by =
+      options.only_if_free ? executor.now() + election::kOwnRequestTimeout : Instant::max();
+  auto campaign = std::make_shared<election::Campaign>(
+      session_, election::CandidateConfig{.name = name_,
+                                          .value = std::move(value),
+                                          .process = HolderInfo::of_this_process({}),
+                                          .rank = options.priority,
+                                          .preempts = options.preempt,
+                                          .needs_entry = options.priority != 0 || options.preempt,
+                                          .only_if_free = options.only_if_free,
+                                          .deadline = wait.deadline.value_or(try_by)});
+  auto turn = campaign->win(wait);
+  if (!turn) return turn.error();
+  Leadership term(*std::move(turn));
+  term.campaign_ = std::move(campaign);
+  return term;
+}
+
+Result<HandOver> Election::hand_over(Store& store, const std::string& name,
+                                     const std::string& successor, const std::stop_token& stop,
+                                     std::optional<Instant> deadline) {
+  return election::run_hand_over(
+      store, {.name = name, .successor = successor, .deadline = deadline.value_or(Instant::max())},
+      stop);
+}
+
+Result<void> Leadership::resign(std::chrono::milliseconds timeout) {
+  if (!campaign_) return give_back(timeout);
+  const Result<bool> handed_over = campaign_->end(timeout);
+  const Result<void> given_back = give_back(handed_over ? timeout : std::chrono::milliseconds(0));
+  if (!handed_over) return handed_over.error();
+  return *handed_over ? Result<void>{} : given_back;
+}
+
+std::stop_token Leadership::asked_to_resign() const {
+  return campaign_ ? campaign_->asked() : std::stop_token{};
+}
+
+Result<void> Leadership::hand_over(const std::string& successor) {
+  if (!campaign_) {
+    return Error{Errc::invalid_argument, "only a term from Election::stand() can be handed over"};
+  }
+  if (Result<void> asked = campaign_->ask_for(key(), successor); !asked) return asked;
+  return resign();
+}
+
+}  // namespace conclave

@@ -1,0 +1,90 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <stop_token>
+#include <string>
+
+#include "conclave/base/result.h"
+#include "conclave/election/election.h"
+#include "conclave/session/session.h"
+
+namespace conclave {
+
+struct CandidateOptions {
+  SessionOptions session{};
+  // As in StandOptions (election.h).
+  std::int64_t priority = 0;
+  bool preempt = false;
+  // Only a healthy candidate stands; see Candidate::set_healthy().
+  bool healthy = true;
+
+  // Each callback may be empty. None may throw.
+
+  // Makes this process the leader, and returns when it is; then the followers are told. `over`
+  // fires when the term is to end. `term` may be used until on_demote has returned. After an error
+  // on_demote is called and the turn passes on.
+  std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
+  // Makes it stop leading; it follows each call of on_leader. After an error it is called again,
+  // this process does not stand meanwhile, and a hand-over is cancelled.
+  std::function<Result<void>()> on_demote{};
+  // Another leads, or has proclaimed a new value. Of several changes only the newest is told.
+  std::function<void(const Leader&)> on_follower{};
+  // What the candidate waits out: a store that is away or full, a right that is missing.
+  std::function<void(const Error&)> on_trouble{};
+};
+
+// Keeps this process standing in an election, over lost sessions, outages and hand-overs, and calls
+// it when it leads and when another does.
+//
+// Caveats. When the store stops answering, `over` fires and on_demote is due a fifth of the TTL
+// before the session's validity ends; the library cannot make a callback return, nor run one in a
+// process that is paused. After an operator's break on_demote runs late. Only the fence excludes a
+// former leader for sure (session/holding.h).
+//
+// Rights: to read and write "<name>/" and "+elect/<name>/".
+//
+// Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
+// library, but must not close or destroy the Candidate. Its methods: any thread. Lifetime: the
+// Client must outlive it.
+//
+//   CandidateOptions options{.priority = 10};
+//   options.on_leader = [&](const Leadership& term, std::stop_token) {
+//     return database.promote(term.fence());
+//   };
+//   options.on_demote = [&] { return database.refuse_writes(); };
+//   options.on_follower = [&](const Leader& leader) { database.replicate_from(leader.value); };
+//   Result<Candidate> candidate = Candidate::start(client, "db", "10.0.0.7:5432", options);
+class Candidate {
+ public:
+  // Returns at once, also while the store is away. Errors: invalid_argument.
+  static Result<Candidate> start(Store& store, std::string name, std::string value,
+                                 CandidateOptions options);
+
+  Candidate(Candidate&& other) noexcept;
+  Candidate& operator=(Candidate&& other) noexcept;
+  // Calls close() and ignores its result.
+  ~Candidate();
+
+  // A leader that is not healthy steps down, and a waiter leaves the queue until it is.
+  void set_healthy(bool healthy);
+  // For a number that changes, such as a replication offset. With `preempt`, it must have been
+  // above the leader's for 2 s, and two leaders in a row at most are displaced by such numbers.
+  void set_priority(std::int64_t priority);
+
+  // True from the success of on_leader until the term is to end.
+  bool leads() const;
+
+  // Ends a term in good order, leaves the queue and closes the session. Blocks until the callbacks
+  // have returned and, for a few seconds at most, for the store. Errors: refused: on_demote has
+  // failed, and is not called again.
+  Result<void> close();
+
+ private:
+  explicit Candidate(std::shared_ptr<election::CandidateThread> thread);
+
+  std::shared_ptr<election::CandidateThread> thread_;
+};
+
+}  // namespace conclave

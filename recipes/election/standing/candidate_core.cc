@@ -1,0 +1,195 @@
+#include "conclave/election/standing/candidate_core.h"
+
+#include <random>
+#include <utility>
+
+namespace conclave::election {
+namespace {
+
+// How long a candidate waits for the store to confirm that it has left; its session goes on trying.
+constexpr Duration kLeavingTimeout = std::chrono::seconds(1);
+
+CandidateConfig with_sessions(CandidateConfig config, bool opens_sessions) {
+  config.opens_sessions = opens_sessions;
+  return config;
+}
+
+}  // namespace
+
+std::uint64_t draw_candidate_seed() {
+  std::random_device device;
+  return (std::uint64_t{device()} << 32) | device();
+}
+
+class CandidateCore::SessionWatch final : public session::SessionMember {
+ public:
+  explicit SessionWatch(std::function<void(Error)> lost) : lost_(std::move(lost)) {}
+  void on_session_lost(const Error& reason) override { lost_(reason); }
+
+ private:
+  std::function<void(Error)> lost_;
+};
+
+CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
+                             std::uint64_t seed)
+    : Driver(store),
+      machine_(with_sessions(std::move(config), true)),
+      opens_sessions_(true),
+      sessions_(sessions),
+      random_(seed) {}
+
+CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config)
+    : Driver(session->store()),
+      machine_(with_sessions(std::move(config), false)),
+      opens_sessions_(false),
+      random_(0),
+      session_(std::move(session)) {}
+
+// Sessions and turns call back from within the calls that this class makes on them, while the
+// machine's earlier actions are still being carried out.
+template <class Then>
+auto CandidateCore::later(const std::uint64_t& serial, Then then) {
+  return [weak = weak_from_this(), &executor = executor(), current = &serial, expected = serial,
+          then](auto... arguments) {
+    executor.post([weak, current, expected, then, arguments...] {
+      const std::shared_ptr<CandidateCore> self = weak.lock();
+      if (!self || self->stopped() || *current != expected) return;
+      std::invoke(then, *self, arguments...);
+      self->run();
+    });
+  };
+}
+
+void CandidateCore::start(CandidateListener listener) {
+  listener_ = std::move(listener);
+  self_ = shared_from_this();
+  machine_.on_timer(present());
+  run();
+}
+
+void CandidateCore::set_healthy(bool healthy) {
+  machine_.set_healthy(present(), healthy);
+  run();
+}
+
+void CandidateCore::set_rank(Rank rank) {
+  machine_.set_rank(present(), rank);
+  run();
+}
+
+void CandidateCore::on_report(Report report) {
+  machine_.on_report(present(), report);
+  run();
+}
+
+void CandidateCore::quit() {
+  machine_.quit(present());
+  run();
+}
+
+session::Moment CandidateCore::present() const {
+  const bool valid = session_ && session_->valid();
+  return {executor().now(), valid ? session_->valid_until() : Instant{},
+          executor().wall_clock_ms()};
+}
+
+void CandidateCore::before_answer() {
+  if (session_) session_->check_cluster();
+}
+
+void CandidateCore::report(OpenSession) {
+  ++session_serial_;
+  const auto opened = later(session_serial_, &CandidateCore::on_opened);
+  if (!opens_sessions_) return opened(Result<void>{});
+  session_ = std::make_shared<session::SessionCore>(store(), sessions_, random_.next());
+  session_->open(opened);
+}
+
+void CandidateCore::on_opened(const Result<void>& opened) {
+  if (!opened) {
+    session_.reset();
+    return machine_.on_opened(present(), opened.error());
+  }
+  const auto id = static_cast<std::uint32_t>(session_->draw_nonce());
+  const auto lost = later(session_serial_, &CandidateCore::on_session_lost);
+  if (session_->lost().stop_requested()) lost(Error{Errc::session_lost, "the session is lost"});
+  session_watch_ = std::make_shared<SessionWatch>(lost);
+  session_->enlist(session_watch_);
+  machine_.on_opened(present(), CandidateMachine::Link{session_->lease(), id});
+}
+
+void CandidateCore::on_session_lost(const Error& reason) {
+  ++turn_serial_;
+  on_turn_lost_.reset();
+  turn_.reset();
+  session_watch_.reset();
+  // Its lease may still exist, and keep the key in the queue.
+  if (opens_sessions_) session_->close(reason, [session = session_](const Result<void>&) {});
+  session_.reset();
+  machine_.on_session_lost(present(), reason);
+}
+
+void CandidateCore::report(Enter enter) {
+  ++turn_serial_;
+  waits_ = true;
+  leaving_ = false;
+  on_turn_lost_.reset();
+  turn_ = std::make_shared<session::Claim>(
+      session_, [turn = std::move(enter.turn)](LeaseId, std::uint64_t) {
+        return std::make_unique<session::TurnMachine>(turn);
+      });
+  turn_->start(later(turn_serial_, &CandidateCore::on_turn),
+               later(turn_serial_, [](CandidateCore& self) {
+                 self.machine_.on_waiting();
+                 if (self.listener_.waiting) self.listener_.waiting(self.turn_->key());
+               }));
+}
+
+void CandidateCore::on_turn(const Result<void>& granted) {
+  waits_ = false;
+  if (leaving_) return granted ? report(Leave{}) : machine_.on_left(present(), {});
+  if (!granted) return machine_.on_turn(present(), granted.error());
+  on_turn_lost_ = std::make_unique<std::stop_callback<std::function<void()>>>(
+      turn_->lost(), later(turn_serial_, [](CandidateCore& self) {
+        if (!self.leaving_) self.machine_.on_turn_lost(self.present());
+      }));
+  machine_.on_turn(present(), turn_->fence());
+}
+
+void CandidateCore::report(Leave) {
+  leaving_ = true;
+  if (waits_) return turn_->cancel();
+  turn_->release(executor().now() + kLeavingTimeout,
+                 later(turn_serial_, [](CandidateCore& self, const Result<void>& left) {
+                   self.machine_.on_left(self.present(), left);
+                 }));
+}
+
+void CandidateCore::report(const Order& order) {
+  listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
+}
+
+void CandidateCore::report(const Trouble& trouble) {
+  if (listener_.trouble) listener_.trouble(trouble.error);
+}
+
+void CandidateCore::report(const Finished& finished) {
+  stop();
+  self_.reset();
+  on_turn_lost_.reset();
+  turn_.reset();
+  const auto tell = [told = std::exchange(listener_, {}).finished, finished] {
+    if (told) told(finished);
+  };
+  const std::shared_ptr<session::SessionCore> session = std::move(session_);
+  if (!session) return tell();
+  session->dismiss(session_watch_);
+  if (opens_sessions_) {
+    return session->close({Errc::session_lost, "the candidate has ended"},
+                          [session, tell](const Result<void>&) { tell(); });
+  }
+  if (!finished.entry_key.empty()) session->remove_key({.key = finished.entry_key}, nullptr);
+  tell();
+}
+
+}  // namespace conclave::election

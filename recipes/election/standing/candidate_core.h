@@ -1,0 +1,85 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "conclave/base/random.h"
+#include "conclave/election/standing/candidate_machine.h"
+#include "conclave/machine/driver.h"
+#include "conclave/session/session_core.h"
+#include "conclave/session/turn/claim.h"
+
+namespace conclave::election {
+
+// What a candidate tells its user, in the executor's tasks. None may block; all but the first may
+// be empty.
+struct CandidateListener {
+  // `turn` is set with Order::Kind::lead.
+  std::function<void(const Order&, const std::shared_ptr<session::Claim>& turn)> order{};
+  std::function<void(const std::string& key)> waiting{};  // another is ahead of this key
+  std::function<void(const Error&)> trouble{};
+  std::function<void(const Finished&)> finished{};  // the last call
+};
+
+// A seed from the system's source of randomness.
+std::uint64_t draw_candidate_seed();
+
+// Runs a CandidateMachine with its sessions and turns. No call blocks.
+//
+// Threads: the executor's tasks. Lifetime: it keeps itself alive from start() until it has
+// finished, so call quit() and answer each Order::Kind::lead with Report::demoted.
+class CandidateCore final : public machine::Driver<CandidateCore> {
+ public:
+  // Opens one session after the other. `seed` must never be the same for two candidates.
+  CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
+                std::uint64_t seed);
+  // Ends with that session.
+  CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config);
+
+  void start(CandidateListener listener);
+  void set_healthy(bool healthy);
+  void set_rank(Rank rank);
+  void on_report(Report report);
+  void quit();
+
+ private:
+  class SessionWatch;
+  friend Driver;
+  CandidateMachine& machine() { return machine_; }
+  session::Moment present() const;
+  void before_answer();
+
+  void report(OpenSession);
+  void report(Enter enter);
+  void report(Leave);
+  void report(const Order& order);
+  void report(const Trouble& trouble);
+  void report(const Finished& finished);
+
+  void on_opened(const Result<void>& opened);
+  void on_session_lost(const Error& reason);
+  void on_turn(const Result<void>& granted);
+  // Makes a callback that calls `then(core, arguments…)` in a task of its own and runs the machine,
+  // unless the candidate has gone on to another session or turn by then.
+  template <class Then>
+  auto later(const std::uint64_t& serial, Then then);
+
+  CandidateMachine machine_;
+  CandidateListener listener_;
+  std::shared_ptr<CandidateCore> self_;
+  bool opens_sessions_;
+  session::SessionConfig sessions_{};
+  Random random_;
+  std::shared_ptr<session::SessionCore> session_;
+  std::shared_ptr<SessionWatch> session_watch_;
+  std::uint64_t session_serial_ = 0;
+  std::shared_ptr<session::Claim> turn_;
+  std::unique_ptr<std::stop_callback<std::function<void()>>> on_turn_lost_;
+  std::uint64_t turn_serial_ = 0;
+  bool waits_ = false;  // the turn has not told its outcome yet
+  bool leaving_ = false;
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,105 @@
+#include "conclave/election/standing/entry_writer.h"
+
+#include <utility>
+
+namespace conclave::election {
+
+EntryWriter::EntryWriter(Keys keys, std::string entry_key, LeaseId lease, Announcement as_leader,
+                         Announcement as_follower, std::uint64_t last_request)
+    : keys_(std::move(keys)),
+      entry_key_(std::move(entry_key)),
+      lease_(lease),
+      as_leader_(std::move(as_leader)),
+      as_follower_(std::move(as_follower)),
+      request_(last_request) {}
+
+std::optional<machine::SendTxn> EntryWriter::keep(Instant now, std::string entry,
+                                                  const Shown& shown) {
+  if (shown != wanted_) {
+    wanted_ = shown;
+    ++wanted_serial_;
+    retry_at_ = Instant::max();
+  }
+  if (now >= retry_at_) retry_at_ = Instant::max();
+  if (pending_ || retry_at_ != Instant::max()) return std::nullopt;
+  if (is_shown() && entry == stored_entry_) return std::nullopt;
+  Txn txn;
+  only_removes_ = is_full_ && !is_hidden();
+  // The first write has all removals, too, so a missing right shows before the candidate stands.
+  if (!is_shown()) add_removals(txn);
+  if (!only_removes_) {
+    txn.compares.push_back(modified_at(entry_key_, entry_revision_));
+    txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
+    txn.failure.emplace_back(Get{.key = entry_key_});
+    if (!is_shown()) add_announcements(txn);
+  }
+  sent_entry_ = std::move(entry);
+  sent_serial_ = wanted_serial_;
+  pending_ = true;
+  request_ += 2;
+  return machine::SendTxn{request_, std::move(txn), now + machine::kRequestTimeout};
+}
+
+// Another process may have written the key since, so each removal compares the lease.
+void EntryWriter::add_removals(Txn& txn) const {
+  const auto remove = [&](const std::string& key) {
+    if (key.empty()) return;
+    Txn own;
+    own.compares.push_back({.key = key, .target = Compare::Target::lease, .number = lease_});
+    own.success.emplace_back(Delete{.key = key});
+    txn.success.emplace_back(std::move(own));
+  };
+  if (wanted_.role != Shown::Role::leader) {
+    remove(keys_.ready);
+    remove(as_leader_.key);
+  }
+  if (wanted_.role != Shown::Role::follower) remove(as_follower_.key);
+}
+
+void EntryWriter::add_announcements(Txn& txn) const {
+  const auto announce = [this](Txn& to, const Announcement& what) {
+    if (what.key.empty()) return;
+    to.success.emplace_back(Put{.key = what.key, .value = what.value, .lease = lease_});
+  };
+  if (wanted_.role == Shown::Role::follower) announce(txn, as_follower_);
+  if (wanted_.role != Shown::Role::leader) return;
+  Txn guarded;
+  guarded.compares.push_back(created_at(wanted_.key, wanted_.fence.revision));
+  announce(guarded, {keys_.ready, wanted_.ready});
+  announce(guarded, as_leader_);
+  guarded.success.emplace_back(Delete{.key = keys_.given});
+  txn.success.emplace_back(std::move(guarded));
+}
+
+Result<void> EntryWriter::on_txn(Instant now, std::uint64_t request,
+                                 const Result<TxnResult>& answer) {
+  if (!pending_ || request != request_) return {};
+  pending_ = false;
+  if (!answer) {
+    const Error& error = answer.error();
+    // It may have been carried out all the same.
+    stored_entry_.clear();
+    is_full_ = machine::is_store_full(error) && !only_removes_;
+    if (!is_full_ || is_hidden()) retry_at_ = now + backoff_.next();
+    // The session finds out by itself that its lease is gone.
+    if (machine::is_transient(error.code) || error.code == Errc::not_found) return {};
+    return error;
+  }
+  if (!answer->succeeded) {
+    // An attempt whose answer was lost has written the entry, or somebody has deleted it.
+    const auto* read = answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
+    entry_revision_ = read == nullptr || read->kvs.empty() ? 0 : read->kvs.front().mod_revision;
+    stored_entry_.clear();
+    return {};
+  }
+  hidden_serial_ = sent_serial_;
+  if (only_removes_) return {};
+  is_full_ = false;
+  backoff_.reset();
+  shown_serial_ = sent_serial_;
+  stored_entry_ = std::move(sent_entry_);
+  entry_revision_ = answer->revision;
+  return {};
+}
+
+}  // namespace conclave::election

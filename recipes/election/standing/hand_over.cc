@@ -1,0 +1,211 @@
+#include "conclave/election/standing/hand_over.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/election/standing/succession.h"
+
+namespace conclave::election {
+namespace {
+
+constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
+constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
+
+Leader leader_at(const Place& place) {
+  const KeyValue& kv = place.kv;
+  return {kv.key, kv.value, {kv.create_revision}, kv.lease, kv.mod_revision};
+}
+
+std::string who_is(const Place& place) {
+  constexpr std::size_t kBytesMax = 200;
+  return place.kv.value.empty() ? place.kv.key : place.kv.value.substr(0, kBytesMax);
+}
+
+std::string why_absent(const Picture& picture, const std::string& value) {
+  for (const Entry& entry : picture.aside) {
+    if (entry.process.label == value && !entry.hindrance.empty()) return ": " + entry.hindrance;
+  }
+  return {};
+}
+
+}  // namespace
+
+HandOverMachine::HandOverMachine(HandOverConfig config)
+    : config_(std::move(config)), keys_(config_.name), reader_(config_.name) {}
+
+void HandOverMachine::start(Instant now) {
+  if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
+  answer_by_ = now + kFirstAnswerTimeout;
+  reader_.want(now, PictureReader::Interest::queue);
+  advance(now);
+}
+
+void HandOverMachine::advance(Instant now) {
+  if (ended_) return;
+  if (now >= send_at_) send_at_ = Instant::max();
+  const Picture* picture = reader_.picture();
+  if (picture != nullptr && !sending_) {
+    answer_by_ = Instant::max();
+    may_be_stored_ ? judge(now, *picture) : ask(now, *picture);
+  }
+  if (now >= std::min(answer_by_, config_.deadline)) {
+    if (is_stored_) {
+      end(Error{Errc::timed_out, "timed out: the hand-over has not ended yet; the request stands"});
+    } else if (may_be_stored_ || sending_) {
+      end(Error{Errc::unknown_outcome, "no answer from the store; the request may have arrived"});
+    } else {
+      fail(Errc::unavailable, "no answer from the store");
+    }
+  }
+  if (!ended_) reader_.move_actions(actions_);
+}
+
+void HandOverMachine::ask(Instant now, const Picture& picture) {
+  if (!config_.own_key.empty() && !picture.is_head(config_.own_key)) {
+    return fail(Errc::not_held, config_.own_key + " does not lead any more");
+  }
+  const auto successor = std::ranges::find_if(
+      picture.queue, [this](const Place& place) { return place.kv.value == config_.successor; });
+  if (successor == picture.queue.end()) {
+    return fail(Errc::not_found, config_.successor + " is not standing for " + config_.name +
+                                     why_absent(picture, config_.successor));
+  }
+  const Place& head = picture.queue.front();
+  const Mark* pending = picture.pending_request();
+  if (pending != nullptr && pending->to != successor->kv.key &&
+      (pending->by_operator || &*successor == &head)) {
+    const Place* other = picture.find(pending->to);
+    return fail(Errc::would_block, "another hand-over is under way" +
+                                       (other != nullptr ? ", to " + who_is(*other) : ""));
+  }
+  successor_key_ = successor->kv.key;
+  if (&*successor == &head) {
+    if (picture.acting_leader() != nullptr || !config_.own_key.empty()) {
+      end(HandOver{.former = leader_at(head), .leader = leader_at(head)});
+    }
+    return;
+  }
+  if (const Place* obstacle = obstacle_before(picture, successor_key_)) {
+    const std::string who = obstacle == &head ? "the leader " + who_is(head)
+                                              : who_is(*obstacle) + ", which stands ahead,";
+    return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
+                                    "an older release, or has no right to " + keys_.root);
+  }
+  if (send_at_ != Instant::max()) return;
+  former_ = leader_at(head);
+  earlier_request_ = picture.request_revision;
+  if (pending != nullptr && pending->by_operator) {
+    may_be_stored_ = is_stored_ = true;
+    return judge(now, picture);
+  }
+  sending_ = true;
+  actions_.emplace_back(machine::SendTxn{
+      ++request_, request_txn(keys_, picture, *successor, {.by_operator = true}),
+      now + machine::kRequestTimeout});
+}
+
+void HandOverMachine::judge(Instant now, const Picture& picture) {
+  const Leader former = former_.value();
+  if (picture.is_head(successor_key_)) {
+    is_stored_ = successor_had_turn_ = true;
+    if (const Place* leader = picture.acting_leader()) {
+      end(HandOver{.former = former, .leader = leader_at(*leader)});
+    }
+    return;
+  }
+  if (!picture.is_head(former.key)) {
+    const std::string what =
+        successor_had_turn_ ? " was given the turn and has not kept it: its promotion has failed"
+                            : " does not lead: it or the leader has left the queue meanwhile";
+    const std::string next =
+        picture.queue.empty() ? "nobody leads" : "the turn is with " + who_is(picture.queue[0]);
+    return end(Error{Errc::refused, config_.successor + what + "; " + next});
+  }
+  const std::optional<Mark>& request = picture.request;
+  const bool is_ours = request && request->by_operator && request->to == successor_key_;
+  if (is_ours && request->outcome.empty()) {
+    is_stored_ = true;
+    if (!config_.own_key.empty()) end(HandOver{.former = former, .leader = former});
+    return;
+  }
+  if (!is_stored_ && (!is_ours || picture.request_revision == earlier_request_)) {
+    // The request has not arrived, though it still may if nothing has changed.
+    if (picture.request_revision != earlier_request_) may_be_stored_ = false;
+    return ask(now, picture);
+  }
+  const bool was_refused = is_ours && request->outcome == kRequestRefused;
+  end(Error{Errc::refused,
+            "the hand-over is cancelled: " +
+                (was_refused ? config_.successor + " has left the queue; the leader stays"
+                             : "the demotion of " + who_is(picture.queue.front()) +
+                                   " has failed; it keeps the turn, and repeats the demotion")});
+}
+
+void HandOverMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (!sending_ || request != request_) return;
+  sending_ = false;
+  if (answer) {
+    if (answer->succeeded) may_be_stored_ = is_stored_ = true;
+  } else if (machine::is_transient(answer.error().code)) {
+    if (answer.error().code != Errc::unavailable) may_be_stored_ = true;
+    send_at_ = now + kPauseBeforeAskingAgain;
+  } else {
+    return end(answer.error());
+  }
+  reader_.refresh(now);
+  advance(now);
+}
+
+void HandOverMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
+  if (const Result<void> read = reader_.on_get(now, request, answer); !read) end(read.error());
+  advance(now);
+}
+
+void HandOverMachine::on_watch(Instant now, machine::WatchId watch, const WatchNotice& notice) {
+  if (const Result<void> heard = reader_.on_watch(now, watch, notice); !heard) end(heard.error());
+  advance(now);
+}
+
+void HandOverMachine::on_timer(Instant now) {
+  reader_.on_timer(now);
+  advance(now);
+}
+
+void HandOverMachine::cancel() {
+  if (!may_be_stored_ && !sending_) return fail(Errc::cancelled, "the hand-over was cancelled");
+  end(Error{Errc::cancelled, "the wait was cancelled; the hand-over goes on"});
+}
+
+void HandOverMachine::fail(Errc code, const std::string& why) {
+  end(Error{code, may_be_stored_ ? why : why + "; nothing was done"});
+}
+
+void HandOverMachine::end(Result<HandOver> result) {
+  if (!std::exchange(ended_, true)) actions_.emplace_back(HandOverEnded{std::move(result)});
+}
+
+std::vector<HandOverMachine::Action> HandOverMachine::take_actions() {
+  return std::exchange(actions_, {});
+}
+
+Instant HandOverMachine::timer() const {
+  return std::min({answer_by_, config_.deadline, send_at_, reader_.timer()});
+}
+
+void HandOverCore::start(Done done) {
+  done_ = std::move(done);
+  machine_.start(executor().now());
+  run();
+}
+
+void HandOverCore::cancel() {
+  machine_.cancel();
+  run();
+}
+
+void HandOverCore::report(HandOverEnded ended) {
+  stop();
+  if (const Done done = std::exchange(done_, nullptr)) done(std::move(ended.result));
+}
+
+}  // namespace conclave::election

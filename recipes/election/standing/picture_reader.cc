@@ -1,0 +1,113 @@
+#include "conclave/election/standing/picture_reader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::election {
+
+using machine::WatchId;
+
+void PictureReader::want(Instant now, Interest interest) {
+  if (!with_entries_ && interest != Interest::none) interest = Interest::queue;
+  const Interest before = std::exchange(interest_, interest);
+  if (interest > before) return refresh(now);
+  if (interest == before) return;
+  for (std::size_t i = 0; i < kWatches; ++i) {
+    if (is_wanted(i) || !std::exchange(watching_[i], false)) continue;
+    actions_.emplace_back(machine::StopWatch{static_cast<WatchId>(i)});
+  }
+  if (interest != Interest::none) return;
+  picture_.reset();
+  reading_ = false;
+  retry_at_ = Instant::max();
+}
+
+void PictureReader::refresh(Instant now) {
+  picture_.reset();
+  read(now);
+}
+
+void PictureReader::read(Instant now) {
+  reading_ = true;
+  retry_at_ = Instant::max();
+  queue_.reset();
+  heard_ = 0;
+  actions_.emplace_back(machine::SendGet{++request_,
+                                         session::read_queue(name_, SortOrder::ascending, 0),
+                                         now + machine::kRequestTimeout});
+}
+
+Result<void> PictureReader::on_get(Instant now, std::uint64_t request,
+                                   const Result<GetResult>& answer) {
+  if (!reading_ || request != request_) return {};
+  if (!answer) {
+    reading_ = false;
+    retry_at_ = now + backoff_.next();
+    const Error& error = answer.error();
+    // The revision of the first half is gone if the store was compacted or restored meanwhile.
+    const bool is_gone = error.code == Errc::compacted || error.message.ends_with("future revision");
+    if (machine::is_transient(error.code) || is_gone) return {};
+    return error;
+  }
+  if (queue_) {
+    finish(now, answer->kvs);
+    return {};
+  }
+  queue_ = *answer;
+  if (!with_entries_) {
+    finish(now, {});
+    return {};
+  }
+  Get get{.key = keys_.root, .range_end = prefix_end(keys_.root), .revision = answer->revision};
+  actions_.emplace_back(
+      machine::SendGet{++request_, std::move(get), now + machine::kRequestTimeout});
+  return {};
+}
+
+void PictureReader::finish(Instant now, const std::vector<KeyValue>& own_kvs) {
+  const std::int64_t revision = queue_.value().revision;
+  picture_ = Picture::of(keys_, revision, queue_.value().kvs, own_kvs);
+  reading_ = false;
+  const std::array<const std::string*, kWatches> prefixes{&keys_.signals, &keys_.queue,
+                                                          &keys_.entries};
+  for (std::size_t i = 0; i < kWatches; ++i) {
+    if (!with_entries_ && prefixes[i] != &keys_.queue) continue;
+    if (!is_wanted(i) || std::exchange(watching_[i], true)) continue;
+    actions_.emplace_back(machine::StartWatch{static_cast<WatchId>(i),
+                                              {.key = *prefixes[i],
+                                               .range_end = prefix_end(*prefixes[i]),
+                                               .start_revision = revision + 1,
+                                               .seen_revision = revision}});
+  }
+  if (heard_ > revision) read(now);
+}
+
+Result<void> PictureReader::on_watch(Instant now, WatchId watch, const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
+  if (notice.kind == Kind::created) backoff_.reset();
+  if (notice.kind == Kind::created || notice.kind == Kind::progress) return {};
+  if (notice.kind == Kind::events) {
+    if (notice.events.empty()) return {};
+    heard_ = std::max(heard_, notice.events.back().kv.mod_revision);
+    if (!reading_ && (!picture_ || heard_ > picture_->revision)) read(now);
+    return {};
+  }
+  watching_.at(static_cast<std::size_t>(watch)) = false;
+  actions_.emplace_back(machine::StopWatch{watch});
+  if (notice.kind == Kind::compacted) {
+    read(now);
+    return {};
+  }
+  if (!reading_) retry_at_ = std::min(retry_at_, now + backoff_.next());
+  if (machine::is_transient(notice.error.code)) return {};
+  return notice.error;
+}
+
+void PictureReader::on_timer(Instant now) {
+  if (now >= retry_at_) read(now);
+}
+
+}  // namespace conclave::election

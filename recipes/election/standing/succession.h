@@ -1,0 +1,72 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "conclave/base/backoff.h"
+#include "conclave/base/clock.h"
+#include "conclave/election/standing/entries.h"
+
+namespace conclave::election {
+
+// Who follows a leader, and the transactions that bring it about. Pure.
+
+// The first client, from the head up to and with the one that has `key`, that takes no part. Null:
+// there is none, so the turn can be given to `key`.
+const Place* obstacle_before(const Picture& picture, std::string_view key);
+
+// The waiter with the highest rank above `rank` that can be given the turn; of equals the first.
+// Null: none.
+const Place* better_than(const Picture& picture, const Rank& rank);
+
+// Asks the head to hand over, if it still leads, the successor still stands, and no other request
+// has come since the picture.
+Txn request_txn(const Keys& keys, const Picture& picture, const Place& successor, Mark request);
+
+// The head's transaction that deletes its key and all others ahead of the successor's. With very
+// many ahead it deletes only some of those, and has to be made again. `mark` tells the successor
+// that it keeps the turn; a full store takes none, but lets nobody queue again either.
+Txn giving_txn(const Keys& keys, const Picture& picture, const Place& successor,
+               std::optional<Mark> mark);
+
+// Decides when a candidate asks a working leader of a lower rank for the turn.
+//
+// Between fixed ranks it asks at once: each such change raises the leader's rank, so they come to
+// an end. A rank that changes must have been the higher one for a while, and only two leaders in a
+// row are displaced that way; the count begins anew when a leader has been the better one for ten
+// minutes.
+class Preemption {
+ public:
+  static constexpr std::int64_t kRoundsMax = 2;
+  static constexpr Duration kCalm = std::chrono::minutes(10);
+
+  // `patience`: how long a changing rank must have been the higher one.
+  explicit Preemption(Duration patience) : patience_(patience) {}
+
+  // The request to make now, if any. `key`: this candidate's in the queue.
+  std::optional<Mark> consider(Instant now, const Picture& picture, const std::string& key);
+  Instant timer() const { return ask_at_; }
+
+  void on_promoted(Instant now);
+  // It asks no more until a promotion has succeeded.
+  void on_failed_promotion() { barred_ = true; }
+  // It has lost a term by its own weakness, and waits twice as long each time before it asks again.
+  void on_broken_term(Instant now);
+
+ private:
+  Duration patience_;
+  Backoff penalties_{std::chrono::seconds(2), kCalm};
+  Duration penalty_{};
+  bool barred_ = false;
+  std::optional<Instant> promoted_at_;
+  std::string leader_;  // the key that the following are about
+  std::optional<Instant> lower_since_;
+  std::optional<Instant> higher_since_;
+  bool was_calm_ = false;
+  Instant ask_at_ = Instant::max();
+};
+
+}  // namespace conclave::election
