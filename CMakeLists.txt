@@ -57,6 +57,7 @@ if(CONCLAVE_SERVER)
     conclaved
     embedded
     runner
+    bridges/http
     bridges/dns
     bridges/mirror
     bridges/render

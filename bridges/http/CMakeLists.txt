@@ -1,0 +1,5 @@
+conclave_room(http
+  SOURCES loop.cc message.cc monitoring.cc request_reader.cc server.cc
+  DEPENDS base tls
+  LIBRARIES nlohmann_json::nlohmann_json)
+conclave_optimize_lightly(conclave_http)

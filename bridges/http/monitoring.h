@@ -1,0 +1,30 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "conclave/base/metrics.h"
+#include "conclave/http/server.h"
+
+namespace conclave::http {
+
+struct Health {
+  // Whether clients should come here. A bridge that serves its last view says yes: a balancer
+  // would otherwise take out all bridges at once when the store is away.
+  bool serves = true;
+  std::string reason{};  // what is wrong, also if it serves
+};
+
+// What a bridge tells of itself. Both are called on the server's thread, and must not block.
+// Either may be empty.
+struct Monitor {
+  std::function<Health()> health{};
+  std::function<void(MetricsText& text)> metrics{};
+};
+
+// A handler that answers these two, and gives all other requests to `rest` (empty: 404):
+//   /health    200 or 503, {"health":"true","reason":""}, as the store's members do
+//   /metrics   those of the monitor and of `server`, for Prometheus
+Handler with_monitoring(const Server& server, Monitor monitor, Handler rest = {});
+
+}  // namespace conclave::http

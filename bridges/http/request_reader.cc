@@ -1,0 +1,112 @@
+#include "conclave/http/request_reader.h"
+
+#include <algorithm>
+#include <cctype>
+#include <cstdint>
+#include <utility>
+
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/status.hpp>
+#include <boost/beast/http/string_body.hpp>
+
+#include "conclave/base/text/utf8.h"
+
+namespace conclave::http {
+
+namespace beast_http = boost::beast::http;
+
+struct RequestReader::Parser : beast_http::request_parser<beast_http::string_body> {
+  bool has_continued = false;
+};
+
+RequestReader::RequestReader(std::size_t head_bytes_max, std::size_t body_bytes_max)
+    : head_bytes_max_(head_bytes_max), body_bytes_max_(body_bytes_max) {}
+
+RequestReader::~RequestReader() = default;
+
+RequestReader::Step RequestReader::next() {
+  if (!parser_) {
+    // Some clients send a line end after a body (RFC 9112, section 2.2).
+    input_.erase(0, input_.find_first_not_of("\r\n"));
+    if (input_.empty()) return NeedsMore{};
+    // Beast would wait for the end of a line, and the client for an answer.
+    if (input_.front() == '\x16') return Refused{400, "this port speaks HTTP without TLS"};
+    // Not eager: Beast 1.74 would then overlook a Content-Length above the limit.
+    parser_ = std::make_unique<Parser>();
+    parser_->header_limit(static_cast<std::uint32_t>(head_bytes_max_));
+    parser_->body_limit(body_bytes_max_);
+  }
+  boost::beast::error_code error;
+  while (!error && !parser_->is_done() && !input_.empty()) {
+    const bool in_head = !parser_->is_header_done();
+    const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
+    input_.erase(0, used);
+    parsed_bytes_ += used;
+    if (in_head && (parsed_bytes_ > head_bytes_max_ || error == beast_http::error::header_limit)) {
+      return Refused{431, "the head is longer than " + std::to_string(head_bytes_max_) + " bytes"};
+    }
+  }
+  if (error == beast_http::error::body_limit) return too_long();
+  if (error && error != beast_http::error::need_more) {
+    return Refused{400, "this is no HTTP/1.1 request: " + error.message()};
+  }
+  if (parser_->is_done()) return finish();
+  // Beast has no limit for the sizes and trailers of chunks.
+  if (held_bytes() > head_bytes_max_ + 2 * body_bytes_max_) return too_long();
+  const bool expects =
+      parser_->is_header_done() && boost::beast::iequals(parser_->get()["expect"], "100-continue");
+  return NeedsMore{expects && !std::exchange(parser_->has_continued, true)};
+}
+
+void RequestReader::clear() {
+  std::string().swap(input_);
+  parsed_bytes_ = 0;
+  parser_.reset();
+}
+
+RequestReader::Refused RequestReader::too_long() const {
+  return {413, "the body is longer than " + std::to_string(body_bytes_max_) + " bytes"};
+}
+
+RequestReader::Step RequestReader::finish() {
+  const std::unique_ptr<Parser> parser = std::move(parser_);
+  parsed_bytes_ = 0;
+  input_.shrink_to_fit();
+  auto& message = parser->get();
+  Request request;
+  for (const auto& field : message) {
+    std::string name(field.name_string());
+    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (name == "transfer-encoding" && !boost::beast::iequals(field.value(), "chunked")) {
+      return Refused{501, "the only Transfer-Encoding is chunked"};
+    }
+    request.headers.emplace_back(std::move(name), std::string(field.value()));
+  }
+  if (!read_target({message.target().data(), message.target().size()}, request)) {
+    return Refused{400, "the path or the query is malformed"};
+  }
+  const Framing framing{parser->keep_alive(), message.method() == beast_http::verb::head};
+  request.method = framing.is_head ? "GET" : std::string(message.method_string());
+  request.body = std::move(message.body());
+  return Complete{std::move(request), framing};
+}
+
+std::string head_of(const Response& response, Framing framing) {
+  const auto status = beast_http::int_to_status(static_cast<unsigned>(response.status));
+  std::string head = "HTTP/1.1 " + std::to_string(response.status) + " ";
+  head += std::string(beast_http::obsolete_reason(status));
+  const auto add = [&head](std::string_view name, std::string_view value) {
+    head += "\r\n";
+    const auto begin = static_cast<std::ptrdiff_t>(head.size());
+    head.append(name).append(": ").append(value);
+    std::replace_if(head.begin() + begin, head.end(), is_ascii_control, ' ');
+  };
+  for (const auto& [name, value] : response.headers) add(name, value);
+  // Users' text in an answer must never be taken for a page.
+  add("X-Content-Type-Options", "nosniff");
+  add("Content-Length", std::to_string(response.body ? response.body->size() : 0));
+  add("Connection", framing.keeps_alive ? "keep-alive" : "close");
+  return head + "\r\n\r\n";
+}
+
+}  // namespace conclave::http
