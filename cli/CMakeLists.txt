@@ -32,7 +32,7 @@ cli_folder(once once.cc once_text.cc once_verbs.cc)
 cli_folder(semaphore checkpoint.cc command_permit.cc permit_wait.cc semaphore.cc semaphore_operator.cc
   semaphore_text.cc semaphore_verbs.cc semaphore_watch.cc settling.cc)
 
-cli_folder(registry discover.cc health_check.cc probe.cc register.cc registry_text.cc registry_verbs.cc)
+cli_folder(registry check_flags.cc discover.cc register.cc registry_text.cc registry_verbs.cc)
 
 cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc rendered_file.cc
   serving.cc)

@@ -117,7 +117,7 @@ InputKind kind_of_flag(const Flag& flag) {
   if (name.ends_with("prefix")) return InputKind::prefix;
   if (name == "endpoints" || name.ends_with("-urls")) return InputKind::addresses;
   if (name.ends_with("password") || name.ends_with("-file") || name.ends_with("cert") ||
-      is_among(name, {"key", "dest-key", "copy", "to", "check", "exec", "until"})) {
+      is_among(name, {"key", "dest-key", "check-key", "copy", "to", "check", "exec", "until"})) {
     return InputKind::line;
   }
   if (name.ends_with("limit") || is_among(name, {"write-out", "listen", "domain", "skydns", "lease",

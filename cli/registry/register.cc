@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "conclave/cli/registry/health_check.h"
+#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/signals.h"
 #include "conclave/cli/turns/holding.h"
 #include "conclave/cli/verbs/recipe_rights.h"
@@ -216,7 +216,7 @@ int run_register(const Invocation& invocation) {
   if (const auto good = options.forms.check(); !good) {
     return fail(with_flag(good.error()));
   }
-  auto check = HealthCheck::prepare(invocation);
+  auto check = prepare_health_check(invocation);
   if (!check) return fail(check.error());
   std::optional<GuardedCommand> command;
   if (!arguments.command.empty()) {

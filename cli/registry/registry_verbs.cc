@@ -1,5 +1,6 @@
 #include <string_view>
 
+#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/registry/directory_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
@@ -16,25 +17,6 @@ constexpr Flag kRegisterFlags[] = {
     {.name = "id",
      .kind = FlagKind::text,
      .help = "its name within SERVICE; keep it when it restarts (without it: ADDRESS)"},
-    {.name = "check",
-     .kind = FlagKind::text,
-     .help = "health check: http://HOST:PORT/PATH, tcp://HOST:PORT, or a shell line"},
-    {.name = "rise",
-     .kind = FlagKind::number,
-     .fallback = "1",
-     .help = "successful checks in a row before it gets requests"},
-    {.name = "fall",
-     .kind = FlagKind::number,
-     .fallback = "3",
-     .help = "failed checks in a row before it gets none"},
-    {.name = "check-interval",
-     .kind = FlagKind::duration,
-     .fallback = "1s",
-     .help = "pause between checks"},
-    {.name = "check-timeout",
-     .kind = FlagKind::duration,
-     .fallback = "2s",
-     .help = "a check that takes longer has failed"},
     {.name = "weight",
      .kind = FlagKind::number,
      .fallback = "100",
@@ -61,6 +43,7 @@ constexpr Flag kRegisterFlags[] = {
      .help = "also write it for CoreDNS, as SERVICE.TEXT: example.internal"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
+constexpr auto kRegisterAndCheckFlags = with_check_flags(kRegisterFlags);
 
 constexpr std::string_view kRegisterDetails =
     "Runs COMMAND and announces that it serves SERVICE at ADDRESS, the HOST:PORT at which\n"
@@ -115,7 +98,7 @@ constexpr VerbRow kRegistryRows[] = {
       .example = "  conclave register web 10.0.0.7:8080 --check http://10.0.0.7:8080/health \\\n"
                  "    -- ./serve --port 8080\n"
                  "  conclave register db 10.0.0.9:5432 --check pg_isready",
-      .flags = kRegisterFlags},
+      .flags = kRegisterAndCheckFlags},
      run_register},
     {{.name = "discover",
       .operands = "SERVICE",

@@ -1,0 +1,74 @@
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <optional>
+
+#include "conclave/base/result.h"
+#include "conclave/cli/args/spec.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/runner/health/health_check.h"
+
+namespace conclave::cli {
+
+// The flags of a health check, the same for `register` and `elect`.
+inline constexpr Flag kCheckFlags[] = {
+    {.name = "check",
+     .kind = FlagKind::text,
+     .help = "health check: http[s]://…, grpc[s]://HOST:PORT[/SERVICE], tcp://…, a shell line"},
+    {.name = "rise",
+     .kind = FlagKind::number,
+     .fallback = "1",
+     .help = "successful checks in a row before it counts as healthy"},
+    {.name = "fall",
+     .kind = FlagKind::number,
+     .fallback = "3",
+     .help = "failed checks in a row before it counts as ill"},
+    {.name = "check-interval",
+     .kind = FlagKind::duration,
+     .fallback = "1s",
+     .help = "pause between checks"},
+    {.name = "check-timeout",
+     .kind = FlagKind::duration,
+     .fallback = "2s",
+     .help = "a check without its whole answer by then has failed"},
+    {.name = "check-status",
+     .kind = FlagKind::text,
+     .fallback = "200-399",
+     .help = "HTTP statuses that mean healthy, as 200,401 or 2xx",
+     .is_list = true},
+    {.name = "check-header",
+     .kind = FlagKind::text,
+     .help = "'NAME: VALUE' to send with the check; may be repeated",
+     .is_list = true},
+    {.name = "check-cacert",
+     .kind = FlagKind::text,
+     .help = "PEM file: the authority of the checked server (without it: the system's)"},
+    {.name = "check-server-name",
+     .kind = FlagKind::text,
+     .help = "name in the checked server's certificate (without it: the URL's host)"},
+    {.name = "check-insecure", .help = "accept any certificate of the checked server"},
+    {.name = "check-cert",
+     .kind = FlagKind::text,
+     .help = "PEM file: the certificate that the check shows"},
+    {.name = "check-key", .kind = FlagKind::text, .help = "PEM file: the key of --check-cert"},
+};
+
+// A verb's own flags, and those above:  constexpr auto kFlags = with_check_flags(kOwnFlags);
+template <std::size_t kCount>
+constexpr auto with_check_flags(const Flag (&own)[kCount]) {
+  std::array<Flag, kCount + std::size(kCheckFlags)> all{};
+  std::ranges::copy(kCheckFlags, std::ranges::copy(own, all.begin()).out);
+  return all;
+}
+
+// The check that the flags ask for; nullopt without --check.
+//
+// Forks a process for a shell line. So call it while this process has only one thread, and before
+// forking the command's guardian, which otherwise could not notice at once that this process was
+// killed. Call ignore_broken_pipes() before the check starts. Errors: invalid_argument, naming the
+// flag; io: a TLS file cannot be used, or the kernel refuses.
+Result<std::optional<HealthCheck>> prepare_health_check(const Invocation& invocation);
+
+}  // namespace conclave::cli

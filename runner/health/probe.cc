@@ -1,0 +1,171 @@
+#include "conclave/runner/health/probe.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+
+#include "conclave/base/text/text.h"
+#include "conclave/base/text/url.h"
+#include "conclave/base/text/utf8.h"
+#include "conclave/registry/instance.h"
+#include "conclave/runner/health/probe_connection.h"
+#include "conclave/runner/health/probe_protocols.h"
+
+namespace conclave {
+namespace {
+
+constexpr std::size_t kProbeReasonBytesMax = 200;
+
+Error wrong_target(std::string message) {
+  return {Errc::invalid_argument, std::move(message)};
+}
+
+std::string in_lower_case(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return lower;
+}
+
+bool is_word_with(std::string_view text, std::string_view signs) {
+  return !text.empty() && std::ranges::all_of(text, [signs](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || signs.find(c) != signs.npos;
+  });
+}
+
+// Encodes what a request line cannot carry, as browsers do.
+std::string request_target(std::string_view path) {
+  std::string target = path.starts_with('/') ? "" : "/";
+  for (const char c : path) {
+    const auto byte = static_cast<unsigned char>(c);
+    constexpr std::string_view kDigits = "0123456789ABCDEF";
+    if (byte > ' ' && byte < 0x7f) {
+      target += c;
+    } else {
+      target += {'%', kDigits[byte / 16], kDigits[byte % 16]};
+    }
+  }
+  return target;
+}
+
+// 0 if it is no status. Each "x" stands for `digit`.
+int status_in(std::string_view text, char digit) {
+  std::string digits = in_lower_case(trimmed(text));
+  if (digits.ends_with("xx")) std::ranges::replace(digits, 'x', digit);
+  int status = 0;
+  const char* const end = digits.data() + digits.size();
+  const bool is_number = std::from_chars(digits.data(), end, status).ptr == end;
+  return is_number && status >= 200 && status <= 599 ? status : 0;
+}
+
+}  // namespace
+
+bool ProbeTarget::is_address(std::string_view text) {
+  text = trimmed(text);
+  const std::size_t scheme = text.find(":/");
+  if (scheme != text.npos && is_word_with(text.substr(0, scheme), "+.-")) return true;
+  return parse_host_port(text.substr(0, text.find('/'))).has_value();
+}
+
+Result<ProbeTarget> ProbeTarget::parse(std::string_view url) {
+  url = trimmed(url);
+  const std::string scheme = in_lower_case(url.substr(0, url.find("://")));
+  ProbeTarget target;
+  target.has_tls = scheme == "https" || scheme == "grpcs";
+  if (scheme == "http" || scheme == "https") target.protocol = Protocol::http;
+  if (scheme == "grpc" || scheme == "grpcs") target.protocol = Protocol::grpc;
+  if (scheme.size() == url.size() || (target.protocol == Protocol::tcp && scheme != "tcp")) {
+    return wrong_target("an address begins with http://, https://, grpc://, grpcs:// or tcp://");
+  }
+  std::string_view rest = url.substr(scheme.size() + 3);
+  rest = rest.substr(0, rest.find('#'));
+  std::string address(rest.substr(0, rest.find_first_of("/?")));
+  rest.remove_prefix(address.size());
+  if (address.find('@') != std::string::npos) {
+    return wrong_target("an address has no user or password; send a header Authorization");
+  }
+  if (target.protocol == Protocol::http &&
+      address.find(':', address.rfind(']') + 1) == std::string::npos) {
+    address += target.has_tls ? ":443" : ":80";
+  }
+  Result<HostPort> at = parse_host_port(address);
+  if (!at) return at.error();
+  target.host = std::move(at->host);
+  target.port = at->port;
+  if (target.protocol == Protocol::http) target.path = request_target(rest);
+  if (target.protocol == Protocol::tcp && !rest.empty()) {
+    return wrong_target("tcp:// takes a host and a port, and no path");
+  }
+  if (target.protocol == Protocol::grpc && !rest.empty()) {
+    if (rest.starts_with('?') || !is_utf8(rest)) {
+      return wrong_target("grpc:// takes HOST:PORT or HOST:PORT/SERVICE");
+    }
+    target.path = rest.substr(1);
+  }
+  return target;
+}
+
+Result<void> ProbeTarget::add_header(std::string_view line) {
+  // The value may be a secret, so no message repeats it.
+  const std::size_t colon = line.find(':');
+  std::string name = in_lower_case(trimmed(line.substr(0, colon)));
+  if (colon == line.npos || !is_word_with(name, "!#$%&'*+-.^_`|~")) {
+    return wrong_target("a header is of the form 'NAME: VALUE'");
+  }
+  const std::string_view value = trimmed(line.substr(colon + 1));
+  if (std::ranges::any_of(value, is_ascii_control)) {
+    return wrong_target("the value of " + name + " has a line end or another control character");
+  }
+  if (name == "connection" || name == "content-length" || name == "transfer-encoding") {
+    return wrong_target("the check sets " + name + " by itself");
+  }
+  headers.emplace_back(std::move(name), value);
+  return {};
+}
+
+Result<void> ProbeTarget::set_statuses(std::string_view list) {
+  Statuses parsed;
+  for (std::size_t begin = 0; begin <= list.size();) {
+    const std::string_view range = list.substr(begin, list.find(',', begin) - begin);
+    begin += range.size() + 1;
+    const std::size_t dash = range.find('-');
+    const int from = status_in(range.substr(0, dash), '0');
+    const int to = status_in(dash == range.npos ? range : range.substr(dash + 1), '9');
+    if (from == 0 || to < from) {
+      return wrong_target("\"" + std::string(range) +
+                          "\" is no status from 200 to 599, and no range such as 200-299");
+    }
+    parsed.emplace_back(from, to);
+  }
+  statuses = std::move(parsed);
+  return {};
+}
+
+std::string ProbeTarget::authority() const {
+  for (const auto& [name, value] : headers) {
+    if (name == "host") return value;
+  }
+  return Url{"", host, port}.address();
+}
+
+Result<Probe> Probe::make(ProbeTarget target) {
+  auto dialer = std::make_shared<ProbeDialer>(target);
+  if (const Result<void> usable = dialer->check_files(); !usable) return usable.error();
+  return Probe(std::move(target), std::move(dialer));
+}
+
+Result<void> Probe::run(Duration timeout, const std::stop_token& stop) const {
+  const ProbeDeadline deadline(BootClock::now() + timeout, stop);
+  Result<ProbeConnection> connection = dialer_->connect(deadline);
+  if (!connection) return connection.error();
+  if (target_.protocol == ProbeTarget::Protocol::tcp) return {};
+  const Result<void> verdict = target_.protocol == ProbeTarget::Protocol::http
+                                   ? ask_by_http(*connection, target_)
+                                   : ask_by_grpc(*connection, target_);
+  if (verdict) return {};
+  // It has the other side's words, and goes to a terminal or a log.
+  std::string reason = as_utf8(verdict.error().message.substr(0, kProbeReasonBytesMax));
+  std::ranges::replace_if(reason, is_ascii_control, ' ');
+  return Error{Errc::io, std::move(reason)};
+}
+
+}  // namespace conclave

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/os/resolver.h"
+#include "conclave/base/os/socket.h"
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/runner/health/probe.h"
+
+struct ssl_ctx_st;
+struct ssl_st;
+struct x509_store_st;
+
+namespace conclave {
+
+// The one time by which all steps of a check must have ended; a stop request ends them at once.
+class ProbeDeadline {
+ public:
+  ProbeDeadline(Instant at, const std::stop_token& stop);
+
+  Instant at() const { return at_; }
+  bool has_passed() const { return stop_.stop_requested() || BootClock::now() >= at_; }
+  // Returns false if `fd` is not ready in time, or by `earlier`.
+  bool wait(int fd, short events, Instant earlier = Instant::max()) const;
+
+ private:
+  Instant at_;
+  std::stop_token stop_;
+  UniqueFd stopped_;
+  std::stop_callback<std::function<void()>> on_stop_;
+};
+
+// A connection, with TLS or without, whose calls block until the deadline at most. Errors: io.
+class ProbeConnection {
+ public:
+  ProbeConnection(std::unique_ptr<Socket> socket, const ProbeDeadline& deadline)
+      : socket_(std::move(socket)), deadline_(&deadline) {}
+
+  Result<void> send(std::string_view bytes);
+  // Appends some bytes to `input`. Returns false if the other side has closed the connection.
+  Result<bool> receive(std::string& input);
+
+ private:
+  std::unique_ptr<Socket> socket_;
+  const ProbeDeadline* deadline_;
+  bool has_received_ = false;
+  bool has_ended_ = false;
+};
+
+// Makes the connections to one target. Errors: io.
+class ProbeDialer {
+ public:
+  explicit ProbeDialer(ProbeTarget target) : target_(std::move(target)) {}
+
+  Result<void> check_files();
+  Result<ProbeConnection> connect(const ProbeDeadline& deadline);
+
+ private:
+  struct Lookup;
+  Result<std::vector<SocketAddress>> resolve(const ProbeDeadline& deadline);
+  Result<std::shared_ptr<ssl_ctx_st>> tls_context();
+  Result<void> shake_hands(ssl_st* ssl, int fd, const ProbeDeadline& deadline) const;
+
+  const ProbeTarget target_;
+  std::shared_ptr<Lookup> lookup_;             // that an earlier check has not waited out
+  std::shared_ptr<x509_store_st> system_cas_;  // kept, since reading them takes long
+};
+
+}  // namespace conclave
