@@ -37,6 +37,7 @@ Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
   config.service = options.service;
   config.publish_interval = options.publish_interval;
   config.keep = {options.keep_percent, options.keep_min, options.keep_for};
+  config.selector = options.selector;
   return config;
 }
 

@@ -44,6 +44,9 @@ struct DirectoryOptions {
   int keep_percent = 50;
   int keep_min = 3;
   std::chrono::milliseconds keep_for{60'000};
+
+  // The views have only the instances that match. The rule above counts all of a service.
+  InstanceSelector selector{};
 };
 
 struct DirectoryStatus {
@@ -97,8 +100,8 @@ class Directory {
   // The newest view; never nullptr. Takes a lock for a moment: see DirectoryReader.
   std::shared_ptr<const DirectoryView> view() const;
   // Blocks until the newest view differs from `seen`, and returns it. It skips intermediate views;
-  // changes() lists the differences. Errors: cancelled: `stop` was requested; timed_out: `deadline`
-  // has passed.
+  // changes() and changed_services() list the differences. Errors: cancelled: `stop` was requested;
+  // timed_out: `deadline` has passed.
   Result<std::shared_ptr<const DirectoryView>> next(
       const std::shared_ptr<const DirectoryView>& seen, std::stop_token stop = {},
       std::optional<Instant> deadline = {}) const;

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <iterator>
-#include <set>
+#include <mutex>
 #include <utility>
+
+#include "conclave/registry/following/service_trie.h"
 
 namespace conclave {
 namespace {
@@ -66,25 +68,57 @@ InstancePointer ServiceView::find(std::string_view id) const {
   return found != instances_.end() && id_of(*found) == id ? *found : nullptr;
 }
 
+ServiceView ServiceView::select(const InstanceSelector& selector) const {
+  std::vector<InstancePointer> matching;
+  std::ranges::copy_if(instances_, std::back_inserter(matching), [&](const InstancePointer& known) {
+    return selector.matches(known->instance);
+  });
+  return ServiceView(std::move(matching));
+}
+
+struct DirectoryView::Listed {
+  std::once_flag once;
+  Services services;
+};
+
+DirectoryView::DirectoryView(std::int64_t revision, Parts parts)
+    : revision_(revision),
+      trie_(std::move(parts.trie)),
+      listed_(std::make_shared<Listed>()),
+      unreadable_(std::move(parts.unreadable)) {}
+
 DirectoryView::DirectoryView(std::int64_t revision, Services services,
                              std::vector<std::string> unreadable)
-    : revision_(revision), services_(std::move(services)), unreadable_(std::move(unreadable)) {}
+    : revision_(revision),
+      listed_(std::make_shared<Listed>()),
+      unreadable_(std::make_shared<const std::vector<std::string>>(std::move(unreadable))) {
+  for (const auto& [name, one] : services) trie_ = registry::with_service(trie_, name, one);
+  std::call_once(listed_->once, [&] { listed_->services = std::move(services); });
+}
 
 std::shared_ptr<const ServiceView> DirectoryView::service(std::string_view name) const {
   static const auto none = std::make_shared<const ServiceView>();
-  const auto found = services_.find(name);
-  return found == services_.end() ? none : found->second;
+  std::shared_ptr<const ServiceView> found = registry::find_service(trie_, name);
+  if (!found) return none;
+  return found;
+}
+
+const DirectoryView::Services& DirectoryView::services() const {
+  std::call_once(listed_->once, [this] {
+    for (const std::string& name : registry::differing_services(nullptr, trie_)) {
+      listed_->services.emplace(name, service(name));
+    }
+  });
+  return listed_->services;
+}
+
+std::vector<std::string> changed_services(const DirectoryView& before, const DirectoryView& after) {
+  return registry::differing_services(before.trie_, after.trie_);
 }
 
 std::vector<InstanceChange> changes(const DirectoryView& before, const DirectoryView& after) {
-  std::set<std::string_view> names;
-  for (const auto* view : {&before, &after}) {
-    for (const auto& [name, service] : view->services()) {
-      if (before.service(name) != after.service(name)) names.insert(name);
-    }
-  }
   std::vector<InstanceChange> found;
-  for (const std::string_view name : names) {
+  for (const std::string& name : changed_services(before, after)) {
     add_changes(*before.service(name), *after.service(name), found);
   }
   return found;

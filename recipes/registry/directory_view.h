@@ -14,6 +14,11 @@
 
 namespace conclave {
 
+namespace registry {
+class DirectoryState;
+struct ServiceTrieNode;
+}  // namespace registry
+
 // The views that a Directory (directory.h) returns. They never change, so any number of threads may
 // read them without a lock, for as long as they like.
 
@@ -57,6 +62,8 @@ class ServiceView {
   std::span<const InstancePointer> available_in(std::string_view zone) const;
   // nullptr: there is none.
   InstancePointer find(std::string_view id) const;
+  // The instances that match. To follow them, DirectoryOptions::selector costs less.
+  ServiceView select(const InstanceSelector& selector) const;
 
  private:
   std::vector<InstancePointer> instances_;
@@ -76,16 +83,34 @@ class DirectoryView {
   std::int64_t revision() const { return revision_; }
   // Never nullptr: a service that nobody announces has no instances.
   std::shared_ptr<const ServiceView> service(std::string_view name) const;
-  // The services that have at least one instance.
-  const Services& services() const { return services_; }
+  // The services that have at least one instance. The first call for a view copies their names, so
+  // who follows many services uses changed_services() and service() instead.
+  const Services& services() const;
   // An explanation for each key that cannot be read. Its instance is not shown.
-  std::span<const std::string> unreadable() const { return unreadable_; }
+  std::span<const std::string> unreadable() const { return *unreadable_; }
 
  private:
+  friend class registry::DirectoryState;
+  friend std::vector<std::string> changed_services(const DirectoryView&, const DirectoryView&);
+  struct Listed;
+  using Texts = std::shared_ptr<const std::vector<std::string>>;
+  struct Parts {
+    std::shared_ptr<const registry::ServiceTrieNode> trie;
+    Texts unreadable;
+  };
+
+  DirectoryView(std::int64_t revision, Parts parts);
+
   std::int64_t revision_;
-  Services services_;
-  std::vector<std::string> unreadable_;
+  std::shared_ptr<const registry::ServiceTrieNode> trie_;
+  std::shared_ptr<Listed> listed_;  // the result of services()
+  Texts unreadable_;
 };
+
+// The services that have come, gone or changed between two views of one directory, sorted. The cost
+// depends on these alone, not on the other services. A service in which an instance was only
+// announced again is among them, too. To list all services, pass DirectoryView(0, {}, {}) first.
+std::vector<std::string> changed_services(const DirectoryView& before, const DirectoryView& after);
 
 // An instance that was added (`before` is nullptr), removed (`after` is nullptr) or changed.
 struct InstanceChange {
@@ -93,7 +118,7 @@ struct InstanceChange {
   InstancePointer after;
 };
 // Returns the differences between two views of one directory, by service and id. Services that have
-// not changed cost little.
+// not changed cost nothing.
 std::vector<InstanceChange> changes(const DirectoryView& before, const DirectoryView& after);
 
 }  // namespace conclave

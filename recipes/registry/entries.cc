@@ -1,5 +1,6 @@
 #include "conclave/registry/entries.h"
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -14,6 +15,9 @@ using session::Fields;
 
 constexpr std::string_view kRoot = "+svc/";
 constexpr std::string_view kMetadata = "metadata.";
+constexpr std::string_view kTag = "tag.";
+// Tags are numbered with three digits, so that the order of their names is their own.
+constexpr std::size_t kTagDigits = 3;
 
 Error unreadable(const KeyValue& kv, std::string_view what) {
   return {Errc::refused, "cannot read " + kv.key + ": " + std::string(what)};
@@ -77,6 +81,11 @@ std::string encode(const Instance& instance, const Announcer& announcer) {
   for (const auto& [name, value] : instance.metadata) {
     fields.set(std::string(kMetadata) + name, value);
   }
+  for (std::size_t i = 0; i < instance.tags.size(); ++i) {
+    std::string name = std::to_string(i);
+    name.insert(0, kTagDigits - std::min(kTagDigits, name.size()), '0').insert(0, kTag);
+    fields.set(std::move(name), instance.tags[i]);
+  }
   fields.set("process", std::to_string(announcer.began) + "-" + hex(announcer.nonce));
   return fields.encode();
 }
@@ -105,6 +114,7 @@ Result<Instance> decode_instance(const EntryName& name, const KeyValue& kv) {
   instance.zone = fields->text("zone");
   instance.version = fields->text("version");
   instance.metadata = fields->below(kMetadata);
+  for (auto& [number, tag] : fields->below(kTag)) instance.tags.push_back(std::move(tag));
   if (const Result<void> good = instance.check(); !good) {
     return unreadable(kv, good.error().message);
   }

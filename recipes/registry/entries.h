@@ -18,8 +18,9 @@ namespace conclave::registry {
 //   +svc/<service>/<id>/override   what an operator has decided about it, without a lease
 //
 // A value has one "name=value" a line (session/fields.h). An instance has address, status, weight
-// and, if they are not empty, zone, version and metadata.<name>; an override has status or weight,
-// and a reason. Only the address must be there, so a person can announce something, too:
+// and, if they are not empty, zone, version, metadata.<name> and tag.<number>; an override has
+// status or weight, and a reason. Readers ignore other names. Only the address must be there, so a
+// person can announce something, too:
 //
 //   etcdctl put +svc/db/old/instance 'address=10.0.0.9:5432'$'\n'
 //

@@ -14,6 +14,7 @@ namespace {
 constexpr std::int64_t kWeightMax = 256;
 // Keeps a transaction of many instances below the size that stores accept.
 constexpr std::size_t kTextMax = 8192;
+constexpr std::size_t kTagsMax = 256;
 
 constexpr std::array<std::string_view, 4> kStatusNames = {"starting", "up", "draining", "down"};
 
@@ -45,6 +46,19 @@ Result<void> check_metadata(const std::map<std::string, std::string>& metadata) 
     return wrong("metadata", "must not be longer than " + std::to_string(kTextMax) + " bytes");
   }
   return {};
+}
+
+Result<void> check_tags(const std::vector<std::string>& tags) {
+  if (tags.size() > kTagsMax) {
+    return wrong("tags", "must not be more than " + std::to_string(kTagsMax));
+  }
+  std::size_t size = 0;
+  for (const std::string& tag : tags) {
+    if (tag.empty()) return wrong("a tag", "must not be empty");
+    size += tag.size();
+  }
+  if (size <= kTextMax) return {};
+  return wrong("tags", "must not be longer than " + std::to_string(kTextMax) + " bytes together");
 }
 
 }  // namespace
@@ -87,7 +101,17 @@ Result<void> Instance::check() const {
     if (text.empty()) continue;
     if (Result<void> good = session::check_part(field, text); !good) return good;
   }
+  if (Result<void> good = check_tags(tags); !good) return good;
   return check_metadata(metadata);
+}
+
+bool InstanceSelector::matches(const Instance& instance) const {
+  const auto has_tag = [&](const std::string& tag) {
+    return std::ranges::find(instance.tags, tag) != instance.tags.end();
+  };
+  return (zone.empty() || zone == instance.zone) &&
+         (version.empty() || version == instance.version) && std::ranges::all_of(tags, has_tag) &&
+         std::ranges::includes(instance.metadata, metadata);
 }
 
 Result<void> InstanceOverride::check() const {

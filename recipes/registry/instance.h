@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/base/result.h"
 
@@ -42,11 +43,26 @@ struct Instance {
   std::string version{};      // of the program that serves
   // Whatever else its users want to know. Names have no "=".
   std::map<std::string, std::string> metadata{};
+  // Texts by which clients select it, and from which some gateways take their routes: "canary",
+  // "urlprefix-/shop". None is empty; at most 256, of 8,192 bytes together. Their order is kept.
+  std::vector<std::string> tags{};
 
   // Errors: invalid_argument, with the name of the field that is wrong.
   Result<void> check() const;
 
   friend bool operator==(const Instance&, const Instance&) = default;
+};
+
+// Selects the instances that meet all of its conditions; without conditions, every instance.
+struct InstanceSelector {
+  std::vector<std::string> tags{};                // it has each of these
+  std::map<std::string, std::string> metadata{};  // it has each of these names, with this value
+  std::string zone{};                             // empty: any
+  std::string version{};                          // empty: any
+
+  bool matches(const Instance& instance) const;
+
+  friend bool operator==(const InstanceSelector&, const InstanceSelector&) = default;
 };
 
 // An operator's decision about an instance. It overrides what the instance says of itself, and

@@ -65,7 +65,8 @@ set(registry ${CMAKE_SOURCE_DIR}/recipes/registry)
 conclave_test(registry_bugs_test
   SOURCES registry_bugs_test.cc
           ${registry}/following/directory_copy.cc ${registry}/following/directory_core.cc ${registry}/following/directory_machine.cc
-          ${registry}/following/directory_state.cc ${registry}/directory_view.cc ${registry}/entries.cc ${registry}/instance.cc
+          ${registry}/following/directory_state.cc ${registry}/following/service_trie.cc
+          ${registry}/directory_view.cc ${registry}/entries.cc ${registry}/instance.cc
           ${registry}/other_forms.cc ${registry}/registration_core.cc ${registry}/registration_machine.cc
           ${registry}/following/missing_instances.cc ${registry}/registry_core.cc
   LINKS registry_simulation

@@ -43,7 +43,7 @@ DirectoryMachine::DirectoryMachine(DirectoryConfig config, std::optional<Directo
                                    bool recent)
     : config_(std::move(config)),
       prefix_(config_.service.empty() ? registry_prefix() : service_prefix(config_.service)),
-      state_(config_.keep),
+      state_(config_.keep, config_.selector),
       begun_with_copy_(copy.has_value()),
       copy_recent_(recent),
       state_cluster_id_(copy ? copy->cluster_id : 0),
@@ -108,7 +108,7 @@ void DirectoryMachine::take(Instant now, const machine::Loaded& loaded) {
     if (distrusts(now, loaded)) {
       state_.doubt_until(now + kDoubt);
     } else if (!live_ && !copy_recent_) {
-      state_ = DirectoryState(config_.keep);
+      state_ = DirectoryState(config_.keep, config_.selector);
     }
     state_.load(now, loaded.revision, loaded.kvs);
     state_cluster_id_ = cluster_id_;

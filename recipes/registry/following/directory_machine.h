@@ -26,6 +26,7 @@ struct DirectoryConfig {
   std::string service{};  // empty: all
   Duration publish_interval{};
   KeepRule keep{};
+  InstanceSelector selector{};
 };
 
 // A new view for everybody.

@@ -96,6 +96,7 @@ void DirectoryState::update(Instant now, const EntryName& name, bool is_rolled_b
   const Entry before = entry;
   change(entry);
   service.stale.insert(name.id);
+  stale_services_.insert(name.service);
 
   const bool is_instance = name.kind == EntryName::Kind::instance;
   const bool got = before.gets_requests();
@@ -128,10 +129,11 @@ void DirectoryState::update(Instant now, const EntryName& name, bool is_rolled_b
 
 void DirectoryState::put(Instant now, const KeyValue& kv, bool is_rolled_back) {
   keys_[kv.key] = kv;
-  unreadable_.erase(kv.key);
+  if (unreadable_.erase(kv.key) > 0) shown_unreadable_.reset();
   const std::optional<EntryName> name = parse_key(kv.key);
   if (!name) {
     unreadable_[kv.key] = "cannot read " + kv.key + ": the registry has no such keys";
+    shown_unreadable_.reset();
     return;
   }
   const auto read = [&](auto result, auto& into) {
@@ -140,6 +142,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv, bool is_rolled_back) {
       into = std::move(*result);
     } else {
       unreadable_[kv.key] = result.error().message;
+      shown_unreadable_.reset();
     }
   };
   update(now, *name, is_rolled_back, [&](Entry& entry) {
@@ -155,7 +158,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv, bool is_rolled_back) {
 
 void DirectoryState::erase(Instant now, const std::string& key) {
   keys_.erase(key);
-  unreadable_.erase(key);
+  if (unreadable_.erase(key) > 0) shown_unreadable_.reset();
   const std::optional<EntryName> name = parse_key(key);
   if (!name) return;
   update(now, *name, /*is_rolled_back=*/false, [&](Entry& entry) {
@@ -172,6 +175,7 @@ void DirectoryState::expire(Instant now) {
     const auto [since, name, id] = *missing_since_.begin();
     Service& service = services_.at(name);
     forget_missing(service, id);
+    stale_services_.insert(name);
     if (service.empty()) services_.erase(name);
     changed_ = true;
   }
@@ -207,29 +211,39 @@ void DirectoryState::refresh(Service& service) const {
     const auto place = std::ranges::lower_bound(next, old.end(), id, {}, id_of);
     instances.insert(instances.end(), next, place);
     next = place != old.end() && id_of(*place) == id ? place + 1 : place;
-    if (InstancePointer known = service.known(id)) instances.push_back(std::move(known));
+    InstancePointer known = service.known(id);
+    if (known && selector_.matches(known->instance)) instances.push_back(std::move(known));
   }
   instances.insert(instances.end(), next, old.end());
-  service.shown = std::make_shared<const ServiceView>(std::move(instances));
   service.stale.clear();
+  if (std::ranges::equal(instances, old)) return;
+  service.shown = std::make_shared<const ServiceView>(std::move(instances));
 }
 
 std::shared_ptr<const DirectoryView> DirectoryState::view() {
-  DirectoryView::Services shown;
-  shown.reserve(services_.size());
   std::size_t largest = 0;
-  for (auto& [name, service] : services_) {
-    if (!service.stale.empty()) {
-      refresh(service);
-      largest = std::max(largest, service.shown->instances().size());
+  for (const std::string& name : stale_services_) {
+    std::shared_ptr<const ServiceView> shown;
+    if (const auto found = services_.find(name); found != services_.end()) {
+      refresh(found->second);
+      const std::size_t count = found->second.shown->instances().size();
+      if (count > 0) shown = found->second.shown;
+      largest = std::max(largest, count);
     }
-    if (!service.shown->instances().empty()) shown.emplace(name, service.shown);
+    shown_ = with_service(shown_, name, std::move(shown));
   }
-  std::vector<std::string> unreadable;
-  for (const auto& [key, why] : unreadable_) unreadable.push_back(why);
-  view_cost_ = services_.size() + largest + unreadable.size();
+  view_cost_ = stale_services_.size() + largest;
+  stale_services_.clear();
+  if (!shown_unreadable_) {
+    std::vector<std::string> unreadable;
+    unreadable.reserve(unreadable_.size());
+    for (const auto& [key, why] : unreadable_) unreadable.push_back(why);
+    view_cost_ += unreadable.size();
+    shown_unreadable_ = std::make_shared<const std::vector<std::string>>(std::move(unreadable));
+  }
   changed_ = false;
-  return std::make_shared<const DirectoryView>(revision_, std::move(shown), std::move(unreadable));
+  return std::make_shared<const DirectoryView>(
+      DirectoryView(revision_, {shown_, shown_unreadable_}));
 }
 
 }  // namespace conclave::registry

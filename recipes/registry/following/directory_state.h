@@ -8,12 +8,14 @@
 #include <string>
 #include <tuple>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/following/missing_instances.h"
+#include "conclave/registry/following/service_trie.h"
 #include "conclave/store/types.h"
 
 namespace conclave::registry {
@@ -36,7 +38,9 @@ struct KeepRule {
 // if others come back.
 class DirectoryState {
  public:
-  explicit DirectoryState(KeepRule rule) : rule_(rule) {}
+  // The views have only the instances that `selector` matches.
+  explicit DirectoryState(KeepRule rule, InstanceSelector selector = {})
+      : rule_(rule), selector_(std::move(selector)) {}
 
   // All keys at `revision`, which replace those that were known. While the store is in doubt, an
   // instance also goes missing if its key is back at an older value by which it gets no requests,
@@ -57,7 +61,7 @@ class DirectoryState {
   // Whether the last view() is out of date.
   bool changed() const { return changed_; }
   std::shared_ptr<const DirectoryView> view();
-  // What the last view() has cost: its services, and the instances of the largest changed one.
+  // What the last view() has cost: the changed services, and the instances of the largest one.
   std::size_t view_cost() const { return view_cost_; }
 
  private:
@@ -92,12 +96,16 @@ class DirectoryState {
   void refresh(Service& service) const;
 
   KeepRule rule_;
+  InstanceSelector selector_;
   Instant doubts_until_ = Instant::min();
   std::int64_t revision_ = 0;
   std::unordered_map<std::string, KeyValue> keys_;
   std::map<std::string, std::string> unreadable_;  // the parse error of each key
   std::map<std::string, Service> services_;
   std::set<std::tuple<Instant, std::string, std::string>> missing_since_;  // with service and id
+  ServiceTrie shown_;                      // the services of the last view
+  std::set<std::string> stale_services_;   // those for which `shown_` is out of date
+  DirectoryView::Texts shown_unreadable_;  // nullptr: out of date
   std::size_t view_cost_ = 0;
   bool changed_ = true;
 };
