@@ -30,6 +30,8 @@ Result<HandOver> run_hand_over(Store& store, HandOverConfig config, const std::s
   return completion->wait();
 }
 
+}  // namespace
+
 // What the core has told, for the thread that waits.
 struct CampaignNews {
   std::mutex mutex;
@@ -48,8 +50,6 @@ struct CampaignNews {
     changed.notify_all();
   }
 };
-
-}  // namespace
 
 // One candidacy on a user's session, up to the end of its first term.
 class Campaign {
@@ -80,7 +80,8 @@ void Campaign::start() {
   listener.order = [news = news_, core = core_.get()](const Order& order,
                                                       const std::shared_ptr<session::Claim>& turn) {
     if (order.kind == Order::Kind::lead) {
-      core->executor().post([self = core->shared_from_this()] { self->on_report(Report::promoted); });
+      core->executor().post(
+          [self = core->shared_from_this()] { self->on_report(Report::promoted); });
       news->tell([&] { news->turn = turn; });
     } else if (order.kind == Order::Kind::stop && order.reason == StopReason::hand_over) {
       news->asked.request_stop();

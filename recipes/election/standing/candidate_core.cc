@@ -134,10 +134,10 @@ void CandidateCore::report(Enter enter) {
   waits_ = true;
   leaving_ = false;
   on_turn_lost_.reset();
-  turn_ = std::make_shared<session::Claim>(
-      session_, [turn = std::move(enter.turn)](LeaseId, std::uint64_t) {
-        return std::make_unique<session::TurnMachine>(turn);
-      });
+  turn_ = std::make_shared<session::Claim>(session_,
+                                           [turn = std::move(enter.turn)](LeaseId, std::uint64_t) {
+                                             return std::make_unique<session::TurnMachine>(turn);
+                                           });
   turn_->start(later(turn_serial_, &CandidateCore::on_turn),
                later(turn_serial_, [](CandidateCore& self) {
                  self.machine_.on_waiting();

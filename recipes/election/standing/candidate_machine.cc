@@ -76,7 +76,8 @@ void CandidateMachine::tell(const Error& error) {
 
 // A candidate that is at work waits for whatever the store refuses; a new one ends.
 void CandidateMachine::refused(const Error& error) {
-  const bool waits = established_ || config_.outlasts_refusals || (machine::is_store_full(error) && config_.opens_sessions);
+  const bool waits = established_ || config_.outlasts_refusals ||
+                     (machine::is_store_full(error) && config_.opens_sessions);
   if (waits) return tell(error);
   end(error);
 }
@@ -87,8 +88,9 @@ void CandidateMachine::keep_session(Moment moment) {
   if (config_.deadline != Instant::max() && seat_ != Seat::waiting &&
       has_come(moment.now, config_.deadline)) {
     const bool is_away = !link_ || (takes_part_ && !answered_);
-    return end(is_away ? Error{Errc::unavailable, told_.empty() ? "no answer from the store" : told_}
-                       : Error{Errc::timed_out, "the wait for " + config_.name + " timed out"});
+    return end(is_away
+                   ? Error{Errc::unavailable, told_.empty() ? "no answer from the store" : told_}
+                   : Error{Errc::timed_out, "the wait for " + config_.name + " timed out"});
   }
   if (link_ || opening_ || !has_come(moment.now, open_at_)) return;
   opening_ = true;
@@ -304,8 +306,8 @@ void CandidateMachine::on_own_txn(Instant now, const Result<TxnResult>& answer) 
 void CandidateMachine::publish(Moment moment) {
   const Shown role = writer_ ? shown() : Shown{};
   const std::string announced = role.role == Shown::Role::leader     ? config_.as_leader.key
-                                 : role.role == Shown::Role::follower ? config_.as_follower.key
-                                                                      : std::string();
+                                : role.role == Shown::Role::follower ? config_.as_follower.key
+                                                                     : std::string();
   if (announced != watched_announcement_ && !watched_announcement_.empty()) {
     watched_announcement_.clear();
     actions_.emplace_back(machine::StopWatch{kAnnouncementWatch});

@@ -54,18 +54,18 @@ struct Trouble {
 };
 // The candidate has left the queue for good.
 struct Finished {
-  std::optional<Error> error{};          // why it has not led, or could not leave
+  std::optional<Error> error{};           // why it has not led, or could not leave
   std::optional<StopReason> last_term{};  // how its only term has ended, or its last
   bool demotion_due = false;
   std::string entry_key{};  // for the host to remove
 };
-using CandidateAction = std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch,
-                                     machine::StopWatch, OpenSession, Enter, Leave, Order, Trouble,
-                                     Finished>;
+using CandidateAction =
+    std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch, machine::StopWatch,
+                 OpenSession, Enter, Leave, Order, Trouble, Finished>;
 
 // All decisions of a candidate that takes part: when it stands, passes the turn on, leads, stops,
 // hands over, follows and preempts. Each input changes the state, and advance() then does whatever
-// has become due. ../README.md has the protocol.
+// has become due.
 class CandidateMachine {
  public:
   using Moment = session::Moment;
@@ -152,7 +152,7 @@ class CandidateMachine {
   Instant open_at_{};
   std::optional<Link> link_;
   std::optional<EntryWriter> writer_;  // of this session, unless the store refuses the entry
-  std::uint64_t writer_request_ = 1;  // the latest of any writer
+  std::uint64_t writer_request_ = 1;   // the latest of any writer
   bool takes_part_ = true;
   bool established_ = false;  // it has been in the queue
   bool answered_ = false;     // the store has answered the writer in this session
@@ -165,7 +165,7 @@ class CandidateMachine {
   Fence fence_;
   Instant enter_at_{};
   Instant give_by_ = Instant::max();
-  bool passes_ = false;  // it gives the turn away without having led
+  bool passes_ = false;   // it gives the turn away without having led
   bool resumes_ = false;  // it keeps the turn after a hand-over that was cancelled
   Mark ready_;
 

@@ -160,8 +160,9 @@ void CandidateMachine::answer_request(Instant now) {
   const Mark* request = picture->pending_request();
   if (request != nullptr && role_ == Role::failing) dismissed_request_ = picture->request_revision;
   const bool is_dismissed = picture->request_revision == dismissed_request_;
-  const bool is_due = !picture->request ||
-                      (request != nullptr && (is_dismissed || (role_ == Role::leading && !is_asked())));
+  const bool is_due =
+      !picture->request ||
+      (request != nullptr && (is_dismissed || (role_ == Role::leading && !is_asked())));
   if (!is_due || !may_send(now)) return;
   Txn txn;
   txn.compares = {created_at(key_, fence_.revision),
@@ -212,8 +213,8 @@ void CandidateMachine::preempt(Instant now) {
 }
 
 Shown CandidateMachine::shown() const {
-  const bool leads =
-      role_ == Role::leading || (role_ == Role::promoting && CONCLAVE_PLANTED(announces_unpromoted));
+  const bool leads = role_ == Role::leading ||
+                     (role_ == Role::promoting && CONCLAVE_PLANTED(announces_unpromoted));
   if (leads && seat_ == Seat::holding) {
     return {.role = Shown::Role::leader, .key = key_, .fence = fence_, .ready = ready_.encode()};
   }

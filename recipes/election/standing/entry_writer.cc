@@ -87,7 +87,8 @@ Result<void> EntryWriter::on_txn(Instant now, std::uint64_t request,
   }
   if (!answer->succeeded) {
     // An attempt whose answer was lost has written the entry, or somebody has deleted it.
-    const auto* read = answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
+    const auto* read =
+        answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
     entry_revision_ = read == nullptr || read->kvs.empty() ? 0 : read->kvs.front().mod_revision;
     stored_entry_.clear();
     return {};

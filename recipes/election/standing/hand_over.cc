@@ -99,9 +99,9 @@ void HandOverMachine::ask(Instant now, const Picture& picture) {
     return judge(now, picture);
   }
   sending_ = true;
-  actions_.emplace_back(machine::SendTxn{
-      ++request_, request_txn(keys_, picture, *successor, {.by_operator = true}),
-      now + machine::kRequestTimeout});
+  actions_.emplace_back(
+      machine::SendTxn{++request_, request_txn(keys_, picture, *successor, {.by_operator = true}),
+                       now + machine::kRequestTimeout});
 }
 
 void HandOverMachine::judge(Instant now, const Picture& picture) {
