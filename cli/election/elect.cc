@@ -1,6 +1,7 @@
 #include <optional>
 #include <string>
 
+#include "conclave/cli/election/election_operator.h"
 #include "conclave/cli/turns/held_turn.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/turn_queue.h"
@@ -45,7 +46,15 @@ int listen(const Arguments& arguments, const std::string& name) {
     const auto change = observer.next();
     if (!change) return fail(change.error());
     if (change->gap) std::fputs("conclave: leaders may have been missed here\n", stderr);
-    if (!change->leader) continue;
+    if (!change->leader) {
+      if (!arguments.is_set("vacancies")) continue;
+      // A reply without a key; as text, two empty lines in the place of key and value.
+      etcdserverpb::RangeResponse nobody;
+      nobody.mutable_header()->set_revision(change->revision);
+      const int status = simple ? print(std::string("\n\n")) : print((*printer)->get(nobody));
+      if (status != 0) return status;
+      continue;
+    }
     if (simple) {
       etcdserverpb::RangeResponse reply;
       auto* kv = reply.add_kvs();
@@ -96,7 +105,8 @@ using Look = int (*)(const Arguments&, const std::string& name);
 std::optional<Look> look_of(const Arguments& arguments) {
   if (arguments.is_set("listen")) return listen;
   if (arguments.is_set("leader")) return show_leader;
-  if (arguments.is_set("list")) return list_queue;
+  if (arguments.is_set("list")) return list_elections;
+  if (arguments.has("hand-over")) return hand_over_election;
   if (arguments.has("break")) return break_holder;
   return std::nullopt;
 }
@@ -105,6 +115,8 @@ std::optional<Look> look_of(const Arguments& arguments) {
 
 int run_elect(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
+  if (const auto good = check_election_flags(arguments); !good) return fail(good.error());
+  if (arguments.operands.empty()) return list_elections(arguments, "");
   const std::string& name = arguments.operands.at(0);
   if (name.empty()) return fail({Errc::invalid_argument, "NAME must not be empty"});
   if (const auto look = look_of(arguments)) {
@@ -127,14 +139,21 @@ int run_elect(const Invocation& invocation) {
       {.what = what,
        .wait =
            [&](Client&, Session& session, const WaitTerms& terms) {
-             Election election(session, name);
-             return terms.only_if_free ? election.try_campaign(value)
-                                       : election.campaign(value, queue_options(name, terms));
+             const StandOptions options{.priority = arguments.number("priority"),
+                                        .preempt = arguments.is_set("preempt"),
+                                        .only_if_free = terms.only_if_free,
+                                        .wait = terms.only_if_free ? AcquireOptions{terms.stop}
+                                                                   : queue_options(name, terms)};
+             Result<Leadership> term = Election(session, name).stand(value, options);
+             if (term || (options.priority == 0 && !options.preempt)) return term;
+             return Result<Leadership>(with_election_rights(name, term.error()));
            },
        .obstacle = [&](Client& client) { return obstacle_in_queue(client, name, what); },
        .holding =
            [&](const Leadership& term) {
-             return fenced_holding(term, what, "CONCLAVE_ELECTION_NAME", name);
+             Holding holding = fenced_holding(term, what, "CONCLAVE_ELECTION_NAME", name);
+             holding.asked_back = term.asked_to_resign();
+             return holding;
            },
        .give_up = [](Leadership& term) { return term.resign(); },
        .print =

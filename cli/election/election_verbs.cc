@@ -20,7 +20,16 @@ constexpr Flag kElectFlags[] = {
     kLeaveRunningFlag,
     {.name = "leader", .help = "print the leader's value instead; exit status 1 if nobody leads"},
     {.name = "listen", .letter = 'l', .help = "print each new leader instead"},
-    kListFlag,
+    {.name = "vacancies", .help = "with --listen: also print when nobody leads"},
+    {.name = "priority",
+     .kind = FlagKind::number,
+     .fallback = "0",
+     .help = "when a term ends, the candidate with the highest number leads"},
+    {.name = "preempt", .help = "ask a leader of a lower --priority to hand over"},
+    {.name = "hand-over",
+     .kind = FlagKind::text,
+     .help = "make the leader stop, and the candidate with this VALUE lead, instead"},
+    {.name = "list", .help = "show the candidates instead; without NAME, those of all elections"},
     kBreakFlag,
 };
 
@@ -32,7 +41,7 @@ constexpr std::string_view kElectDetails =
 constexpr VerbRow kElectionRows[] = {
     {{.name = "elect",
       .operands = "NAME [VALUE]",
-      .operands_min = 1,
+      .operands_min = 0,
       .operands_max = 2,
       .takes_command = true,
       .holds_turn = true,

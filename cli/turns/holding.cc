@@ -100,6 +100,7 @@ CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Durat
   command.start(ttl, holding.valid_until(), holding.environment);
   const pid_t own_group = ::getpgrp();
   bool told_lost = false;
+  bool told_back = false;
   int asked_to_end = 0;
   for (;;) {
     if (auto end = command.poll_end()) {
@@ -116,6 +117,7 @@ CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Durat
     } else {
       command.extend(holding.valid_until());
     }
+    if (holding.asked_back.stop_requested() && !std::exchange(told_back, true)) command.terminate();
     // The shell's `fg` gives the terminal to this process group. It sends SIGCONT to a stopped job
     // only, so the terminal's owner is checked each time.
     if (::tcgetpgrp(STDIN_FILENO) == own_group) command.pass_foreground();
@@ -136,17 +138,24 @@ CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Durat
 
 bool hold_until_signal(const Holding& holding, const Signals& signals) {
   const StopEvent lost(holding.lost);
+  const StopEvent asked(holding.asked_back);
   for (;;) {
     if (holding.lost.stop_requested()) return false;
+    if (holding.asked_back.stop_requested()) return true;
     while (const auto signal = signals.next()) {
       if (asks_for_end(*signal)) return true;
     }
-    pollfd sources[2] = {{signals.fd(), POLLIN, 0}, {lost.fd(), POLLIN, 0}};
-    ::poll(sources, 2, -1);
+    pollfd sources[3] = {
+        {signals.fd(), POLLIN, 0}, {lost.fd(), POLLIN, 0}, {asked.fd(), POLLIN, 0}};
+    ::poll(sources, 3, -1);
   }
 }
 
 Outcome outcome_of(const CommandEnd& end, const Holding& holding, const std::string& command) {
+  if (end.cause == EndCause::abandoned && holding.asked_back.stop_requested()) {
+    remark("handing over " + holding.what + "; " + command + " has been ended");
+    return {.status = runner::kLostStatus};
+  }
   const runner::Report report =
       runner::report_of(end, command, holding.lost.stop_requested() ? holding.what : "");
   const int status = report.outcome.status;

@@ -25,6 +25,7 @@ struct Holding {
   std::function<Instant()> valid_until;
   std::stop_token lost;
   std::vector<std::pair<std::string, std::string>> environment;  // for the command
+  std::stop_token asked_back{};  // fires when the turn is to be given up in good order
 };
 
 // The session's lease time, from --ttl. Errc::invalid_argument: less than a second, or more
