@@ -28,6 +28,7 @@ conclave_add_rooms(
   recipes/lock
   recipes/election
   recipes/semaphore
+  recipes/rollout
   recipes/once
   recipes/registry
   recipes/shards

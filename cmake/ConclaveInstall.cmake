@@ -10,7 +10,7 @@ function(conclave_install_rooms part)
   install(EXPORT Conclave${part} NAMESPACE Conclave:: DESTINATION lib/cmake/Conclave COMPONENT library)
 endfunction()
 
-conclave_install_rooms(Client base api store client machine session lock election semaphore once registry shards)
+conclave_install_rooms(Client base api store client machine session lock election semaphore rollout once registry shards)
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
                          node server embedded)

@@ -1,0 +1,215 @@
+#include "conclave/rollout/change.h"
+
+#include <algorithm>
+
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+namespace {
+
+using HostState = RolloutHost::State;
+using ResultKind = RolloutResult::Kind;
+
+constexpr const char* kOverdueReason = "it has passed its deadline";
+
+}  // namespace
+
+Change::Change(const Keys& keys, const View& view, std::int64_t now_ms)
+    : keys_(keys),
+      view_(view),
+      now_ms_(now_ms),
+      round_(view.round()),
+      tally_(view.tally),
+      failures_(view.failures) {}
+
+bool Change::is_current(const Holder& holder) const {
+  return holder.round == round_;
+}
+
+bool Change::is_canary(const std::string& id) const {
+  return view_.plan && std::ranges::count(view_.plan->terms.canaries, id) > 0;
+}
+
+void Change::put(std::string key, std::string value) {
+  txn_.success.emplace_back(Put{.key = std::move(key), .value = std::move(value)});
+}
+
+void Change::erase(std::string key, std::string range_end) {
+  txn_.success.emplace_back(Delete{.key = std::move(key), .range_end = std::move(range_end)});
+}
+
+void Change::write(const Holder& holder) {
+  const std::string key = Keys::of(keys_.holders, holder.id);
+  txn_.compares.push_back(modified_at(key, holder.mod_revision));
+  put(key, holder.encode());
+}
+
+void Change::write(const std::string& id, const Record& record) {
+  put(Keys::of(keys_.records, id), record.encode(round_));
+}
+
+void Change::pass_canary(const std::string& id) {
+  if (is_canary(id) && std::ranges::count(tally_.canaries_passed, id) == 0) {
+    tally_.canaries_passed.push_back(id);
+  }
+}
+
+// Permits appear only together with a put of the tally, so comparing that compares their number.
+void Change::count_begun(Holder& holder) {
+  rewrites_tally_ = true;
+  if (!is_current(holder)) return;
+  holder.fresh = !view_.record.begun;
+  if (holder.fresh) ++tally_.begun;
+  if (holder.first_wave && !tally_.past_first) ++tally_.first;
+}
+
+Holder Change::admit(const RolloutRequest& request, const std::string& token) {
+  const RolloutPlan& plan = view_.plan.value().terms;
+  const std::vector<std::int64_t> sizes = plan.wave_sizes();
+  if (sizes.empty() || tally_.first >= sizes.front()) tally_.past_first = true;
+  Holder holder{.id = request.id,
+                .zone = request.zone,
+                .version = plan.version,
+                .machine = request.machine,
+                .token = token,
+                .round = round_,
+                .attempt = view_.record.attempts + 1,
+                .since_ms = now_ms_,
+                .deadline_ms = plan.deadline.count() == 0 ? 0 : now_ms_ + plan.deadline.count(),
+                .first_wave = !tally_.past_first};
+  admits_ = true;
+  count_begun(holder);
+  write(holder);
+  if (!holder.machine.empty()) put(keys_.receipt(holder.id, token), "");
+  if (view_.noted_until_ms != 0) erase(Keys::of(keys_.notes, holder.id));
+  return holder;
+}
+
+void Change::apply_budget(std::int64_t budget, const std::string& latest) {
+  if (!failures_.stop.empty() || failures_.count < std::max<std::int64_t>(budget, 1)) return;
+  failures_.stop = "the failure budget is used up by " + std::to_string(failures_.count) +
+                   (failures_.count == 1 ? " failure" : " failures") + latest;
+}
+
+void Change::count_failure(const Holder& holder, const std::string& why) {
+  if (holder.is_counted()) return;
+  tell({"failure", holder.id, holder.version, why});
+  if (!is_current(holder)) return;
+  ++failures_.count;
+  const bool vital =
+      is_canary(holder.id) || (holder.first_wave && !CONCLAVE_PLANTED(first_wave_bears_failure));
+  if (vital && failures_.stop.empty()) {
+    failures_.stop = is_canary(holder.id)
+                         ? "the canary " + holder.id + " has failed (" + why + ")"
+                         : holder.id + " has failed in the first wave (" + why + ")";
+  }
+  apply_budget(view_.plan.value().terms.failure_budget, ", last " + holder.id + " (" + why + ")");
+}
+
+void Change::record(const Holder& holder, HostState state, const std::string& reason) {
+  if (state == HostState::done || state == HostState::skipped) pass_canary(holder.id);
+  // A standing plan keeps no successes, so a full store takes them.
+  if (holder.version.empty() && (state == HostState::done || state == HostState::due)) {
+    return erase(Keys::of(keys_.records, holder.id));
+  }
+  const bool begun = state != HostState::due || !holder.fresh;
+  if (!begun) tally_.begun = std::max<std::int64_t>(tally_.begun - 1, 0);
+  write(holder.id, Record{.state = state,
+                          .begun = begun,
+                          .attempts = holder.attempt,
+                          .zone = holder.zone,
+                          .machine = holder.machine,
+                          .reason = reason,
+                          .ended_ms = now_ms_,
+                          .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0)});
+  if (state != HostState::due) put(keys_.ended, "ended_ms=" + std::to_string(now_ms_) + "\n");
+}
+
+void Change::free_permit(const Holder& holder, HostState state, const std::string& reason) {
+  const std::string key = Keys::of(keys_.holders, holder.id);
+  txn_.compares.push_back(modified_at(key, holder.mod_revision));
+  erase(key);
+  if (!is_current(holder) && !CONCLAVE_PLANTED(old_result_counts)) return;
+  if (state != HostState::done && holder.first_wave && tally_.first > 0) --tally_.first;
+  record(holder, state, reason);
+}
+
+void Change::finish(const Holder& holder, const RolloutResult& result) {
+  const std::string reason = result.reason.empty() ? "no reason was given" : result.reason;
+  if (result.kind == ResultKind::failure || result.kind == ResultKind::broken) {
+    count_failure(holder, reason);
+    tell({"failure", holder.id, holder.version, reason});
+  } else if (result.kind == ResultKind::postponed) {
+    tell({"postponed", holder.id, holder.version, result.reason});
+  }
+  if (result.kind == ResultKind::broken) {
+    Holder broken = holder;
+    broken.failure = reason;
+    return write(broken);
+  }
+  if (!holder.machine.empty()) erase(keys_.receipt(holder.id, holder.token));
+  if (result.kind == ResultKind::failure) return free_permit(holder, HostState::failed, reason);
+  free_permit(holder, result.kind == ResultKind::success ? HostState::done : HostState::due,
+              result.reason);
+}
+
+void Change::settle_overdue(const Holder& holder) {
+  count_failure(holder, kOverdueReason);
+  if (view_.plan.value().terms.release_overdue && holder.is_counted()) {
+    tell({"release", holder.id, holder.version, kOverdueReason});
+    return free_permit(holder, HostState::failed,
+                       holder.failure.empty() ? kOverdueReason : holder.failure);
+  }
+  Holder counted = holder;
+  counted.overdue = true;
+  write(counted);
+}
+
+// The store may have forgotten a stop as well, so a plan that is missing or older is paused.
+void Change::reinstate(const Pin& pin) {
+  if (!view_.plan || round_ < pin.holder.round) {
+    StoredPlan plan = view_.plan.value_or(pin.plan);
+    round_ = plan.round;
+    if (!std::exchange(plan.paused, true)) {
+      plan.pause_reason = "the store had lost what " + pin.holder.id + " was admitted for";
+    }
+    write(plan);
+    tell({"pause", "", plan.terms.version, plan.pause_reason});
+  }
+  Holder holder = pin.holder;
+  holder.mod_revision = 0;
+  count_begun(holder);
+  write(holder);
+  put(keys_.receipt(holder.id, holder.token), "");
+}
+
+void Change::record_late(const Holder& holder, const RolloutResult& result) {
+  txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
+  const bool good = result.kind == ResultKind::success;
+  Holder late = holder;
+  if (!good) count_failure(late, result.reason);
+  late.first_wave = late.first_wave && good;
+  count_begun(late);
+  record(late, good ? HostState::done : HostState::failed, result.reason);
+  if (good) tell({"success", holder.id, holder.version, ""});
+}
+
+Txn Change::txn() {
+  const auto compare = [this](const std::string& key, std::int64_t revision, bool planted) {
+    if (!admits_ || !planted) txn_.compares.push_back(modified_at(key, revision));
+  };
+  compare(keys_.plan, view_.plan_revision, CONCLAVE_PLANTED(plan_not_compared));
+  if (!view_.id.empty()) compare(Keys::of(keys_.records, view_.id), view_.record_revision, false);
+  if (rewrites_tally_ || tally_ != view_.tally) {
+    compare(keys_.tally, view_.tally_revision, CONCLAVE_PLANTED(tally_not_compared));
+    put(keys_.tally, tally_.encode(round_));
+  }
+  if (admits_ || failures_ != view_.failures) {
+    compare(keys_.failures, view_.failures_revision, CONCLAVE_PLANTED(failures_not_compared));
+  }
+  if (failures_ != view_.failures) put(keys_.failures, failures_.encode(round_));
+  if (news_) put(keys_.news, encode_news(*news_));
+  return std::move(txn_);
+}
+
+}  // namespace conclave::rollout

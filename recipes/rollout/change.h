@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "conclave/rollout/entries.h"
+
+namespace conclave::rollout {
+
+// Makes one transaction from a view. It compares whatever it was made from, so it may arrive late:
+// then it changes nothing. Pure. Keys and view must outlive it; all but reinstate() need a plan.
+class Change {
+ public:
+  Change(const Keys& keys, const View& view, std::int64_t now_ms);
+
+  // The caller has found no obstacle. Returns the new holder.
+  Holder admit(const RolloutRequest& request, const std::string& token);
+  // Makes sure that no admission which was made from this view takes effect any more.
+  void fence() { rewrites_tally_ = true; }
+  // The holder's own word.
+  void finish(const Holder& holder, const RolloutResult& result);
+  // Counts a holder that is past its deadline, and frees its permit if the plan says so.
+  void settle_overdue(const Holder& holder);
+  // Leaves the receipt, by which the holder learns that its permit was taken away.
+  void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
+  // Puts a permit back that the store has lost, even above the limits, since the host is at work.
+  void reinstate(const Pin& pin);
+  // Records the result of a permit that the store does not show.
+  void record_late(const Holder& holder, const RolloutResult& result);
+
+  void write(const Holder& holder);
+  void write(const std::string& id, const Record& record);
+  void write(const StoredPlan& plan) { put(keys_.plan, plan.encode()); }
+  void pass_canary(const std::string& id);
+  void tell(RolloutEvent event) { news_ = std::move(event); }
+  void put(std::string key, std::string value);
+  void erase(std::string key, std::string range_end = "");
+  Failures& failures() { return failures_; }
+  // Stops the rollout if the failures have reached `budget`.
+  void apply_budget(std::int64_t budget, const std::string& latest);
+
+  Txn txn();
+
+ private:
+  bool is_current(const Holder& holder) const;
+  bool is_canary(const std::string& id) const;
+  void count_failure(const Holder& holder, const std::string& why);
+  void count_begun(Holder& holder);
+  void record(const Holder& holder, RolloutHost::State state, const std::string& reason);
+
+  const Keys& keys_;
+  const View& view_;
+  std::int64_t now_ms_;
+  std::int64_t round_;
+  Tally tally_;
+  Failures failures_;
+  bool rewrites_tally_ = false;
+  bool admits_ = false;
+  std::optional<RolloutEvent> news_{};
+  Txn txn_{};
+};
+
+}  // namespace conclave::rollout

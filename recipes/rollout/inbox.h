@@ -1,0 +1,42 @@
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <utility>
+
+#include "conclave/machine/wait_until.h"
+
+namespace conclave::rollout {
+
+// Carries values from the executor's tasks to a thread that waits for them. Share it between both.
+template <class T>
+class Inbox {
+ public:
+  void push(T value) {
+    const std::lock_guard lock(mutex_);
+    values_.push_back(std::move(value));
+    changed_.notify_all();
+  }
+  // nullopt: the deadline has passed, or a stop is requested.
+  std::optional<T> pop(const Executor& executor, const std::stop_token& stop,
+                       std::optional<Instant> deadline) {
+    std::unique_lock lock(mutex_);
+    if (!machine::wait_until(executor, changed_, lock, stop, deadline,
+                             [this] { return !values_.empty(); })) {
+      return std::nullopt;
+    }
+    T value = std::move(values_.front());
+    values_.pop_front();
+    return value;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable_any changed_;
+  std::deque<T> values_;
+};
+
+}  // namespace conclave::rollout

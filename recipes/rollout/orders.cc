@@ -1,0 +1,184 @@
+#include "conclave/rollout/orders.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/rollout/change.h"
+#include "conclave/rollout/planted_bugs.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave::rollout {
+namespace {
+
+using OrderKind = RolloutOrder::Kind;
+
+// In the order of RolloutOrder::Kind.
+constexpr std::array<const char*, 12> kOrderEvents{"plan",    "set",     "pause",  "resume",
+                                                   "forgive", "hold",    "unhold", "skip",
+                                                   "retry",   "release", "abort",  "delete"};
+
+Error does_not_fit(std::string why) {
+  return {Errc::refused, std::move(why)};
+}
+
+// It only deletes, so that a full store takes it. Receipts stay: without its receipt, a host whose
+// permit was taken away would put the rollout back.
+Result<Txn> erase_txn(const Keys& keys, const View& view, bool force) {
+  if (!view.holders.empty() && !force) {
+    return does_not_fit(view.holders.front().id + " still holds a permit of " + keys.name +
+                        ": wait for it, release it, or force the deletion");
+  }
+  Txn txn;
+  txn.compares = {modified_at(keys.plan, view.plan_revision),
+                  modified_at(keys.tally, view.tally_revision)};
+  txn.success = {Delete{.key = keys.root, .range_end = keys.receipts},
+                 Delete{.key = prefix_end(keys.receipts), .range_end = prefix_end(keys.root)}};
+  return txn;
+}
+
+Result<void> replace_terms(StoredPlan& plan, const RolloutPlan& terms, Change& change) {
+  if (terms.version != plan.terms.version || terms.canaries != plan.terms.canaries) {
+    return does_not_fit(
+        "the version and the canaries cannot be changed: skip a canary, or start "
+        "another version");
+  }
+  plan.terms = terms;
+  change.apply_budget(terms.failure_budget, "");
+  return {};
+}
+
+Result<void> skip_host(const View& view, const RolloutOrder& order, Change& change) {
+  const Holder* own = view.own();
+  if (view.plan.value().terms.is_standing()) {
+    return does_not_fit("a standing plan has no version to skip: hold " + view.id +
+                        ", or release its permit");
+  }
+  if (view.record.state == RolloutHost::State::done) return does_not_fit(view.id + " is done");
+  if (own != nullptr) change.free_permit(*own, RolloutHost::State::skipped, order.reason);
+  if (own != nullptr && own->round == view.round()) return {};
+  Record record = view.record;
+  record.state = RolloutHost::State::skipped;
+  record.reason = order.reason;
+  change.write(view.id, record);
+  change.pass_canary(view.id);
+  // The host may be admitted just now.
+  change.fence();
+  return {};
+}
+
+Result<void> retry_host(const View& view, std::int64_t now_ms, Change& change) {
+  using State = RolloutHost::State;
+  if (const Holder* own = view.own()) {
+    if (!own->is_counted()) return does_not_fit(view.id + " is at work");
+    const std::int64_t time_ms = view.plan.value().terms.deadline.count();
+    Holder holder = *own;
+    holder.overdue = false;
+    holder.failure.clear();
+    holder.deadline_ms = time_ms == 0 ? 0 : now_ms + time_ms;
+    change.write(holder);
+    return {};
+  }
+  Record record = view.record;
+  if (record.state == State::done) return does_not_fit(view.id + " is done");
+  if (record.state == State::due) {
+    return Error{Errc::not_found, view.id + " has neither failed nor been skipped"};
+  }
+  record.state = State::due;
+  record.reason = "to be tried again";
+  change.write(view.id, record);
+  return {};
+}
+
+Result<void> apply_order(const Keys& keys, const View& view, const RolloutOrder& order,
+                         std::int64_t now_ms, StoredPlan& plan, Change& change) {
+  switch (order.kind) {
+    case OrderKind::start:
+      if (!plan.aborted) {
+        return does_not_fit(keys.name + " runs already with other terms: change them with set");
+      }
+      plan.aborted = false;
+      return replace_terms(plan, order.plan, change);
+    case OrderKind::set:
+      return replace_terms(plan, order.plan, change);
+    case OrderKind::pause:
+      plan.paused = true;
+      plan.pause_reason = order.reason;
+      break;
+    case OrderKind::resume:
+      plan.paused = false;
+      if (CONCLAVE_PLANTED(resume_forgives)) change.failures() = {};
+      break;
+    case OrderKind::forgive:
+      change.failures() = {};
+      break;
+    case OrderKind::hold:
+      change.put(Keys::of(keys.holds, view.id), order.reason);
+      break;
+    case OrderKind::unhold:
+      if (!view.hold) return Error{Errc::not_found, view.id + " is not held"};
+      change.erase(Keys::of(keys.holds, view.id));
+      break;
+    case OrderKind::skip:
+      return skip_host(view, order, change);
+    case OrderKind::retry:
+      return retry_host(view, now_ms, change);
+    case OrderKind::release:
+      if (view.own() == nullptr) return Error{Errc::not_found, view.id + " holds no permit"};
+      change.free_permit(*view.own(), RolloutHost::State::failed,
+                         order.reason.empty() ? "released by an operator" : order.reason);
+      break;
+    case OrderKind::abort:
+      plan.aborted = true;
+      plan.abort_reason = order.reason;
+      break;
+    case OrderKind::erase:
+      break;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
+  if (!order.reason.empty()) {
+    if (Result<void> good = session::check_part("the reason", order.reason); !good) return good;
+  }
+  if (order.kind >= OrderKind::hold && order.kind <= OrderKind::release) {
+    return session::check_part("the host", order.host);
+  }
+  if (!order.host.empty()) return Error{Errc::invalid_argument, "this action takes no host"};
+  return order.kind <= OrderKind::set ? order.plan.check(now_ms) : Result<void>();
+}
+
+Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& order,
+                      std::int64_t now_ms) {
+  const bool starts = order.kind == OrderKind::start;
+  if (!view.plan && !starts) return no_such_rollout(keys);
+  if (order.kind == OrderKind::erase) return erase_txn(keys, view, order.force);
+  StoredPlan plan = view.plan.value_or(StoredPlan{});
+  if (starts && view.plan && !plan.aborted && plan.terms == order.plan) return Txn{};
+  Change change(keys, view, now_ms);
+  if (starts && (!view.plan || plan.terms.version != order.plan.version)) {
+    plan.terms = order.plan;
+    plan.round = std::max(now_ms, plan.round + 1);
+    plan.aborted = false;
+    change.erase(keys.records, prefix_end(keys.records));
+    change.erase(keys.notes, prefix_end(keys.notes));
+    change.erase(keys.failures);
+  } else if (auto applied = apply_order(keys, view, order, now_ms, plan, change); !applied) {
+    return applied.error();
+  }
+  // Admissions compare the plan, and waiting hosts watch it.
+  change.write(plan);
+  change.tell({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
+               plan.terms.version, order.reason});
+  Txn txn = change.txn();
+  if (order.if_revision != 0) {
+    txn.compares.push_back(modified_at(keys.failures, view.failures_revision));
+  }
+  return txn;
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <cstdint>
+
+#include "conclave/rollout/entries.h"
+
+namespace conclave::rollout {
+
+// What an operator's actions do. Pure.
+
+// Errors: invalid_argument.
+Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
+
+// The transaction for an order, from a view of its host in which no holder is unsettled. It has no
+// operations if there is nothing to do. Errors: not_found, refused.
+Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& order,
+                      std::int64_t now_ms);
+
+}  // namespace conclave::rollout

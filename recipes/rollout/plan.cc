@@ -1,0 +1,98 @@
+#include "conclave/rollout/plan.h"
+
+#include <set>
+#include <utility>
+
+#include "conclave/rollout/windows.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave {
+namespace {
+
+// Every host reads the plan, and evaluates its windows.
+constexpr std::size_t kLongestPlanList = 100;
+constexpr std::int64_t kLargestWave = 1'000'000'000;
+constexpr std::chrono::hours kLongestPlanTime(100 * 8760);
+
+Error bad_plan(std::string why) {
+  return {Errc::invalid_argument, std::move(why)};
+}
+
+Result<void> check_waves(const RolloutPlan& plan) {
+  for (const Share& wave : plan.waves) {
+    if (wave.value < 1 || wave.value > (wave.percent ? 100 : kLargestWave)) {
+      return bad_plan("the wave " + wave.text() + " must be from 1 host to 100%");
+    }
+    if (wave.percent && wave.value < 100 && plan.fleet == 0) {
+      return bad_plan("the wave " + wave.text() +
+                      " is a percentage, so fleet must say how many 100% are");
+    }
+  }
+  const std::vector<std::int64_t> sizes = plan.wave_sizes();
+  for (std::size_t i = 1; i < plan.waves.size(); ++i) {
+    const Share& before = plan.waves[i - 1];
+    const Share& wave = plan.waves[i];
+    // A number and a percentage may come to the same in a small fleet.
+    if (before.percent == wave.percent ? wave.value <= before.value : sizes[i] < sizes[i - 1]) {
+      return bad_plan("waves must grow, since each counts the hosts in all, but " + wave.text() +
+                      " follows " + before.text());
+    }
+  }
+  return {};
+}
+
+Result<void> check_canaries(const RolloutPlan& plan) {
+  std::set<std::string> seen;
+  for (const std::string& canary : plan.canaries) {
+    if (Result<void> good = session::check_part("a canary", canary); !good) return good;
+    if (!seen.insert(canary).second) return bad_plan("the canary " + canary + " is named twice");
+  }
+  if (plan.fleet > 0 && std::ssize(seen) > plan.fleet) {
+    return bad_plan("there are more canaries than the fleet has hosts");
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<std::int64_t> RolloutPlan::wave_sizes() const {
+  if (waves.empty() && !canaries.empty()) return {std::ssize(canaries), kEverybody};
+  std::vector<std::int64_t> sizes;
+  sizes.reserve(waves.size());
+  for (const Share& wave : waves) {
+    const bool all = wave.percent ? wave.value == 100 : fleet > 0 && wave.value >= fleet;
+    sizes.push_back(all ? kEverybody : wave.of(fleet));
+  }
+  return sizes;
+}
+
+Result<void> RolloutPlan::check(std::int64_t now_ms) const {
+  if (!is_standing()) {
+    if (Result<void> good = session::check_part("version", version); !good) return good;
+  } else if (!waves.empty() || !canaries.empty() || soak.count() != 0) {
+    return bad_plan("waves, canaries and a soak need a version: a standing plan has none");
+  }
+  if (Result<void> good = SemaphoreLimit{limit, zone_limit, fleet, failure_budget}.check(); !good) {
+    return good;
+  }
+  for (const auto& [what, time] : {std::pair("soak", soak), std::pair("deadline", deadline)}) {
+    if (time.count() < 0 || time > kLongestPlanTime) {
+      return bad_plan(std::string(what) + " must be from 0 to a hundred years");
+    }
+  }
+  if (release_overdue && deadline.count() == 0) {
+    return bad_plan("overdue permits can be released only if there is a deadline");
+  }
+  for (const auto& [what, count] :
+       {std::pair("waves", waves.size()), std::pair("canaries", canaries.size()),
+        std::pair("windows", windows.size()), std::pair("blackouts", blackouts.size())}) {
+    if (count > kLongestPlanList) {
+      return bad_plan("a plan has at most " + std::to_string(kLongestPlanList) + " " + what);
+    }
+  }
+  if (Result<void> good = check_waves(*this); !good) return good;
+  if (Result<void> good = check_canaries(*this); !good) return good;
+  return rollout::Windows::check(windows, blackouts, now_ms);
+}
+
+}  // namespace conclave

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/semaphore/limit.h"
+
+namespace conclave {
+
+// What an operator asks of a rollout. The store has it, so hosts need only the rollout's name.
+//
+// Caveat: windows, soaks and deadlines go by the wall clock of the host that asks, and time zones
+// by its tzdata.
+//
+//   RolloutPlan{.version = "2026-12", .fleet = 40, .limit = {10, true},
+//               .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),
+//               .windows = {"Mon-Thu 02:00-05:00 Europe/Berlin"}}
+struct RolloutPlan {
+  static constexpr std::int64_t kEverybody = std::numeric_limits<std::int64_t>::max();
+
+  // Each host runs until it has succeeded once. Empty: the plan is standing, each request is a new
+  // run, and there are no waves, soak or canaries.
+  std::string version{};
+  std::int64_t fleet = 0;             // the number of hosts, for percentages and for the end
+  Share limit{1};                     // hosts at once
+  std::optional<Share> zone_limit{};  // the same in one zone
+  // The hosts that may have begun in all. A wave opens when the hosts before it have ended and
+  // `soak` has passed. The second opens only after as many successes as the first has places.
+  // A wave of the whole fleet lets in everybody, also hosts beyond `fleet`.
+  std::vector<Share> waves{};
+  // Nobody else begins until these have succeeded or are skipped. Without `waves` they are the
+  // first wave, and everybody else is the second.
+  std::vector<std::string> canaries{};
+  std::chrono::milliseconds soak{0};
+  // The failure that stops the rollout: 2 means the second; 0 and 1 the first. A failure of a
+  // canary or in the first wave always does.
+  std::int64_t failure_budget = 1;
+  // A host that holds its permit for longer is overdue, which counts as a failure. 0: never.
+  std::chrono::milliseconds deadline{0};
+  bool release_overdue = false;  // an overdue host loses its permit
+  // "[DAYS] HH:MM-HH:MM [ZONE]". DAYS: "Mon-Thu", "Sat,Sun", "second Tue", "last Fri", "daily";
+  // they name the day on which the window opens. ZONE: "Europe/Berlin", "local"; UTC if there is
+  // none. A window is open whenever the zone's clocks show a time in it. None: always open.
+  std::vector<std::string> windows{};
+  // "2026-12-24[..2027-01-02] [ZONE]": days on which no window is open. Without a ZONE they are
+  // days of each window's zone.
+  std::vector<std::string> blackouts{};
+
+  // invalid_argument, naming what is wrong. `now_ms`, since 1970, is for windows that never open.
+  Result<void> check(std::int64_t now_ms) const;
+  // The hosts that may have begun by the end of each wave. Empty: there are no waves.
+  std::vector<std::int64_t> wave_sizes() const;
+  bool is_standing() const { return version.empty(); }
+
+  friend bool operator==(const RolloutPlan&, const RolloutPlan&) = default;
+};
+
+}  // namespace conclave

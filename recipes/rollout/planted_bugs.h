@@ -1,0 +1,34 @@
+#pragma once
+
+#include "conclave/base/planted_bugs.h"
+
+// Bugs that a test switches on to show that the simulation finds them; see session/planted_bugs.h.
+#ifdef CONCLAVE_PLANTED_BUGS
+
+namespace conclave::rollout {
+
+struct PlantedBugs {
+  bool tally_not_compared = false;        // two hosts take the last permit
+  bool plan_not_compared = false;         // an admission that is under way passes a pause
+  bool failures_not_compared = false;     // or a failure stop
+  bool zone_ignored = false;              // a zone has no limit
+  bool old_permits_ignored = false;       // permits of the last version do not count
+  bool wave_opens_early = false;          // a wave opens while the one before is at work
+  bool soak_skipped = false;              // or before the soak has passed
+  bool canaries_ignored = false;          // anybody may go first
+  bool first_wave_bears_failure = false;  // the budget also holds in the first wave
+  bool resume_forgives = false;           // `resume` clears the failure stop
+  bool window_ignored = false;            // a closed window admits
+  bool night_goes_by_next_day = false;    // after midnight a window goes by the new day
+  bool old_result_counts = false;         // a success with the last version counts for this one
+  bool forgotten_success = false;         // a host does not tell a restored store that it is done
+  bool forgotten_permit = false;          // nor that it is at work
+  bool any_machine_resumes = false;       // a second machine with the same id gets the permit
+  bool held_host_blocks = false;          // a host that is held keeps its place in the queue
+};
+
+inline thread_local PlantedBugs planted_bugs;
+
+}  // namespace conclave::rollout
+
+#endif

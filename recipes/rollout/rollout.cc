@@ -1,0 +1,215 @@
+#include "conclave/rollout/rollout.h"
+
+#include <algorithm>
+#include <memory>
+#include <random>
+
+#include "conclave/base/bytes.h"
+#include "conclave/rollout/ask_machine.h"
+#include "conclave/rollout/change.h"
+#include "conclave/rollout/inbox.h"
+#include "conclave/rollout/keep_machine.h"
+#include "conclave/rollout/obstacles.h"
+#include "conclave/rollout/orders.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave {
+namespace {
+
+constexpr std::chrono::seconds kTryTimeout(5);
+constexpr int kMostConflicts = 100;
+constexpr std::size_t kLongestResultReason = 1024;
+
+// Blocks until the machine has ended.
+template <class Machine>
+Result<RolloutAdmission> drive(Store& store, Machine machine, const RolloutWait& wait) {
+  Executor& executor = store.executor();
+  if (!executor.runs_here()) return forked_child_error();
+  const auto inbox = std::make_shared<rollout::Inbox<rollout::Fact>>();
+  const auto host = std::make_shared<rollout::MachineHost<Machine>>(
+      store, std::move(machine), [inbox](rollout::Fact fact) { inbox->push(std::move(fact)); });
+  executor.post([host] { host->start(); });
+  for (bool ending = false;;) {
+    std::optional<rollout::Fact> fact =
+        ending ? inbox->pop(executor, {}, {}) : inbox->pop(executor, wait.stop, wait.deadline);
+    if (!fact) {
+      ending = true;
+      executor.post([host, cancelled = wait.stop.stop_requested()] { host->give_up(cancelled); });
+    } else if (auto* ended = std::get_if<rollout::Ended>(&*fact)) {
+      return std::move(ended->answer);
+    } else if (const auto* waiting = std::get_if<rollout::Waiting>(&*fact)) {
+      if (wait.on_refusal) wait.on_refusal(waiting->refusal);
+    } else if (wait.on_note) {
+      wait.on_note(std::get<rollout::Note>(*fact).text);
+    }
+  }
+}
+
+Result<RolloutAdmission> ask(Store& store, const std::string& name, const RolloutRequest& request,
+                             bool waits, const RolloutWait& wait) {
+  Result<void> good = session::check_part("the rollout's name", name);
+  if (good) good = session::check_part("the id", request.id);
+  if (good && !request.zone.empty()) good = session::check_part("the zone", request.zone);
+  if (good && !request.machine.empty()) good = session::check_part("the machine", request.machine);
+  if (!good) return good.error();
+  if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
+    return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
+  }
+  std::random_device device;
+  const std::uint64_t seed = (static_cast<std::uint64_t>(device()) << 32) | device();
+  return drive(store, rollout::AskMachine(name, request, waits, seed), wait);
+}
+
+Result<void> tend(Store& store, const std::string& name, const RolloutPermit& permit,
+                  std::optional<RolloutResult> result, bool lasts, const RolloutWait& wait) {
+  Result<rollout::Pin> pin = rollout::Pin::decode(permit.saved);
+  if (!pin) return pin.error();
+  const Result<RolloutAdmission> ended =
+      drive(store, rollout::KeepMachine(name, *std::move(pin), std::move(result), lasts), wait);
+  return ended ? Result<void>() : ended.error();
+}
+
+// A transaction that was made from a view. Without operations there is nothing to do.
+struct Edit {
+  Txn txn{};
+  bool is_last = true;  // otherwise another is made after it
+};
+
+Edit settling(const rollout::Keys& keys, const rollout::View& view, const rollout::Holder& holder,
+              std::int64_t now_ms) {
+  rollout::Change change(keys, view, now_ms);
+  change.settle_overdue(holder);
+  return {change.txn(), false};
+}
+
+// Reads, and commits what `make(keys, view, now_ms)` makes of it, until nothing has come between.
+// `counted` gets the revision of each edit but the last.
+Result<void> edit(Store& store, const std::string& name, const std::string& id,
+                  const std::function<Result<Edit>(const rollout::Keys&, const rollout::View&,
+                                                   std::int64_t)>& make,
+                  std::int64_t* counted = nullptr) {
+  if (Result<void> good = session::check_part("the rollout's name", name); !good) return good;
+  const rollout::Keys keys(name);
+  for (int conflicts = 0; conflicts < kMostConflicts;) {
+    const Result<TxnResult> read = session::commit(store, rollout::View::request(keys, id));
+    if (!read) return read.error();
+    const Result<rollout::View> view = rollout::View::read(keys, id, *read);
+    if (!view) return view.error();
+    Result<Edit> made = make(keys, *view, store.executor().wall_clock_ms());
+    if (!made) return made.error();
+    if (made->txn.success.empty()) return {};
+    const Result<TxnResult> written = session::commit(store, std::move(made->txn));
+    if (!written) return written.error();
+    if (written->succeeded && made->is_last) return {};
+    if (written->succeeded && counted != nullptr) *counted = written->revision;
+    if (!written->succeeded) ++conflicts;
+  }
+  return Error{Errc::unavailable, name + " changes too often; nothing was done, try again"};
+}
+
+}  // namespace
+
+Result<RolloutAdmission> Rollout::try_acquire(const RolloutRequest& request) const {
+  return ask(*store_, name_, request, false, {.deadline = store_->executor().now() + kTryTimeout});
+}
+
+Result<RolloutAdmission> Rollout::acquire(const RolloutRequest& request,
+                                          const RolloutWait& wait) const {
+  return ask(*store_, name_, request, true, wait);
+}
+
+Result<void> Rollout::confirm(const RolloutPermit& permit, const RolloutWait& wait) const {
+  return tend(*store_, name_, permit, std::nullopt, false, wait);
+}
+
+Result<void> Rollout::keep(const RolloutPermit& permit, const RolloutWait& wait) const {
+  return tend(*store_, name_, permit, std::nullopt, true, wait);
+}
+
+Result<void> Rollout::finish(const RolloutPermit& permit, const RolloutResult& result,
+                             const RolloutWait& wait) const {
+  return tend(*store_, name_, permit,
+              RolloutResult{result.kind, result.reason.substr(0, kLongestResultReason)}, false,
+              wait);
+}
+
+Result<bool> Rollout::release(const std::string& id) const {
+  if (Result<void> good = session::check_part("the id", id); !good) return good.error();
+  bool freed = false;
+  const Result<void> done = edit(*store_, name_, id,
+                                 [&freed](const rollout::Keys& keys, const rollout::View& view,
+                                          std::int64_t now_ms) -> Result<Edit> {
+                                   if (!view.plan) return rollout::no_such_rollout(keys);
+                                   const rollout::Holder* own = view.own();
+                                   freed = own != nullptr && own->machine.empty();
+                                   if (!freed) return Edit{};
+                                   if (own->is_late(now_ms) && !own->is_counted())
+                                     return settling(keys, view, *own, now_ms);
+                                   rollout::Change change(keys, view, now_ms);
+                                   change.finish(*own, {});
+                                   return Edit{change.txn()};
+                                 });
+  if (!done) return done.error();
+  return freed;
+}
+
+// Overdue hosts are counted first, so that the order applies to what a status has shown.
+Result<void> Rollout::order(const RolloutOrder& order) const {
+  if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
+    return good;
+  }
+  std::int64_t counted = 0;
+  return edit(
+      *store_, name_, order.host,
+      [&](const rollout::Keys& keys, const rollout::View& view,
+          std::int64_t now_ms) -> Result<Edit> {
+        const std::int64_t revision = std::max(view.plan_revision, view.failures_revision);
+        if (view.plan && order.if_revision != 0 && revision != order.if_revision &&
+            (revision > counted || view.plan_revision > order.if_revision)) {
+          return Error{Errc::mismatch, name_ + " has changed meanwhile: look at it again"};
+        }
+        const rollout::Holder* overdue = rollout::unsettled_holder(view, now_ms);
+        if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
+          return settling(keys, view, *overdue, now_ms);
+        }
+        Result<Txn> txn = rollout::order_txn(keys, view, order, now_ms);
+        if (!txn) return txn.error();
+        return Edit{*std::move(txn)};
+      },
+      &counted);
+}
+
+Result<void> Rollout::count_overdue() const {
+  return edit(*store_, name_, "",
+              [](const rollout::Keys& keys, const rollout::View& view,
+                 std::int64_t now_ms) -> Result<Edit> {
+                const rollout::Holder* overdue = rollout::unsettled_holder(view, now_ms);
+                return overdue == nullptr ? Edit{} : settling(keys, view, *overdue, now_ms);
+              });
+}
+
+Result<std::vector<std::string>> Rollout::names(Store& store) {
+  const std::string all(rollout::kAllRollouts);
+  std::vector<std::string> names;
+  for (std::string from = all;;) {
+    const Result<GetResult> read = session::read(
+        store, {.key = from, .range_end = prefix_end(all), .limit = 1, .keys_only = true});
+    if (!read) return read.error();
+    if (read->kvs.empty()) return names;
+    const std::string& key = read->kvs.front().key;
+    const std::size_t slash = key.find('/', all.size());
+    if (slash == std::string::npos) {
+      from = key + '\0';
+      continue;
+    }
+    // A rollout that was deleted may have left receipts, which sort before the plan.
+    const std::string root = key.substr(0, slash + 1);
+    const rollout::Keys keys(rollout::Keys::id_in(all, key.substr(0, slash)));
+    const bool ours = keys.root == root;
+    if (ours && key == keys.plan) names.push_back(keys.name);
+    from = ours && key < keys.plan ? keys.plan : prefix_end(root);
+  }
+}
+
+}  // namespace conclave

@@ -1,0 +1,183 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/rollout/plan.h"
+#include "conclave/rollout/rollout_state.h"
+#include "conclave/store/store.h"
+
+namespace conclave {
+
+// When a blocking call of a Rollout gives up, and whom it tells meanwhile.
+struct RolloutWait {
+  std::stop_token stop{};
+  std::optional<Instant> deadline{};
+  // Called on the waiting thread; they must not throw. The first whenever the reason for the wait
+  // changes; the second with a line for people, such as that the store is away, or back.
+  std::function<void(const RolloutRefusal&)> on_refusal{};
+  std::function<void(const std::string&)> on_note{};
+};
+
+struct RolloutRequest {
+  std::string id{};    // the host's name, the same in every request
+  std::string zone{};  // counts towards the limit for each zone; empty: towards none
+  // Pins the permit: a text that only this machine has, also after a reboot. Others with the same
+  // id are refused. Empty: whoever names the id has the permit, and may release() it.
+  std::string machine{};
+  bool standing_only = false;
+  // While it waits in the queue, the host has a lease; if it dies, it delays others for this long.
+  std::chrono::seconds ttl{10};
+};
+
+// A durable permit: a plain value, whose destruction releases nothing.
+struct RolloutPermit {
+  std::string id{};
+  std::string version{};  // that was admitted; empty: the plan is standing
+  std::int64_t deadline_ms = 0;
+  bool resumed = false;  // the id had it before this request
+  // All that keep() and finish() need. Write it to disk to go on after a reboot.
+  std::string saved{};
+
+  // Errors: corrupt.
+  static Result<RolloutPermit> restore(const std::string& saved);
+  // Whether a window of the plan, as it was at the admission, is open at this time since 1970.
+  bool is_in_window(std::int64_t time_ms) const;
+};
+
+// A permit, or why there is none.
+struct RolloutAdmission {
+  std::optional<RolloutPermit> permit{};
+  RolloutRefusal refusal{};  // if there is no permit
+};
+
+struct RolloutResult {
+  enum class Kind : std::uint8_t {
+    success,
+    postponed,  // "not now": the host has done nothing, and will ask again
+    failure,
+    broken,  // a failure in mid-work: the host keeps its permit until an operator decides
+  };
+  Kind kind = Kind::success;
+  std::string reason{};
+
+  friend bool operator==(const RolloutResult&, const RolloutResult&) = default;
+};
+
+// An operator's action.
+struct RolloutOrder {
+  enum class Kind : std::uint8_t {
+    // Makes the rollout, or begins another version, which starts without results and failures;
+    // permits, holds and a pause stay. The same plan again changes nothing, but lifts an abort.
+    start,
+    set,      // replaces the plan; its version and its canaries must stay
+    pause,    // admits nobody until `resume`
+    resume,   // ends the pause, and nothing else
+    forgive,  // clears the failures and their stop, and nothing else
+    hold,     // does not admit the host, in any version, until `unhold`
+    unhold,
+    skip,     // the host does without this version; frees its permit
+    retry,    // a host that has failed, is overdue or was skipped may run again
+    release,  // frees the host's permit; the host waits for `retry`
+    abort,    // admits nobody any more, and sends the waiting hosts away
+    erase,    // removes the rollout; refused while a host has a permit, unless `force`
+  };
+  Kind kind = Kind::pause;
+  std::string host{};    // for hold, unhold, skip, retry, release
+  std::string reason{};  // shown by status(); one line
+  RolloutPlan plan{};    // for start, set
+  bool force = false;
+  // Not 0: Errc::mismatch unless this is still RolloutState::revision.
+  std::int64_t if_revision = 0;
+};
+
+// Takes a fleet through an upgrade, or through its reboots, by a plan that the store has.
+//
+// Caveats. A permit has no lease: it is held until finish() or release(), an operator, or the
+// plan's release_overdue frees it. No stop interrupts a host that is at work. Windows and soaks go
+// by each host's own clock.
+//
+// Promises: at no revision does an admission exceed the limits or the wave, or pass a pause, a
+// failure stop or a hold; a host that is done with a version is not admitted for it again. Only a
+// host that is asking is admitted. Its requests do not grow with the hosts that wait or are done.
+//
+// Errors of all calls: invalid_argument: a name, id or zone that is empty, too long or has control
+// characters; corrupt: the stored plan cannot be read; those of the store. With authentication,
+// the user needs to read and write the keys that begin with "+rollout/<name>/".
+//
+// Threads: any, and several at once, but not the client's own. The object has no state, and needs
+// no session. Lifetime: the store, which may be a Client, must outlive it.
+//
+//   const Rollout upgrades(client, "upgrades");
+//   Result<RolloutAdmission> asked = upgrades.acquire({.id = "web-3", .machine = machine_id});
+//   if (!asked) return asked.error();
+//   if (!asked->permit) return report(asked->refusal.text);  // done, skipped, …
+//   const bool good = install(asked->permit->version);
+//   return upgrades.finish(*asked->permit, {good ? RolloutResult::Kind::success
+//                                                : RolloutResult::Kind::failure});
+class Rollout {
+ public:
+  Rollout(Store& store, std::string name) : store_(&store), name_(std::move(name)) {}
+
+  const std::string& name() const { return name_; }
+
+  // Asks once, on the store's present state, and blocks for 5 s at most (8 s if the answer to an
+  // admission is lost). An id that has the permit gets it again, under any stop. Errors:
+  // unavailable; resource_exhausted: the store is full; unknown_outcome: the id may hold a permit,
+  // so ask again; refused: this machine lacks the plan's time zone.
+  Result<RolloutAdmission> try_acquire(const RolloutRequest& request) const;
+  // Waits, through outages too, for a permit or a final refusal. At the deadline it returns the
+  // latest refusal, or an error of try_acquire() if the store does not answer; after a stop
+  // request, cancelled. An admission that is under way then is awaited for 3 s, so a permit may
+  // still be returned. While the window is closed or the host is held, it has no lease.
+  Result<RolloutAdmission> acquire(const RolloutRequest& request,
+                                   const RolloutWait& wait = {}) const;
+  // Frees the permit of `id` as a success, unless it is pinned. False: there was none to free. It
+  // works in a full store if the plan is standing and the host is not overdue. Blocks for 5 s at
+  // most for each request. Errors: not_found: there is no such rollout.
+  Result<bool> release(const std::string& id) const;
+
+  // Waits until the store shows the permit, and puts a pinned one back if the store has lost it.
+  // Errors: not_held: it was taken away; call finish() with `postponed` to tidy up; refused: the
+  // host has failed, and waits for `retry`; cancelled; unavailable: the deadline has passed.
+  Result<void> confirm(const RolloutPermit& permit, const RolloutWait& wait = {}) const;
+  // Does the same over and over, for a thread beside the work, and counts the host as failed when
+  // it is overdue. It returns only with an error of confirm().
+  Result<void> keep(const RolloutPermit& permit, const RolloutWait& wait) const;
+  // Waits until the store has the result. It may be repeated, and then tells a store that was
+  // restored from a backup what it has forgotten. Errors: not_held: the permit was taken away (a
+  // success is recorded all the same); mismatch: the store has gone back to an earlier version;
+  // cancelled; unavailable.
+  Result<void> finish(const RolloutPermit& permit, const RolloutResult& result,
+                      const RolloutWait& wait = {}) const;
+
+  // For operators. Each request waits 5 s at most. Errors: not_found: no such rollout or host.
+  //
+  // The names of all rollouts. It costs two reads for each.
+  static Result<std::vector<std::string>> names(Store& store);
+  Result<RolloutState> status() const;
+  // After an error nothing has changed, except that after unknown_outcome it may have. Errors:
+  // invalid_argument: see RolloutPlan::check(); refused: it does not fit the state; mismatch.
+  Result<void> order(const RolloutOrder& order) const;
+  // Counts the overdue hosts as failed, and frees their permits if the plan says so. Hosts that
+  // ask do that, too; this is for the time when none does.
+  Result<void> count_overdue() const;
+  // Calls `on_event` on this thread for each event from now on, in order, through outages, until
+  // `wait` ends it. It counts overdue hosts if it has the right to.
+  Result<void> watch(const std::function<void(const RolloutEvent&)>& on_event,
+                     const RolloutWait& wait) const;
+
+ private:
+  Store* store_;
+  std::string name_;
+};
+
+}  // namespace conclave

@@ -1,0 +1,222 @@
+#include "conclave/rollout/rollout_state.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/rollout/change.h"
+#include "conclave/rollout/obstacles.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave {
+namespace {
+
+using ShownState = RolloutHost::State;
+
+// An estimate that is further away than this many windows is none.
+constexpr int kMostWindowsAhead = 2000;
+
+struct Census {
+  std::map<std::string, RolloutHost> hosts;
+  std::int64_t took_ms = 0;  // the sum, of the hosts that are done
+
+  RolloutHost& of(const std::string& id) {
+    RolloutHost& host = hosts[id];
+    host.id = id;
+    return host;
+  }
+};
+
+void take_records(Census& census, const rollout::Keys& keys, const rollout::View& view,
+                  const std::vector<KeyValue>& kvs) {
+  for (const KeyValue& kv : kvs) {
+    if (!kv.key.starts_with(keys.records)) continue;
+    rollout::Record record = rollout::Record::decode(kv.value, view.round());
+    RolloutHost& host = census.of(rollout::Keys::id_in(keys.records, kv.key));
+    host.state = record.state;
+    host.zone = std::move(record.zone);
+    host.note = std::move(record.reason);
+    host.since_ms = record.ended_ms;
+    if (record.state == ShownState::done) census.took_ms += record.took_ms;
+  }
+}
+
+// A note has no lease, so it counts only until the window for which it was written.
+void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<KeyValue>& kvs,
+                  std::int64_t opens_ms) {
+  for (const KeyValue& kv : kvs) {
+    if (kv.key.starts_with(keys.holds)) {
+      RolloutHost& host = census.of(rollout::Keys::id_in(keys.holds, kv.key));
+      host.held = true;
+      if (host.state != ShownState::failed) host.note = kv.value;
+    }
+    const bool note = kv.key.starts_with(keys.notes);
+    if (!note && !kv.key.starts_with(keys.gate) && !kv.key.starts_with(keys.zones)) continue;
+    rollout::Waiter waiter = rollout::Waiter::decode(kv.value);
+    if (waiter.id.empty() || (note && waiter.until_ms != opens_ms)) continue;
+    RolloutHost& host = census.of(waiter.id);
+    if (host.state != ShownState::due) continue;
+    host.state = ShownState::waiting;
+    host.zone = std::move(waiter.zone);
+    host.since_ms = waiter.since_ms;
+    if (!host.held) host.note = note ? "for the window" : "";
+  }
+}
+
+void take_holders(Census& census, const rollout::View& view, std::int64_t now_ms) {
+  for (const rollout::Holder& holder : view.holders) {
+    RolloutHost& host = census.of(holder.id);
+    host.state =
+        holder.overdue || holder.is_late(now_ms) ? ShownState::overdue : ShownState::running;
+    if (!holder.failure.empty()) host.state = ShownState::failed;
+    host.holds_permit = true;
+    host.zone = holder.zone;
+    host.version = holder.version;
+    host.note = holder.failure;
+    host.since_ms = holder.since_ms;
+    host.deadline_ms = holder.deadline_ms;
+  }
+}
+
+// The time after `rounds` runs of `took_ms`, each of which begins in a window. 0: unknown.
+std::int64_t after_runs(const rollout::Windows& windows, std::int64_t time_ms, std::int64_t rounds,
+                        std::int64_t took_ms) {
+  constexpr std::int64_t kCenturyMs = 100LL * 365 * 86'400'000;
+  if (rounds > kCenturyMs / took_ms) return 0;
+  for (int spans = 0; rounds > 0; ++spans) {
+    const rollout::Windows::Span span = windows.at(time_ms);
+    if (spans == kMostWindowsAhead || (!span.open && span.until_ms == 0)) return 0;
+    if (!span.open) {
+      time_ms = span.until_ms;
+      continue;
+    }
+    const std::int64_t fit =
+        span.until_ms == 0 ? rounds
+                           : std::min(rounds, (span.until_ms - time_ms + took_ms - 1) / took_ms);
+    time_ms += fit * took_ms;
+    rounds -= fit;
+  }
+  return time_ms;
+}
+
+std::int64_t estimate_end(const RolloutState& state, const rollout::View& view,
+                          const rollout::Windows& windows, std::int64_t took_ms,
+                          std::int64_t now_ms) {
+  const RolloutPlan& plan = state.plan;
+  std::int64_t at_once = plan.limit.of(plan.fleet);
+  std::int64_t time_ms = now_ms;
+  std::set<std::string_view> zones;
+  for (const RolloutHost& host : state.hosts) {
+    zones.insert(host.zone);
+    if (host.state == ShownState::running) time_ms = std::max(time_ms, host.since_ms + took_ms);
+  }
+  if (plan.zone_limit && !zones.contains("") && state.waiting > 0) {
+    at_once = std::min(at_once, plan.zone_limit->of(plan.fleet) * std::ssize(zones));
+  }
+  std::int64_t left = plan.fleet - state.done - state.failed - state.skipped - state.running;
+  std::int64_t begun = view.tally.begun;
+  std::int64_t ended_ms = state.running > 0 ? time_ms : view.ended_ms;
+  std::vector<std::int64_t> sizes = plan.wave_sizes();
+  if (sizes.empty()) sizes.push_back(RolloutPlan::kEverybody);
+  const std::size_t present = rollout::present_wave(sizes, view.tally);
+  for (std::size_t wave = present; wave < sizes.size() && left > 0 && time_ms != 0; ++wave) {
+    const std::int64_t hosts = std::min(left, sizes[wave] - begun);
+    if (hosts <= 0) continue;
+    if (wave != present) time_ms = std::max(time_ms, ended_ms + plan.soak.count());
+    ended_ms = time_ms = after_runs(windows, time_ms, (hosts + at_once - 1) / at_once, took_ms);
+    begun += hosts;
+    left -= hosts;
+  }
+  return left > 0 ? 0 : time_ms;
+}
+
+RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::View& view) {
+  using Outcome = RolloutState::Outcome;
+  const bool all_ended = !state.plan.is_standing() && state.plan.fleet > 0 && state.running == 0 &&
+                         state.waiting == 0 &&
+                         state.done + state.skipped + state.failed >= state.plan.fleet;
+  if (all_ended && state.failed == 0) return Outcome::succeeded;
+  if (view.plan.value().aborted) return Outcome::aborted;
+  if (!view.failures.stop.empty()) return Outcome::stopped;
+  return all_ended ? Outcome::some_failed : Outcome::under_way;
+}
+
+RolloutState state_in(const rollout::Keys& keys, rollout::View view,
+                      const std::vector<KeyValue>& kvs, const rollout::Windows& windows,
+                      std::int64_t now_ms) {
+  const rollout::StoredPlan& plan = view.plan.value();
+  // Whoever writes next counts these, too.
+  rollout::Change counting(keys, view, now_ms);
+  for (const rollout::Holder& holder : view.holders) {
+    if (holder.is_late(now_ms) && !holder.is_counted()) counting.settle_overdue(holder);
+  }
+  view.failures = counting.failures();
+  RolloutState state{.name = keys.name,
+                     .plan = plan.terms,
+                     .revision = std::max(view.plan_revision, view.failures_revision),
+                     .started_ms = plan.round,
+                     .paused = plan.paused,
+                     .failures = view.failures.count,
+                     .obstacles = rollout::obstacles(view, windows, "", now_ms)};
+  if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, view, {}).value()};
+  if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
+    state.wave = static_cast<int>(rollout::present_wave(sizes, view.tally)) + 1;
+  }
+  Census census;
+  const rollout::Windows::Span span = windows.at(now_ms);
+  take_records(census, keys, view, kvs);
+  take_waiters(census, keys, kvs, span.open || plan.aborted ? -1 : span.until_ms);
+  take_holders(census, view, now_ms);
+  state.hosts.reserve(census.hosts.size());
+  for (auto& [id, host] : census.hosts) {
+    state.running += host.state <= ShownState::overdue ? 1 : 0;
+    state.failed += host.state == ShownState::failed ? 1 : 0;
+    state.waiting += host.state == ShownState::waiting ? 1 : 0;
+    state.skipped += host.state == ShownState::skipped ? 1 : 0;
+    state.done += host.state == ShownState::done ? 1 : 0;
+    state.hosts.push_back(std::move(host));
+  }
+  std::ranges::sort(state.hosts, [](const RolloutHost& one, const RolloutHost& other) {
+    return std::tie(one.state, one.since_ms, one.id) <
+           std::tie(other.state, other.since_ms, other.id);
+  });
+  state.outcome = outcome_in(state, view);
+  if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
+      state.plan.fleet > 0) {
+    const std::int64_t took_ms = std::max<std::int64_t>(census.took_ms / state.done, 1);
+    state.estimated_end_ms = estimate_end(state, view, windows, took_ms, now_ms);
+  }
+  return state;
+}
+
+}  // namespace
+
+std::string_view name_of(RolloutState::Outcome outcome) {
+  static constexpr std::array<std::string_view, 5> kNames{"under_way", "succeeded", "some_failed",
+                                                          "stopped", "aborted"};
+  return kNames.at(static_cast<std::size_t>(outcome));
+}
+
+Result<RolloutState> Rollout::status() const {
+  if (auto good = session::check_part("the rollout's name", name_); !good) return good.error();
+  const rollout::Keys keys(name_);
+  Txn txn;
+  txn.success.emplace_back(Get{.key = keys.root, .range_end = prefix_end(keys.root)});
+  const Result<TxnResult> read = session::commit(*store_, std::move(txn));
+  if (!read) return read.error();
+  Result<rollout::View> view = rollout::View::read(keys, "", *read);
+  if (!view) return view.error();
+  if (!view->plan) return rollout::no_such_rollout(keys);
+  const RolloutPlan& plan = view->plan.value().terms;
+  const auto windows = rollout::Windows::parse(plan.windows, plan.blackouts);
+  if (!windows) return Error{Errc::refused, windows.error().message};
+  return state_in(keys, *std::move(view), std::get<GetResult>(read->results.front()).kvs, *windows,
+                  store_->executor().wall_clock_ms());
+}
+
+}  // namespace conclave

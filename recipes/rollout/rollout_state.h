@@ -1,0 +1,114 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/rollout/plan.h"
+
+namespace conclave {
+
+// What a rollout tells of itself. Plain values. Times are milliseconds since 1970, by the clock of
+// the machine that noted them; 0: none. Later releases may add enumerators.
+
+// Why a host is not admitted.
+enum class RolloutReason : std::uint8_t {
+  // Waiting does not help against these.
+  no_plan,
+  not_standing,   // the request is for standing plans only, and this one has a version
+  other_machine,  // another machine holds the permit of this id
+  done,           // the host has this version
+  skipped,
+  failed,  // the host has failed, and an operator has not asked for a retry
+  aborted,
+  // These pass.
+  stopped,  // by failures
+  paused,
+  held,
+  window_closed,
+  canaries_first,
+  wave_at_work,  // the wave is full, and some of its hosts have not ended
+  soaking,
+  waves_over,  // the last wave is smaller than the fleet
+  full,
+  zone_full,
+  queued,  // others wait, and come first
+};
+// The enumerator's name: "window_closed".
+std::string_view name_of(RolloutReason reason);
+
+struct RolloutRefusal {
+  RolloutReason reason = RolloutReason::no_plan;
+  std::string text{};         // for people
+  std::int64_t until_ms = 0;  // when the window opens, or the soak ends
+
+  bool is_final() const { return reason <= RolloutReason::aborted; }
+  friend bool operator==(const RolloutRefusal&, const RolloutRefusal&) = default;
+};
+
+struct RolloutHost {
+  enum class State : std::uint8_t {
+    running,
+    overdue,  // holds its permit past the deadline
+    failed,
+    waiting,  // in the queue, or for a window
+    due,      // has to run, and is not asking now
+    skipped,
+    done,
+  };
+  std::string id{};
+  std::string zone{};
+  State state = State::due;
+  bool holds_permit = false;
+  bool held = false;      // by an operator
+  std::string version{};  // of its permit, which may be that of an earlier plan
+  std::string note{};     // why it has failed, is held or was skipped; what it waits for
+  std::int64_t since_ms = 0;
+  std::int64_t deadline_ms = 0;
+};
+std::string_view name_of(RolloutHost::State state);
+
+struct RolloutState {
+  enum class Outcome : std::uint8_t {
+    under_way,  // always, if the plan is standing or has no fleet, unless it is stopped or aborted
+    succeeded,  // the whole fleet is done or skipped
+    some_failed,  // the whole fleet has ended, with failures
+    stopped,
+    aborted,
+  };
+  std::string name{};
+  RolloutPlan plan{};
+  // Rises with each action of an operator and each failure: for RolloutOrder::if_revision.
+  std::int64_t revision = 0;
+  std::int64_t started_ms = 0;
+  Outcome outcome = Outcome::under_way;
+  bool paused = false;
+  std::int64_t failures = 0;  // since they were last forgiven
+  int wave = 0;               // from 1; 0: the plan has none
+  std::int64_t done = 0;
+  std::int64_t failed = 0;
+  std::int64_t skipped = 0;
+  std::int64_t running = 0;  // also overdue ones, and those with an earlier version
+  std::int64_t waiting = 0;
+  // Every reason why a host that has not begun is not admitted now.
+  std::vector<RolloutRefusal> obstacles{};
+  // If hosts keep asking, and take as long as those that are done. 0: unknown.
+  std::int64_t estimated_end_ms = 0;
+  // All that the store knows of, by state; waiting ones by the time for which they have waited.
+  std::vector<RolloutHost> hosts{};
+};
+std::string_view name_of(RolloutState::Outcome outcome);
+
+struct RolloutEvent {
+  // Of a host: "start", "success", "failure", "postponed". Of the rollout: "stop", "plan", and the
+  // operator's "set", "pause", "resume", "forgive", "hold", "unhold", "skip", "retry", "release",
+  // "abort", "delete". "gap": events are missing, since the store has compacted or lost them.
+  std::string kind{};
+  std::string host{};
+  std::string version{};
+  std::string reason{};
+  std::int64_t revision = 0;
+};
+
+}  // namespace conclave

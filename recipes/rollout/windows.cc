@@ -1,0 +1,337 @@
+#include "conclave/rollout/windows.h"
+
+#include <algorithm>
+#include <array>
+#include <bitset>
+#include <charconv>
+#include <optional>
+#include <span>
+
+#include <absl/time/civil_time.h>
+#include <absl/time/time.h>
+
+#include "conclave/base/text/text.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+namespace {
+
+constexpr int kMinutesOfDay = 24 * 60;
+constexpr int kDaysToFindOpening = 800;
+constexpr int kDaysToFindClosing = 8;
+constexpr std::size_t kLongestWindowText = 256;
+// In the order of absl::Weekday.
+constexpr std::array<std::string_view, 7> kWeekdayNames{
+    "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
+constexpr std::array<std::string_view, 11> kWeekNames{
+    "first", "second", "third", "fourth", "fifth", "last", "1st", "2nd", "3rd", "4th", "5th"};
+constexpr std::size_t kLastWeek = 5;
+
+}  // namespace
+
+struct Window {
+  std::bitset<7> weekdays;
+  std::bitset<6> weeks;  // of the month; none: every week
+  int from_minute = 0;
+  int to_minute = kMinutesOfDay;  // above kMinutesOfDay: on the next day
+  absl::TimeZone zone = absl::UTCTimeZone();
+
+  bool opens_on(absl::CivilDay day) const {
+    if (!weekdays[static_cast<std::size_t>(absl::GetWeekday(day))]) return false;
+    return weeks.none() || weeks[static_cast<std::size_t>(day.day() - 1) / 7] ||
+           (weeks[kLastWeek] && (day + 7).month() != day.month());
+  }
+  bool covers(absl::Time time) const {
+    const absl::CivilMinute shown = absl::ToCivilMinute(time, zone);
+    const absl::CivilDay day(shown);
+    const int minute = shown.hour() * 60 + shown.minute();
+    const absl::CivilDay eve = CONCLAVE_PLANTED(night_goes_by_next_day) ? day : day - 1;
+    return (minute >= from_minute && minute < to_minute && opens_on(day)) ||
+           (minute + kMinutesOfDay < to_minute && opens_on(eve));
+  }
+};
+
+struct Blackout {
+  absl::CivilDay first;
+  absl::CivilDay last;
+  std::optional<absl::TimeZone> zone;
+};
+
+namespace {
+
+std::vector<std::string_view> pieces_of(std::string_view text, std::string_view separators) {
+  std::vector<std::string_view> pieces;
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find_first_of(separators), text.size());
+    if (end > 0) pieces.push_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return pieces;
+}
+
+// Takes the dashes that editors put in, and blanks around a dash.
+std::string with_plain_dashes(std::string text) {
+  for (const std::string_view other : {"\u2013", "\u2014", " -", "- "}) {
+    for (std::size_t at = text.find(other); at != std::string::npos; at = text.find(other)) {
+      text.replace(at, other.size(), "-");
+    }
+  }
+  return text;
+}
+
+std::string in_lower_case(std::string_view word) {
+  std::string lower(word);
+  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return lower;
+}
+
+std::optional<int> small_number(std::string_view digits, std::size_t fewest, std::size_t most) {
+  unsigned value = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+  if (error != std::errc{} || end != digits.data() + digits.size()) return std::nullopt;
+  if (digits.size() < fewest || digits.size() > most) return std::nullopt;
+  return static_cast<int>(value);
+}
+
+std::optional<int> minute_of(std::string_view text) {
+  const std::size_t colon = text.find(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  const std::optional<int> hour = small_number(text.substr(0, colon), 1, 2);
+  const std::optional<int> minute = small_number(text.substr(colon + 1), 2, 2);
+  if (!hour || !minute || *minute > 59 || *hour * 60 + *minute > kMinutesOfDay) return std::nullopt;
+  return *hour * 60 + *minute;
+}
+
+std::optional<std::size_t> weekday_of(std::string_view word) {
+  for (std::size_t day = 0; day < kWeekdayNames.size(); ++day) {
+    if (word.size() >= 3 && kWeekdayNames[day].starts_with(word)) return day;
+  }
+  return std::nullopt;
+}
+
+// Abseil takes any path for a name, and the name comes from the store.
+Result<absl::TimeZone, std::string> zone_of(std::string_view name) {
+  const std::string lower = in_lower_case(name);
+  if (lower == "local") return absl::LocalTimeZone();
+  if (lower == "utc") return absl::UTCTimeZone();
+  const bool plain =
+      name.front() != '/' &&
+      lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789/_+-") == std::string::npos;
+  absl::TimeZone zone;
+  if (plain && absl::LoadTimeZone(std::string(name), &zone)) return zone;
+  return "this machine knows no time zone " + std::string(name) +
+         " (names such as Europe/Berlin come from the package tzdata)";
+}
+
+Result<void, std::string> read_days(std::span<const std::string_view> words, Window& window) {
+  for (const std::string_view given : words) {
+    const std::string word = in_lower_case(given);
+    const auto week =
+        static_cast<std::size_t>(std::ranges::find(kWeekNames, word) - kWeekNames.begin());
+    if (week < kWeekNames.size()) {
+      if (window.weekdays.any()) return std::string(given) + " must stand before all days";
+      window.weeks.set(week % (kLastWeek + 1));
+      continue;
+    }
+    const std::string range = word == "daily" ? "mon-sun" : word;
+    const std::size_t dash = range.find('-');
+    const std::optional<std::size_t> first = weekday_of(range.substr(0, dash));
+    const std::optional<std::size_t> last =
+        dash == std::string::npos ? first : weekday_of(range.substr(dash + 1));
+    if (!first || !last) {
+      return std::string(given) + " names no days, as Mon-Thu, Sat,Sun, second Tue or daily do";
+    }
+    for (std::size_t day = *first; day != *last; day = (day + 1) % 7) window.weekdays.set(day);
+    window.weekdays.set(*last);
+  }
+  if (window.weekdays.any()) return {};
+  if (window.weeks.any()) return std::string("it needs a day, as in second Tue");
+  window.weekdays.set();
+  return {};
+}
+
+Result<Window, std::string> window_of(const std::string& given) {
+  const std::string text = with_plain_dashes(given);
+  const std::vector<std::string_view> words = pieces_of(text, " \t,");
+  const auto hours = std::ranges::find_if(
+      words, [](std::string_view word) { return word.find(':') != std::string_view::npos; });
+  if (hours == words.end() || words.end() - hours > 2) {
+    return std::string("write it as in 'Mon-Thu 02:00-05:00 Europe/Berlin'");
+  }
+  Window window;
+  const Result<void, std::string> days = read_days({words.begin(), hours}, window);
+  if (!days) return days.error();
+  const std::size_t dash = std::min(hours->find('-'), hours->size() - 1);
+  const std::optional<int> from = minute_of(hours->substr(0, dash));
+  const std::optional<int> to = minute_of(hours->substr(dash + 1));
+  if (!from || !to || *from == kMinutesOfDay) {
+    return std::string(*hours) + " is no range of times, as 02:00-05:00 is";
+  }
+  if (*from == *to) {
+    return std::string("it never opens, since it ends when it begins; a day is 00:00-24:00");
+  }
+  window.from_minute = *from;
+  window.to_minute = *to > *from ? *to : *to + kMinutesOfDay;
+  if (hours + 1 == words.end()) return window;
+  const Result<absl::TimeZone, std::string> zone = zone_of(words.back());
+  if (!zone) return zone.error();
+  window.zone = *zone;
+  return window;
+}
+
+std::optional<absl::CivilDay> date_of(std::string_view text) {
+  if (text.size() != 10 || text[4] != '-' || text[7] != '-') return std::nullopt;
+  const std::optional<int> year = small_number(text.substr(0, 4), 4, 4);
+  const std::optional<int> month = small_number(text.substr(5, 2), 2, 2);
+  const std::optional<int> day = small_number(text.substr(8, 2), 2, 2);
+  if (!year || !month || !day) return std::nullopt;
+  // Abseil turns 30 February into a day of March.
+  const absl::CivilDay date(*year, *month, *day);
+  return date.month() == *month && date.day() == *day ? std::optional(date) : std::nullopt;
+}
+
+Result<Blackout, std::string> blackout_of(const std::string& text) {
+  const std::string form = "write days that exist, as in 2026-12-24 or 2026-12-24..2027-01-02";
+  const std::vector<std::string_view> words = pieces_of(text, " \t");
+  if (words.empty() || words.size() > 2) return form;
+  const std::size_t dots = words[0].find("..");
+  const std::optional<absl::CivilDay> first = date_of(words[0].substr(0, dots));
+  const std::optional<absl::CivilDay> last =
+      dots == std::string_view::npos ? first : date_of(words[0].substr(dots + 2));
+  if (!first || !last) return form;
+  if (*last < *first) return std::string("it ends before it begins");
+  if (words.size() == 1) return Blackout{*first, *last, std::nullopt};
+  const Result<absl::TimeZone, std::string> zone = zone_of(words[1]);
+  if (!zone) return zone.error();
+  return Blackout{*first, *last, *zone};
+}
+
+template <class Entry, class Read>
+Result<void> read_calendar_list(const char* kind, const std::vector<std::string>& texts, Read read,
+                                std::vector<Entry>& entries) {
+  entries.reserve(texts.size());
+  for (const std::string& text : texts) {
+    if (text.size() > kLongestWindowText || text.find('\n') != std::string::npos) {
+      return Error{Errc::invalid_argument, std::string("a ") + kind + " is one short line"};
+    }
+    const Result<Entry, std::string> entry = read(text);
+    if (!entry) {
+      return Error{Errc::invalid_argument,
+                   std::string("the ") + kind + " '" + text + "' is wrong: " + entry.error()};
+    }
+    entries.push_back(*entry);
+  }
+  return {};
+}
+
+}  // namespace
+
+struct Windows::Calendar {
+  std::vector<Window> windows;
+  std::vector<Blackout> blackouts;
+  // The times of day at which something may open or close, each once.
+  std::vector<std::pair<absl::TimeZone, int>> edges;
+
+  void add_edge(absl::TimeZone zone, int minute) {
+    const std::pair edge(zone, minute % kMinutesOfDay);
+    if (std::ranges::find(edges, edge) == edges.end()) edges.push_back(edge);
+  }
+
+  bool is_open(absl::Time time) const {
+    return std::ranges::any_of(windows, [&](const Window& window) {
+      return window.covers(time) && std::ranges::none_of(blackouts, [&](const Blackout& blackout) {
+               const absl::CivilDay day =
+                   absl::ToCivilDay(time, blackout.zone.value_or(window.zone));
+               return day >= blackout.first && day <= blackout.last;
+             });
+    });
+  }
+
+  // The instants in (from, from + 24 h] at which a clock shows an edge, or is changed; sorted.
+  std::vector<absl::Time> edges_after(absl::Time from) const {
+    std::vector<absl::Time> times;
+    const auto add = [&](absl::Time time) {
+      if (time > from && time <= from + absl::Hours(24)) times.push_back(time);
+    };
+    for (const auto& [zone, minute] : edges) {
+      const absl::CivilDay today = absl::ToCivilDay(from, zone);
+      for (int day = -1; day <= 2; ++day) {
+        const absl::TimeZone::TimeInfo shown = zone.At(absl::CivilMinute(today + day) + minute);
+        for (const absl::Time time : {shown.pre, shown.trans, shown.post}) add(time);
+      }
+    }
+    std::ranges::sort(times);
+    times.erase(std::unique(times.begin(), times.end()), times.end());
+    return times;
+  }
+};
+
+Result<Windows> Windows::parse(const std::vector<std::string>& windows,
+                               const std::vector<std::string>& blackouts) {
+  const auto calendar = std::make_shared<Calendar>();
+  Result<void> read = read_calendar_list("window", windows, window_of, calendar->windows);
+  if (read) read = read_calendar_list("blackout", blackouts, blackout_of, calendar->blackouts);
+  if (!read) return read.error();
+  if (windows.empty()) calendar->windows.emplace_back().weekdays.set();
+  for (const Window& window : calendar->windows) {
+    for (const int minute : {window.from_minute, window.to_minute}) {
+      calendar->add_edge(window.zone, minute);
+    }
+    for (const Blackout& blackout : calendar->blackouts) {
+      calendar->add_edge(blackout.zone.value_or(window.zone), 0);
+    }
+  }
+  if (windows.empty() && blackouts.empty()) calendar->edges.clear();
+  return Windows(calendar);
+}
+
+Result<void> Windows::check(const std::vector<std::string>& windows,
+                            const std::vector<std::string>& blackouts, std::int64_t now_ms) {
+  for (const std::string& window :
+       windows.empty() ? std::vector<std::string>{"00:00-24:00"} : windows) {
+    const Result<Windows> one = parse({window}, blackouts);
+    if (!one) return one.error();
+    if (const Span span = one->at(now_ms); !span.open && span.until_ms == 0) {
+      return Error{Errc::invalid_argument,
+                   (windows.empty() ? "the rollout" : "the window '" + window + "'") +
+                       " never opens: the blackouts cover it for the next two years"};
+    }
+  }
+  return {};
+}
+
+std::vector<std::string> Windows::split(std::string_view list) {
+  std::vector<std::string> windows;
+  for (const std::string_view part : pieces_of(list, ";")) {
+    bool complete = true;
+    for (const std::string_view piece : pieces_of(part, ",")) {
+      if (trimmed(piece).empty()) continue;
+      if (complete) {
+        windows.emplace_back(trimmed(piece));
+      } else {
+        windows.back().append(",").append(trimmed(piece));
+      }
+      complete = piece.find(':') != std::string_view::npos;
+    }
+  }
+  return windows;
+}
+
+Windows::Span Windows::at(std::int64_t time_ms) const {
+  if (calendar_->edges.empty()) return {};
+  const absl::Time now = absl::FromUnixMillis(time_ms);
+  const bool open = calendar_->is_open(now);
+  for (int day = 0; day < (open ? kDaysToFindClosing : kDaysToFindOpening); ++day) {
+    for (const absl::Time edge : calendar_->edges_after(now + day * absl::Hours(24))) {
+      if (calendar_->is_open(edge) != open) return {open, absl::ToUnixMillis(edge)};
+    }
+  }
+  return {open, 0};
+}
+
+std::string Windows::text(std::int64_t time_ms) const {
+  return absl::FormatTime("%a %Y-%m-%d %H:%M %Z", absl::FromUnixMillis(time_ms),
+                          calendar_->windows.front().zone);
+}
+
+}  // namespace conclave::rollout
