@@ -1,0 +1,3 @@
+conclave_test(rollout_test
+  SOURCES rollout_test.cc
+  LINKS conclave_rollout conclave_client conclave_test_model)

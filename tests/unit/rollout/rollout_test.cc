@@ -1,0 +1,99 @@
+#include "conclave/rollout/rollout.h"
+
+#include <atomic>
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "conclave/rollout/windows.h"
+
+#include "tests/support/local_store.h"
+
+namespace conclave {
+namespace {
+
+using Order = RolloutOrder::Kind;
+using Reason = RolloutReason;
+
+class RolloutTest : public testing::Test {
+ protected:
+  void start(const RolloutPlan& plan) {
+    rollout.order({.kind = Order::start, .plan = plan}).value();
+  }
+  RolloutAdmission ask(const std::string& id) {
+    return rollout.try_acquire({.id = id, .machine = id}).value();
+  }
+
+  test::LocalStore store;
+  Rollout rollout{store, "r"};
+};
+
+TEST_F(RolloutTest, ABadReleaseStopsAtTheCanaryAndTheNextBeginsClean) {
+  start(
+      {.version = "1", .fleet = 4, .limit = {4}, .waves = {{1}, {100, true}}, .failure_budget = 3});
+  const RolloutPermit canary = ask("a").permit.value();
+  EXPECT_EQ(ask("b").refusal.reason, Reason::wave_at_work);
+  EXPECT_EQ(rollout.try_acquire({.id = "a", .machine = "twin"}).value().refusal.reason,
+            Reason::other_machine);
+  rollout.finish(canary, {RolloutResult::Kind::failure, "bad"}).value();
+  rollout.order({.kind = Order::resume}).value();
+  EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
+  EXPECT_EQ(ask("a").refusal.reason, Reason::failed);
+  start({.version = "2"});
+  rollout.finish(ask("a").permit.value(), {}).value();
+  EXPECT_EQ(ask("a").refusal.reason, Reason::done);
+}
+
+TEST_F(RolloutTest, AStandingPermitIsIdempotentAndIsFreedInAFullStore) {
+  EXPECT_EQ(ask("a").refusal.reason, Reason::no_plan);
+  start({});
+  EXPECT_FALSE(rollout.try_acquire({.id = "a"}).value().permit.value().resumed);
+  EXPECT_TRUE(rollout.try_acquire({.id = "a"}).value().permit.value().resumed);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::full);
+  store.set_full(true);
+  EXPECT_TRUE(rollout.release("a").value());
+  EXPECT_FALSE(rollout.release("a").value());
+  EXPECT_EQ(Rollout::names(store).value(), std::vector<std::string>{"r"});
+}
+
+TEST_F(RolloutTest, WaitingHostsAllFinishWithinTheLimit) {
+  start({.version = "1",
+         .fleet = 12,
+         .limit = {2},
+         .zone_limit = Share{1},
+         .waves = {{1}, {50, true}, {100, true}}});
+  std::atomic<int> at_work = 0;
+  std::vector<std::jthread> hosts(12);
+  for (std::size_t i = 0; i < hosts.size(); ++i) {
+    hosts[i] = std::jthread([&, i] {
+      const auto asked = rollout.acquire({.id = std::to_string(i), .zone = std::to_string(i % 3)});
+      EXPECT_LE(++at_work, 2);
+      EXPECT_LE(rollout.status().value().running, 2);
+      --at_work;
+      EXPECT_TRUE(rollout.finish(asked.value().permit.value(), {}));
+    });
+  }
+  hosts.clear();
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::succeeded);
+}
+
+TEST(RolloutWindows, FollowBothChangesOfTheClocks) {
+  const auto windows = rollout::Windows::parse({"Sun 02:00-05:00 Europe/Berlin"}, {}).value();
+  constexpr std::int64_t kHourMs = 3'600'000;
+  constexpr std::int64_t kMarch29Ms = 1'774'742'400'000;  // 2026, 00:00 UTC
+  constexpr std::int64_t kOctober25Ms = 1'792'886'400'000;
+  EXPECT_EQ(windows.at(kMarch29Ms).until_ms, kMarch29Ms + kHourMs);
+  EXPECT_EQ(windows.at(kMarch29Ms + kHourMs).until_ms, kMarch29Ms + 3 * kHourMs);
+  EXPECT_EQ(windows.at(kOctober25Ms - 1).until_ms, kOctober25Ms);
+  EXPECT_EQ(windows.at(kOctober25Ms).until_ms, kOctober25Ms + 4 * kHourMs);
+}
+
+TEST(RolloutPlanCheck, RefusesBadInput) {
+  EXPECT_FALSE((RolloutPlan{.windows = {"Mon 02:00-02:00"}}.check(0)));
+  EXPECT_FALSE((RolloutPlan{.windows = {"Mon 02:00-03:00 Europe/Nowhere"}}.check(0)));
+  EXPECT_FALSE((RolloutPlan{.version = "1", .waves = {{5}, {2}}}.check(0)));
+  EXPECT_TRUE((RolloutPlan{.windows = {"second Tue 22:00-02:00"}}.check(0)));
+}
+
+}  // namespace
+}  // namespace conclave
