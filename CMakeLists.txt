@@ -58,6 +58,7 @@ if(CONCLAVE_SERVER)
     embedded
     runner
     bridges/http
+    bridges/catalog
     bridges/dns
     bridges/mirror
     bridges/render

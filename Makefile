@@ -60,7 +60,7 @@ mutants: $(BUILD)/build.ninja
 bench: $(BUILD)/build.ninja
 	@scripts/setup.sh bench
 	@cmake $(BUILD) > $(BUILD)/configure.log
-	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave-bench
+	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave-bench
 	@$(BUILD)/bin/conclave-bench $(BENCH)
 
 asan tsan:

@@ -26,6 +26,7 @@ constexpr Workload kWorkloads[] = {
     {"W23", "with authentication: puts and ranges", "w23-", kAnyNumber, run_with_authentication},
     {"W24", "memory for idle connections with a watch each", "w24-", 1, run_idle_watches},
     {"W25", "one client's costly requests, beside another's", "w25-", 1, run_costly_requests, 3},
+    {"W28", "catalog: from a change to the blocking queries", "w28-", 2, run_catalog},
 };
 
 }  // namespace

@@ -67,6 +67,7 @@ Result<std::vector<Row>> run_lease_expiry(Rig& rig);
 Result<std::vector<Row>> run_failover(Rig& rig);
 Result<std::vector<Row>> run_semaphore(Rig& rig);
 Result<std::vector<Row>> run_registry(Rig& rig);
+Result<std::vector<Row>> run_catalog(Rig& rig);
 Result<std::vector<Row>> run_restart(Rig& rig);
 Result<std::vector<Row>> run_three_members(Rig& rig);
 Result<std::vector<Row>> run_over_tls(Rig& rig);

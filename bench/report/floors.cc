@@ -47,6 +47,9 @@ constexpr Floor kFloors[] = {
     {"W25/", "growth", ours_at_most, 512},
     {"W25/", "worst read", ours_at_most, 100},
     {"W25/", "elections", ours_at_most, 0},
+    {"W28", kTail, ours_at_most, 100'000},
+    {"W28", "cost growth", ours_at_most, 1.5},
+    {"W28", "watches", ours_at_most, 1},
 };
 
 }  // namespace

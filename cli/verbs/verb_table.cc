@@ -38,6 +38,8 @@ static std::vector<VerbRow> rows_of_all_tables() {
 
   CONCLAVE_TABLE(registry_verbs);
 
+  CONCLAVE_TABLE(catalog_verbs);
+
   CONCLAVE_TABLE(gateway_verbs);
 
   job = "Keys and leases";

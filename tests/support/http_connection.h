@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -73,6 +74,13 @@ class HttpConnection {
     return answer;
   }
 
+  // All that comes until the connection ends.
+  std::string rest() {
+    while (receive()) {
+    }
+    return std::exchange(input_, {});
+  }
+
  private:
   bool receive() {
     char bytes[1 << 16];
@@ -92,7 +100,9 @@ inline HttpAnswer http_get(std::uint16_t port, const std::string& target) {
 
 // The value of a line of /metrics, such as `name{label="x"}`; -1 if there is none.
 inline double metric_at(std::uint16_t port, const std::string& name) {
-  const std::string page = http_get(port, "/metrics").body;
+  HttpConnection connection(port);
+  connection.send("GET /metrics HTTP/1.0\r\n\r\n");  // so that no server answers in chunks
+  const std::string page = connection.rest();
   const std::size_t at = page.find("\n" + name + " ");
   return at == std::string::npos ? -1 : std::stod(page.substr(at + name.size() + 2));
 }

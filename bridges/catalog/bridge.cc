@@ -1,0 +1,49 @@
+#include "conclave/catalog/bridge.h"
+
+namespace conclave::catalog {
+
+void Bridge::handle(const http::Request& request, const http::Reply& reply) {
+  Result<Query, http::Response> query = read_query(request, catalog_.options().datacenter);
+  if (!query) return reply.send(std::move(query).error());
+  if (!catalog_.has_view()) {
+    return reply.send(http::text_response(503, "the registry has not been read yet"));
+  }
+  if (!catalog_.is_current(*query)) return answer(*query, reply);
+  const Key key{query->service, ++last_waiter_};
+  reply.on_gone([this, key] { waiters_.erase(key); });
+  reply.after(query->wait, [this, key] {
+    if (const auto due = waiters_.extract(key)) answer(due.mapped().query, due.mapped().reply);
+  });
+  // From now on any change counts, also if the client's index is a higher one of another bridge.
+  query->index = catalog_.index_of(*query);
+  waiters_.emplace(key, Waiter{*std::move(query), reply});
+}
+
+void Bridge::show(std::shared_ptr<const DirectoryView> view, const DirectoryStatus& status) {
+  absence_ = status.problem || !status.live ? std::optional(status.age) : std::nullopt;
+  const Catalog::Changes changes = catalog_.show(std::move(view));
+  for (const std::string& service : changes.services) wake(service);
+  if (!changes.services.empty()) wake(std::nullopt);
+}
+
+void Bridge::wake(const std::optional<std::string>& service) {
+  auto each = waiters_.lower_bound({service, 0});
+  while (each != waiters_.end() && each->first.first == service) {
+    if (catalog_.is_current(each->second.query)) {
+      ++each;
+    } else {
+      answer(each->second.query, each->second.reply);
+      each = waiters_.erase(each);
+    }
+  }
+}
+
+void Bridge::answer(const Query& query, const http::Reply& reply) {
+  http::Response response = catalog_.answer(query);
+  response.headers.emplace_back("X-Consul-KnownLeader", absence_ ? "false" : "true");
+  response.headers.emplace_back("X-Consul-LastContact",
+                                std::to_string(absence_ ? absence_->count() : 0));
+  reply.send(std::move(response));
+}
+
+}  // namespace conclave::catalog

@@ -1,0 +1,159 @@
+#include "conclave/catalog/catalog.h"
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+namespace conclave::catalog {
+namespace {
+
+constexpr std::size_t kKeptBodiesMax = 8;
+
+bool is_selected(const KnownInstance& known, const Query& query) {
+  const State state = known.gets_requests() ? State::passing : State::critical;
+  return (query.state == State::any || query.state == state) &&
+         query.selector.matches(known.instance);
+}
+
+bool is_narrowed(const Query& query) {
+  return query.state != State::any || query.selector != InstanceSelector{};
+}
+
+// Leaves out the comma before the first element of a list.
+void append_element(http::Body& body, std::string_view after_comma) {
+  body.append(after_comma.substr(body.size() == 1 ? 1 : 0));
+}
+
+}  // namespace
+
+Catalog::Changes Catalog::show(std::shared_ptr<const DirectoryView> view) {
+  const std::vector<std::string> names = changed_services(*view_, *view);
+  view_ = std::move(view);
+  const auto by_revision = 2 * static_cast<std::uint64_t>(view_->revision());
+  const std::uint64_t index = has_view() ? std::max(by_revision, index_ + 1) : by_revision + 1;
+  if (!has_view()) index_ = instances_index_ = names_index_ = removal_index_ = index;
+  Changes changes;
+  for (const std::string& name : names) show_service(name, index, changes);
+  index_ = changes.services.empty() ? std::max(index_, by_revision) : index;
+  if (changes.of_names_or_tags) names_index_ = index;
+  if (!changes.services.empty()) {
+    instances_index_ = index;
+    bodies_.clear();
+  }
+  return changes;
+}
+
+void Catalog::show_service(const std::string& name, std::uint64_t index, Changes& changes) {
+  const std::shared_ptr<const ServiceView> shown = view_->service(name);
+  Service& service = services_[name];
+  Rows rows;
+  rows.reserve(shown->instances().size());
+  std::set<std::string_view> tags;
+  auto old = service.rows->begin();
+  for (const InstancePointer& known : shown->instances()) {
+    while (old != service.rows->end() && (*old)->known != known &&
+           (*old)->known->instance.id < known->instance.id) {
+      ++old;
+    }
+    // An instance that was only announced again, or has gone missing, is no news.
+    const bool is_same = old != service.rows->end() &&
+                         ((*old)->known == known || ((*old)->known->instance == known->instance &&
+                                                     (*old)->known->decided == known->decided));
+    rows.push_back(is_same ? *old : std::make_shared<Row>(Row{known, index}));
+    tags.insert(known->instance.tags.begin(), known->instance.tags.end());
+  }
+  if (rows != *service.rows) {
+    changes.services.push_back(name);
+    auto entry = std::make_shared<const std::string>("," + service_entry(name, tags));
+    changes.of_names_or_tags |= rows.empty() || !service.entry || *service.entry != *entry;
+    if (rows.empty()) removal_index_ = index;
+    service = {std::make_shared<const Rows>(std::move(rows)), std::move(entry), index};
+  }
+  if (service.rows->empty()) services_.erase(name);
+}
+
+std::uint64_t Catalog::index_of(const Query& query) const {
+  if (query.service) {
+    const auto found = services_.find(*query.service);
+    return found == services_.end() ? removal_index_ : found->second.index;
+  }
+  if (query.route == Route::services) return is_narrowed(query) ? instances_index_ : names_index_;
+  return query.lists_instances() ? instances_index_ : 1;
+}
+
+bool Catalog::is_current(const Query& query) const {
+  // A higher index than any of this catalog is of another store.
+  return index_of(query) <= query.index && query.index <= index_;
+}
+
+http::Response Catalog::answer(const Query& query) {
+  http::Response response = query.route == Route::keys
+                                ? http::text_response(404, "conclave catalog serves no keys")
+                                : http::json_response(200, body_of(query));
+  response.headers.emplace_back("X-Consul-Index", std::to_string(index_of(query)));
+  return response;
+}
+
+std::shared_ptr<const http::Body> Catalog::body_of(const Query& query) {
+  const bool is_list = query.lists_instances();
+  if (!is_list && query.route != Route::services) {
+    return http::Body::of(fixed_answer(query.route, options_));
+  }
+  const auto one = query.service ? services_.find(*query.service) : services_.end();
+  if (query.service && one == services_.end()) return http::Body::of("[]");
+  Bodies& kept = query.service ? one->second.bodies : bodies_;
+  for (const auto& [asked, body] : kept) {
+    if (asked.route == query.route && asked.state == query.state &&
+        asked.selector == query.selector) {
+      return body;
+    }
+  }
+  auto body = std::make_shared<http::Body>();
+  body->append(is_list ? "[" : "{");
+  if (query.service) {
+    append_instances(one->second, query, *body);
+  } else {
+    for (const auto& [name, service] : services_) {
+      is_list ? append_instances(service, query, *body)
+              : append_service(name, service, query, *body);
+    }
+  }
+  body->append(is_list ? "]" : "}");
+  if (kept.size() == kKeptBodiesMax) kept.erase(kept.begin());
+  kept.emplace_back(query, body);
+  return body;
+}
+
+void Catalog::append_instances(const Service& service, const Query& query, http::Body& body) const {
+  body.keep(service.rows);
+  const bool takes_all = !is_narrowed(query);
+  for (const std::shared_ptr<Row>& row : *service.rows) {
+    if (!takes_all && !is_selected(*row->known, query)) continue;
+    std::string& entry = row->entries.at(static_cast<std::size_t>(query.route));
+    if (entry.empty()) {
+      entry = "," + instance_entry(query.route, *row->known, row->index, options_);
+      entry.shrink_to_fit();
+    }
+    append_element(body, entry);
+  }
+}
+
+void Catalog::append_service(const std::string& name, const Service& service, const Query& query,
+                             http::Body& body) {
+  std::shared_ptr<const std::string> entry = service.entry;
+  if (is_narrowed(query)) {
+    std::set<std::string_view> tags;
+    bool has_any = false;
+    for (const std::shared_ptr<Row>& row : *service.rows) {
+      if (!is_selected(*row->known, query)) continue;
+      has_any = true;
+      tags.insert(row->known->instance.tags.begin(), row->known->instance.tags.end());
+    }
+    if (!has_any) return;
+    entry = std::make_shared<const std::string>("," + service_entry(name, tags));
+  }
+  append_element(body, *entry);
+  body.keep(std::move(entry));
+}
+
+}  // namespace conclave::catalog

@@ -1,0 +1,187 @@
+#include "conclave/catalog/entries.h"
+
+#include <algorithm>
+#include <cctype>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "conclave/base/text/utf8.h"
+
+namespace conclave::catalog {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string dumped(const Json& json) {
+  return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+bool is_ascii_alphanumeric(char c) {
+  return std::isalnum(static_cast<unsigned char>(c)) != 0;
+}
+
+// The name that Traefik gives a service: its words, joined by "-".
+std::string traefik_name(std::string_view service) {
+  std::string name;
+  for (const char c : service) {
+    if (is_ascii_alphanumeric(c) || static_cast<unsigned char>(c) >= 0x80) {
+      name += c;
+    } else if (!name.empty() && name.back() != '-') {
+      name += '-';
+    }
+  }
+  if (name.ends_with('-')) name.pop_back();
+  return name;
+}
+
+// One tag for each HTTP service that Traefik makes of the instance, unless the instance has it.
+void add_traefik_weights(const Instance& instance, std::vector<std::string>& tags) {
+  constexpr std::string_view kServices = "traefik.http.services.";
+  constexpr std::string_view kWeight = ".loadbalancer.server.weight=";
+  std::map<std::string, bool> lacks_weight;
+  bool has_http = false;
+  bool has_other = false;
+  for (const std::string& tag : instance.tags) {
+    std::string lower = tag;
+    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    has_http = has_http || lower.starts_with("traefik.http.");
+    has_other = has_other || lower.starts_with("traefik.tcp.") || lower.starts_with("traefik.udp.");
+    if (!lower.starts_with(kServices)) continue;
+    const std::size_t end = std::min(lower.find('.', kServices.size()), lower.size());
+    const std::string name = tag.substr(kServices.size(), end - kServices.size());
+    bool& lacks = lacks_weight.try_emplace(name, true).first->second;
+    if (std::string_view(lower).substr(end).starts_with(kWeight)) lacks = false;
+  }
+  // A tag for HTTP would give a service that is only for TCP a route that nobody asked for.
+  if (has_other && !has_http) return;
+  if (lacks_weight.empty()) lacks_weight.emplace(traefik_name(instance.service), true);
+  for (const auto& [name, lacks] : lacks_weight) {
+    if (!lacks || name.empty()) continue;
+    tags.push_back(std::string(kServices).append(name).append(kWeight).append(
+        std::to_string(instance.weight)));
+  }
+}
+
+// What the forms of one instance have in common.
+struct Described {
+  Described(const KnownInstance& of, std::uint64_t changed_at, const CatalogOptions& options)
+      : known(of), instance(of.instance), index(changed_at), datacenter(options.datacenter) {
+    if (auto parsed = parse_host_port(instance.address)) at = *std::move(parsed);
+    if (options.traefik_weights) add_traefik_weights(instance, tags);
+  }
+
+  Json node_meta() const {
+    return instance.zone.empty() ? Json::object() : Json{{"zone", instance.zone}};
+  }
+  Json meta() const {
+    Json all = Json::object();
+    for (const auto& [name, value] : instance.metadata) all[as_utf8(name)] = value;
+    if (!instance.zone.empty()) all.emplace("zone", instance.zone);
+    if (!instance.version.empty()) all.emplace("version", instance.version);
+    return all;
+  }
+  Json weights() const { return {{"Passing", instance.weight}, {"Warning", 0}}; }
+
+  const KnownInstance& known;
+  const Instance& instance;
+  std::uint64_t index;
+  const std::string& datacenter;
+  HostPort at;
+  std::vector<std::string> tags = instance.tags;
+};
+
+// Traefik reads a service again only if the checks differ from the last ones. ModifyIndex makes
+// them differ after any change, also of a port or a weight.
+Json check_json(const Described& it) {
+  const bool has_no_weight = it.instance.status == InstanceStatus::up && it.instance.weight == 0;
+  return {{"Node", it.at.host},
+          {"CheckID", "service:" + it.instance.id},
+          {"Name", "conclave"},
+          {"Status", it.known.gets_requests() ? "passing" : "critical"},
+          {"Notes", it.known.decided ? it.known.decided->reason : ""},
+          {"Output", std::string(has_no_weight ? "weight 0" : name_of(it.instance.status))},
+          {"ServiceID", it.instance.id},
+          {"ServiceName", it.instance.service},
+          {"ServiceTags", it.tags},
+          {"ModifyIndex", it.index}};
+}
+
+Json health_json(const Described& it) {
+  Json node = {{"ID", ""},
+               {"Node", it.at.host},
+               {"Address", it.at.host},
+               {"Datacenter", it.datacenter},
+               {"Meta", it.node_meta()}};
+  Json service = {{"ID", it.instance.id},    {"Service", it.instance.service},
+                  {"Tags", it.tags},         {"Address", it.at.host},
+                  {"Port", it.at.port},      {"Meta", it.meta()},
+                  {"Weights", it.weights()}, {"ModifyIndex", it.index}};
+  return {{"Node", std::move(node)},
+          {"Service", std::move(service)},
+          {"Checks", Json::array({check_json(it)})}};
+}
+
+Json catalog_json(const Described& it) {
+  return {{"ID", ""},
+          {"Node", it.at.host},
+          {"Address", it.at.host},
+          {"Datacenter", it.datacenter},
+          {"NodeMeta", it.node_meta()},
+          {"ServiceID", it.instance.id},
+          {"ServiceName", it.instance.service},
+          {"ServiceTags", it.tags},
+          {"ServiceAddress", it.at.host},
+          {"ServicePort", it.at.port},
+          {"ServiceMeta", it.meta()},
+          {"ServiceWeights", it.weights()},
+          {"ModifyIndex", it.index}};
+}
+
+Json target_json(const Instance& instance) {
+  // With a comma at both ends, one pattern finds a tag at any place.
+  std::string tags = ",";
+  for (const std::string& tag : instance.tags) tags.append(tag).append(",");
+  Json labels = {{"__meta_conclave_service", instance.service},
+                 {"__meta_conclave_id", instance.id},
+                 {"__meta_conclave_status", std::string(name_of(instance.status))},
+                 {"__meta_conclave_weight", std::to_string(instance.weight)},
+                 {"__meta_conclave_zone", instance.zone},
+                 {"__meta_conclave_version", instance.version},
+                 {"__meta_conclave_tags", tags}};
+  for (const auto& [name, value] : instance.metadata) {
+    // One name with another character would make Prometheus refuse the whole list.
+    std::string label = "__meta_conclave_metadata_" + name;
+    std::ranges::replace_if(
+        label, [](char c) { return !is_ascii_alphanumeric(c); }, '_');
+    if (label.ends_with(name) || !labels.contains(label)) labels[label] = value;
+  }
+  return {{"targets", Json::array({instance.address})}, {"labels", std::move(labels)}};
+}
+
+}  // namespace
+
+std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
+                           const CatalogOptions& options) {
+  if (route == Route::targets) return dumped(target_json(known.instance));
+  const Described described(known, index, options);
+  if (route == Route::health) return dumped(health_json(described));
+  return dumped(route == Route::checks ? check_json(described) : catalog_json(described));
+}
+
+std::string service_entry(std::string_view name, const std::set<std::string_view>& tags) {
+  return dumped(std::string(name)) + ":" +
+         dumped(std::vector<std::string>(tags.begin(), tags.end()));
+}
+
+std::string fixed_answer(Route route, const CatalogOptions& options) {
+  if (route == Route::datacenters) return dumped(Json::array({options.datacenter}));
+  // Clients only look whether it is empty.
+  if (route == Route::leader) return dumped("conclave:0");
+  return dumped({{"Config", {{"Datacenter", options.datacenter}, {"NodeName", "conclave"}}},
+                 {"Member", {{"Name", "conclave"}}}});
+}
+
+}  // namespace conclave::catalog

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/http/message.h"
+#include "conclave/registry/instance.h"
+
+namespace conclave::catalog {
+
+enum class Route : std::uint8_t {
+  // Lists with one entry for each instance.
+  health,     // /v1/health/service/NAME
+  instances,  // /v1/catalog/service/NAME
+  checks,     // /v1/health/checks/NAME, /v1/health/state/STATE
+  targets,    // /http_sd, /http_sd/NAME
+
+  services,     // /v1/catalog/services
+  agent,        // /v1/agent/self
+  datacenters,  // /v1/catalog/datacenters
+  leader,       // /v1/status/leader
+  keys,         // /v1/kv/…: there are none
+};
+inline constexpr std::size_t kInstanceRoutes = 4;
+
+// Which instances a list has, by the status of their one check. None is ever "warning".
+enum class State : std::uint8_t { any, passing, critical, none };
+
+// What a request asks for.
+struct Query {
+  Route route = Route::services;
+  std::optional<std::string> service{};  // nullopt: all
+  State state = State::any;
+  InstanceSelector selector{};
+
+  std::uint64_t index = 0;  // of the answer that the client has; 0: none
+  Duration wait = std::chrono::minutes(5);
+
+  bool lists_instances() const { return static_cast<std::size_t>(route) < kInstanceRoutes; }
+};
+
+// The error is the answer to a request for what is not served. A parameter that would narrow the
+// answer is never ignored: the gateway would get instances that were not meant for it.
+Result<Query, http::Response> read_query(const http::Request& request, std::string_view datacenter);
+
+}  // namespace conclave::catalog

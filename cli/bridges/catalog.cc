@@ -1,0 +1,110 @@
+#include <chrono>
+#include <string_view>
+#include <utility>
+
+#include "conclave/catalog/bridge.h"
+#include "conclave/cli/bridges/serving.h"
+#include "conclave/cli/registry/directory_flags.h"
+#include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/verb_table.h"
+
+namespace conclave::cli {
+namespace {
+
+int follow_for_catalog(const Arguments& arguments, Client& client, const std::stop_token& stop,
+                       const http::Server& server, catalog::Bridge& bridge,
+                       DirectoryMonitor& monitor) {
+  const auto directory = open_patiently(client, directory_options(arguments), stop);
+  if (!directory) return stop.stop_requested() ? 0 : fail(directory.error());
+  const AbsenceWatch absence(*directory);
+  std::shared_ptr<void> monitored;
+  for (auto view = directory->view(); !stop.stop_requested();) {
+    server.post([&bridge, view, status = directory->status()] { bridge.show(view, status); });
+    if (monitored.use_count() == 0) {
+      monitored = monitor.show(*directory);
+      if (!arguments.is_set("quiet")) say("serves the catalog on " + server.url().text());
+    }
+    // Also without a change, since the answers tell how long the store has been away.
+    auto next = directory->next(view, stop, BootClock::now() + std::chrono::seconds(1));
+    if (next) view = *std::move(next);
+  }
+  return 0;
+}
+
+int run_catalog(const Invocation& invocation) {
+  const Arguments& arguments = invocation.arguments;
+  if (arguments.text("datacenter").empty()) {
+    return fail({Errc::invalid_argument, "--datacenter must not be empty"});
+  }
+  auto tls = listen_tls(arguments);
+  if (!tls) return fail(tls.error());
+  const auto bound = bind_http(arguments, "listen", *std::move(tls));
+  if (!bound) return fail(bound.error());
+  http::Server& server = **bound;
+  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
+    catalog::Bridge bridge({arguments.text("datacenter"), arguments.is_set("traefik-weights")});
+    DirectoryMonitor monitor;
+    const Result<void> started = server.start(http::with_monitoring(
+        server, monitor.monitor(), std::bind_front(&catalog::Bridge::handle, &bridge)));
+    const int status = started
+                           ? follow_for_catalog(arguments, client, stop, server, bridge, monitor)
+                           : fail(started.error());
+    server.stop();
+    return status;
+  });
+}
+
+constexpr Flag kCatalogFlags[] = {
+    {.name = "listen",
+     .kind = FlagKind::text,
+     .fallback = "127.0.0.1:8500",
+     .help = "HOST:PORT to serve on"},
+    {.name = "datacenter",
+     .kind = FlagKind::text,
+     .fallback = "dc1",
+     .help = "the name of the one datacenter"},
+    {.name = "traefik-weights",
+     .help = "add the tags from which Traefik takes weights; old versions refuse them"},
+    kCopyFlag,
+    kCertFileFlag,
+    kKeyFileFlag,
+    kTrustedCaFileFlag,
+    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+};
+
+constexpr std::string_view kCatalogDetails =
+    "Shows the services to programs that follow Consul's catalog, such as Traefik, APISIX, Fabio\n"
+    "and Prometheus. It only reads, and has no keys and no mesh. It serves:\n"
+    "  /v1/health/service/SERVICE    the instances with their check\n"
+    "  /v1/catalog/service/SERVICE   the instances, healthy or not\n"
+    "  /v1/health/checks/SERVICE, /v1/health/state/STATE   the checks\n"
+    "  /v1/catalog/services          the names with their tags\n"
+    "  /v1/catalog/datacenters, /v1/agent/self, /v1/status/leader\n"
+    "  /http_sd, /http_sd/SERVICE    targets for Prometheus's http_sd_configs\n"
+    "  /health, /metrics             of this process\n"
+    "Lists take ?passing, ?tag=TAG and ?node-meta=zone:ZONE. With ?index=N the answer waits for a\n"
+    "change, for ?wait=5m at most (up to 10m). ?filter is refused.\n"
+    "\n"
+    "An instance's check passes while it gets requests, and is critical otherwise. Its node is\n"
+    "its host. Its zone and version are in Meta, beside its metadata.\n"
+    "\n"
+    "Until the registry has been read, the answer is 503. While the store is unreachable, the\n"
+    "last answers stay, and a line on stderr says how old they are.";
+
+constexpr VerbRow kCatalogRows[] = {
+    {{.name = "catalog",
+      .summary = "show the services as Consul's catalog, and to Prometheus",
+      .details = kCatalogDetails,
+      .example = "  conclave catalog --listen 127.0.0.1:8500 --copy /var/lib/conclave/catalog\n"
+                 "  curl 'http://127.0.0.1:8500/v1/health/service/web?passing'",
+      .flags = kCatalogFlags},
+     run_catalog},
+};
+
+}  // namespace
+
+std::span<const VerbRow> catalog_verbs() {
+  return kCatalogRows;
+}
+
+}  // namespace conclave::cli
