@@ -10,7 +10,8 @@
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
-#   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7
+#   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7;
+#                             with micromamba also Traefik, and a Prometheus with consul_sd
 set -euo pipefail
 cd "$(dirname "$0")/.."
 current_etcd=3.7.4
@@ -26,7 +27,8 @@ case "$what" in
   build) peers=() ;;
   demo) peers=(nginx:sbin/nginx) ;;
   test)
-    peers+=(nginx:sbin/nginx)
+    peers+=(nginx:sbin/nginx haproxy:sbin/haproxy prometheus:bin/prometheus)
+    packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format)
     ;;
   fuzz)
@@ -85,6 +87,14 @@ build_current_etcd() {
   fi
 }
 
+get_gateways() {
+  local prefix=$peers_dir/conda
+  if [ -x "$prefix/bin/traefik" ] && [ -x "$prefix/bin/prometheus" ]; then return; fi
+  if ! command -v micromamba >/dev/null || ! micromamba create -y -q -p "$prefix" -c conda-forge traefik prometheus; then
+    echo "setup: no Traefik and Prometheus from micromamba: their tests will be skipped"
+  fi
+}
+
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'install ok installed' ||
@@ -123,4 +133,5 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
   fi
   echo "setup: done"
 fi
+if [ "$what" = peers ]; then get_gateways; fi
 if $wants_current_etcd; then build_current_etcd; fi

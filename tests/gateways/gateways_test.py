@@ -1,0 +1,129 @@
+"""The configurations of docs/gateways.md under load, while backends, the store and the bridges fail."""
+import json
+import pathlib
+import re
+import sys
+import threading
+import time
+
+from rig import BIN, PEERS, Process, Rig, get
+
+HERE = pathlib.Path(__file__).resolve().parent
+
+
+class Gateways(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.members = self.start_store(BIN / "conclaved", 3)
+        self.bridge_ports = {"8500": self.port(), "5300": self.port()}
+        self.backend_ports = {name: self.port() for name in "abc"}
+        self.bridge_words: list[tuple[object, ...]] = [
+            ("catalog", "--listen", f"127.0.0.1:{self.bridge_ports['8500']}", "--traefik-weights")]
+
+    def configure(self, name: str) -> int:
+        """Writes the manual's file with this test's ports, and returns that of the gateway."""
+        page = (HERE / "../../docs/gateways.md").read_text()
+        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", page, re.S)
+        ports = {**self.bridge_ports, "8080": self.port()}
+        (self.folder / name).write_text(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda port: str(ports[port[0]]), text))
+        return ports["8080"]
+
+    def backend(self, name: str, weight: int = 90) -> Process:
+        port = self.backend_ports[name]
+        return self.conclave("register", "web", f"127.0.0.1:{port}", "--weight", weight, "--tag", "traefik.enable=true",
+                             "--check", f"http://127.0.0.1:{port}/", "--check-interval", "200ms", "--fall", 20,
+                             "--", sys.executable, HERE / "backend.py", port, name)
+
+    def prometheus(self, program: pathlib.Path, jobs: int) -> int:
+        self.configure("prometheus.yml")
+        file = self.folder / "prometheus.yml"
+        file.write_text("  - job_name".join(file.read_text().split("  - job_name")[:jobs + 1]))
+        port = self.port()
+        self.start(program, "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
+                   f"--web.listen-address=127.0.0.1:{port}")
+        return port
+
+    def endure(self, gateways: list[int], prometheus: int, jobs: int) -> None:
+        def targets() -> int:
+            status, body, _ = get(prometheus, "/api/v1/targets")
+            return len(json.loads(body)["data"]["activeTargets"]) if status == 200 else 0
+
+        def reached(name: str) -> None:
+            for port in gateways:
+                self.until(f"{name} through {port}", lambda: any(get(port, "/")[1] == name for _ in range(20)))
+
+        bridges = [self.conclave(*words) for words in self.bridge_words]
+        backends = {"a": self.backend("a"), "b": self.backend("b", 10)}
+        reached("a")
+        reached("b")
+        for port in gateways:
+            self.assertAlmostEqual([get(port, "/")[1] for _ in range(300)].count("b"), 30, delta=10)
+        self.until("targets", lambda: targets() == 2 * jobs)
+        failures: list[tuple[float, float, int, int, str]] = []
+        served: list[int] = []
+        stop = threading.Event()
+
+        def load(port: int) -> None:
+            while not stop.wait(0.01):
+                began = time.monotonic()
+                status, body, _ = get(port, "/")
+                served.append(port)
+                if status != 200:
+                    failures.append((began, time.monotonic(), port, status, body))
+
+        for thread in [threading.Thread(target=load, args=(port,)) for port in gateways * 2]:
+            thread.start()
+            self.addCleanup(thread.join)
+        self.addCleanup(stop.set)
+        backends["c"] = self.backend("c")
+        reached("c")
+        backends["b"].terminate()
+        backends["b"].wait()
+        killed_at = time.monotonic()
+        backends["c"].kill()
+        self.until("the death", lambda: get(self.backend_ports["c"], "/")[0] == 0)
+        dead_at = time.monotonic()
+        [leader] = [port for port in self.members if "\netcd_server_is_leader 1" in get(port, "/metrics")[1]]
+        self.members[leader].kill()
+        backends["b"] = self.backend("b")
+        reached("b")
+        for bridge, words in zip(bridges, self.bridge_words):
+            bridge.kill()
+            bridge.wait()
+            self.conclave(*words)
+        backends["c"] = self.backend("c")
+        reached("c")
+        self.assertGreaterEqual(targets(), jobs)
+        backends["a"].terminate()
+        backends["a"].wait()
+        self.until("targets", lambda: targets() == 2 * jobs)
+        stop.set()
+        print(f"{len(served)} requests, {len(failures)} failed", file=sys.stderr)
+        self.assertEqual([each for each in failures if each[1] < killed_at or each[0] > dead_at], [], self.recent())
+
+
+class Debian(Gateways):
+    def test_nginx_haproxy_and_prometheus(self) -> None:
+        gateways = [self.configure("site.conf"), self.configure("haproxy.cfg")]
+        paths = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (self.folder / "nginx.conf").write_text(
+            f"daemon off; pid nginx.pid; events {{}} http {{ access_log off; {paths} include upstreams; include site.conf; }}")
+        (self.folder / "upstreams").write_text("upstream web { server 127.0.0.1:1 down; }")
+        nginx = self.start(PEERS / "../sbin/nginx", "-p", self.folder, "-c", "nginx.conf", "-e", "stderr")
+        self.until("nginx", lambda: get(gateways[0], "/")[0] == 502)
+        self.start(PEERS / "../sbin/haproxy", "-db", "-f", "haproxy.cfg")
+        self.bridge_words += [
+            ("dns", "--listen", f"127.0.0.1:{self.bridge_ports['5300']}"),
+            ("render", "nginx-upstreams", "upstreams", "--service", "web", "--min", 1, "--exec", f"kill -HUP {nginx.pid}")]
+        self.endure(gateways, self.prometheus(PEERS / "prometheus", 1), 1)
+
+
+class Conda(Gateways):
+    def test_traefik_and_prometheus(self) -> None:
+        programs = PEERS / "../../conda/bin"
+        self.configure("retry.yml")
+        port = self.configure("traefik.yml")
+        with open(self.folder / "traefik.yml", "a") as file:
+            file.write("global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
+        self.start(programs / "traefik", "--configFile=traefik.yml")
+        self.endure([port], self.prometheus(programs / "prometheus", 2), 2)

@@ -1,0 +1,78 @@
+"""Real processes on free ports, for the tests of the bridges."""
+import http.client
+import os
+import pathlib
+import socket
+import subprocess
+import tempfile
+import time
+import unittest
+from collections.abc import Callable
+
+BIN = pathlib.Path(os.environ["CONCLAVE_BIN"])
+PEERS = pathlib.Path(os.environ["CONCLAVE_PEERS"])
+Process = subprocess.Popen[bytes]
+
+
+def get(port: int, path: str, method: str = "GET") -> tuple[int, str, str]:
+    """Status, body and index. The status is 0 without an answer."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+    try:
+        connection.request(method, path, headers={"Host": "web"})
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode(), answer.getheader("X-Consul-Index", "")
+    except (OSError, http.client.HTTPException) as error:
+        return 0, repr(error), ""
+    finally:
+        connection.close()
+
+
+class Rig(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.log = self.enterContext(open(self.folder / "log", "ab"))
+
+    def port(self) -> int:
+        """While it is bound, the system gives it to nobody else; a server that names it can listen."""
+        held = self.enterContext(socket.socket())
+        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        held.bind(("127.0.0.1", 0))
+        return int(held.getsockname()[1])
+
+    def start(self, *words: object) -> Process:
+        if not pathlib.Path(str(words[0])).exists():
+            self.skipTest(f"there is no {words[0]}: see scripts/setup.sh")
+        process = subprocess.Popen([str(word) for word in words], cwd=self.folder, stdin=subprocess.DEVNULL,
+                                   stdout=self.log, stderr=self.log)
+        self.addCleanup(process.wait)
+        # A killed nginx would leave its workers.
+        self.addCleanup(process.terminate if str(words[0]).endswith("nginx") else process.kill)
+        return process
+
+    def conclave(self, *words: object) -> Process:
+        return self.start(BIN / "conclave", "--endpoints", self.endpoints, *words)
+
+    def do(self, *words: object) -> None:
+        self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
+
+    def recent(self) -> str:
+        return (self.folder / "log").read_text(errors="replace")[-3000:]
+
+    def until(self, what: str, condition: Callable[[], object]) -> None:
+        deadline = time.monotonic() + 60
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, f"not in time: {what}\n{self.recent()}")
+            time.sleep(0.05)
+
+    def start_store(self, program: pathlib.Path, count: int = 1) -> dict[int, Process]:
+        """The members, by their port for clients."""
+        peers = {self.port(): f"http://127.0.0.1:{self.port()}" for _ in range(count)}
+        self.endpoints = ",".join(f"127.0.0.1:{port}" for port in peers)
+        members = {port: self.start(
+            program, "--name", f"m{port}", "--data-dir", f"m{port}", "--listen-peer-urls", peer,
+            "--initial-advertise-peer-urls", peer, "--listen-client-urls", f"http://127.0.0.1:{port}",
+            "--advertise-client-urls", f"http://127.0.0.1:{port}",
+            "--initial-cluster", ",".join(f"m{each}={url}" for each, url in peers.items()))
+            for port, peer in peers.items()}
+        self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
+        return members
