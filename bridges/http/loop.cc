@@ -80,7 +80,8 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
   AsioLoop(const Limits& limits, std::unique_ptr<tls::ServerContext> tls)
       : limits_(limits), tls_(std::move(tls)) {}
 
-  void start(Handler handler) override {
+  void start(Handler handler, Refusal refusal) override {
+    refusal_ = refusal;
     handler_ = std::move(handler);
     thread_ = std::thread([this] { io_.run(); });
   }
@@ -330,7 +331,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
     connection.framing = {};
     connection.reader.clear();
     charge_input(connection);
-    respond(connection, text_response(status, why));
+    respond(connection, refusal_(status, why));
   }
 
   void respond(Connection& connection, const Response& response) {
@@ -449,6 +450,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
 
   // For the loop's thread alone.
   Handler handler_;
+  Refusal refusal_ = text_response;
   std::unordered_set<std::shared_ptr<Connection>> connections_;
   std::unordered_map<std::uint64_t, Connection*> waiting_;  // by request
   std::unordered_map<const Body*, std::size_t> body_users_;

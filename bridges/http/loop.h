@@ -18,7 +18,7 @@ class Loop {
   static std::shared_ptr<Loop> make(const Limits& limits, std::unique_ptr<tls::ServerContext> tls);
   virtual ~Loop() = default;
 
-  virtual void start(Handler handler) = 0;
+  virtual void start(Handler handler, Refusal refusal) = 0;
   virtual void stop() = 0;
   virtual void post(std::function<void()> work) = 0;
   // Takes the descriptor of a new connection.

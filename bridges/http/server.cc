@@ -74,8 +74,8 @@ const Url& Server::url() const {
   return acceptor_->url();
 }
 
-Result<void> Server::start(Handler handler) {
-  loop_->start(std::move(handler));
+Result<void> Server::start(Handler handler, Refusal refusal) {
+  loop_->start(std::move(handler), refusal);
   return acceptor_->start([this](int /*listener*/, int connection) { loop_->adopt(connection); });
 }
 

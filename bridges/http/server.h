@@ -68,6 +68,9 @@ class Reply {
 // Called on the server's thread, so it must not block. It may keep the reply and answer later.
 using Handler = std::function<void(const Request& request, const Reply& reply)>;
 
+// Makes the answers that the server gives by itself, such as 413.
+using Refusal = Response (*)(int status, std::string_view why);
+
 // The HTTP/1.1 server of the bridges. One thread serves all connections; a request that waits for
 // its answer costs no thread.
 //
@@ -87,7 +90,7 @@ class Server {
   // With the port that the system chose, if 0 was asked for.
   const Url& url() const;
   // Errors: io, if another process listens on the port by now.
-  Result<void> start(Handler handler);
+  Result<void> start(Handler handler, Refusal refusal = text_response);
   // Runs `work` on the server's thread, in the order of the calls; after stop(), not at all.
   void post(std::function<void()> work) const;
   // Closes all connections. Once it returns, no handler or callback runs or will run: call it
