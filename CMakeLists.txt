@@ -60,6 +60,7 @@ if(CONCLAVE_SERVER)
     runner
     bridges/http
     bridges/catalog
+    bridges/fleetlock
     bridges/dns
     bridges/mirror
     bridges/render

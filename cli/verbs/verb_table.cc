@@ -34,6 +34,8 @@ static std::vector<VerbRow> rows_of_all_tables() {
 
   CONCLAVE_TABLE(checkpoint_verbs);
 
+  CONCLAVE_TABLE(fleetlock_verbs);
+
   job = "Services and gateways";
 
   CONCLAVE_TABLE(registry_verbs);

@@ -6,5 +6,6 @@ function(bridge_client_test name label)
 endfunction()
 
 bridge_client_test(gateways_catalog processes catalog_test)
+bridge_client_test(gateways_fleetlock processes fleetlock_test)
 bridge_client_test(gateways_debian processes gateways_test.Debian)
 bridge_client_test(gateways_conda long gateways_test.Conda)

@@ -1,0 +1,88 @@
+#include "conclave/fleetlock/bridge.h"
+
+#include <algorithm>
+#include <stop_token>
+
+namespace conclave::fleetlock {
+namespace {
+
+constexpr std::chrono::seconds kAnswerTimeMax(24);
+
+RolloutRequest request_of(const Call& call) {
+  return {.id = call.id, .zone = call.zone, .standing_only = true};
+}
+
+}  // namespace
+
+struct Bridge::Job {
+  Call call;
+  http::Reply reply;
+  Instant poll_until;
+  std::stop_token over;  // nobody waits for the answer any more
+};
+
+void Bridge::handle(const http::Request& request, const http::Reply& reply) {
+  Result<Call, http::Response> call = read_call(request);
+  if (!call) return reply.send(std::move(call).error());
+  const auto& groups = options_.groups;
+  if (!groups.empty() && std::ranges::find(groups, call->group) == groups.end()) {
+    return reply.send(
+        error_response(400, "unknown_group", "the group " + call->group + " is not in --groups"));
+  }
+  std::stop_source over;
+  reply.on_gone([over]() mutable { over.request_stop(); });
+  reply.after(kAnswerTimeMax, [over, reply]() mutable {
+    over.request_stop();
+    reply.send(error_response(503, "unknown_outcome", "the store has not answered; ask again"));
+  });
+  const auto job = std::make_shared<Job>(
+      Job{*std::move(call), reply, BootClock::now() + options_.long_poll, over.get_token()});
+  const bool is_taken = job->call.kind == Call::Kind::pre_reboot
+                            ? asks_.run([this, job] { ask(job); })
+                            : releases_.run([this, job] { release(*job); });
+  if (!is_taken) reply.send(server_refusal(503, "too many requests; ask again later"));
+}
+
+void Bridge::ask(const std::shared_ptr<Job>& job) {
+  if (job->over.stop_requested()) return;
+  const Rollout rollout(store_, job->call.group);
+  const Result<RolloutAdmission> asked = rollout.try_acquire(request_of(job->call));
+  const auto poll = [this, job, rollout] {
+    const RolloutWait wait{.stop = job->over, .deadline = job->poll_until};
+    answer(*job, rollout.acquire(request_of(job->call), wait));
+  };
+  // A poll that ended before its first read would blame the store.
+  const bool has_time = job->poll_until - BootClock::now() > std::chrono::milliseconds(500);
+  const bool waits = asked && !asked->permit && is_worth_waiting(asked->refusal) && has_time;
+  if (!waits || !polls_.run(poll)) answer(*job, asked);
+}
+
+void Bridge::answer(const Job& job, const Result<RolloutAdmission>& asked) {
+  if (!asked) return job.reply.send(response_to(job.call, asked.error()));
+  const std::optional<RolloutPermit>& permit = asked->permit;
+  if (!permit) return job.reply.send(response_to(job.call, asked->refusal));
+  if (!permit->resumed) ++given_;
+  job.reply.send({});
+  if (!permit->resumed && options_.tell) {
+    options_.tell(job.call.group + ": " + job.call.id + " may reboot");
+  }
+}
+
+void Bridge::release(const Job& job) {
+  if (job.over.stop_requested()) return;
+  const Result<bool> freed = Rollout(store_, job.call.group).release(job.call.id);
+  if (!freed) return job.reply.send(response_to(job.call, freed.error()));
+  if (*freed) ++returned_;
+  job.reply.send({});
+  if (*freed && options_.tell) options_.tell(job.call.group + ": " + job.call.id + " is back");
+}
+
+void Bridge::add_metrics(MetricsText& text) const {
+  text.counter("conclave_fleetlock_permits_given_total", "Permits that this process has given.",
+               static_cast<double>(given_));
+  text.counter("conclave_fleetlock_permits_returned_total",
+               "Permits that were given back through this process.",
+               static_cast<double>(returned_));
+}
+
+}  // namespace conclave::fleetlock

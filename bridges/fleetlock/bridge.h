@@ -1,0 +1,60 @@
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/metrics.h"
+#include "conclave/fleetlock/protocol.h"
+#include "conclave/fleetlock/thread_pool.h"
+#include "conclave/http/server.h"
+#include "conclave/rollout/rollout.h"
+
+namespace conclave::fleetlock {
+
+// With the time for the store's answers, it stays below the 25 s that some clients wait.
+inline constexpr std::chrono::seconds kLongPollMax(20);
+
+struct FleetLockOptions {
+  std::vector<std::string> groups{};  // that are served; empty: all
+  Duration long_poll = kLongPollMax;
+  // Gets a line for each permit that is given or given back. Called on any thread; may be empty.
+  std::function<void(const std::string&)> tell{};
+};
+
+// Serves FleetLock from standing rollouts. It keeps nothing: each answer is read from the store.
+//
+// Caveat: a permit that is given just as its client leaves stays with that id, which gets it when
+// it asks again. To take it back would be wrong if the host has asked another bridge meanwhile.
+//
+// Threads: handle() on the server's. Stop the server before destroying this; the destructor then
+// waits for the calls to the store that are under way.
+class Bridge {
+ public:
+  Bridge(Store& store, FleetLockOptions options) : store_(store), options_(std::move(options)) {}
+
+  void handle(const http::Request& request, const http::Reply& reply);
+  void add_metrics(MetricsText& text) const;
+
+ private:
+  struct Job;
+  void ask(const std::shared_ptr<Job>& job);
+  void answer(const Job& job, const Result<RolloutAdmission>& asked);
+  void release(const Job& job);
+
+  Store& store_;
+  const FleetLockOptions options_;
+  std::atomic<std::uint64_t> given_ = 0;
+  std::atomic<std::uint64_t> returned_ = 0;
+  // Apart, so that hosts which wait never hold up one that gives its permit back. A host for whose
+  // long poll there is no thread is refused at once, which the protocol allows.
+  ThreadPool polls_{256, 0};
+  ThreadPool asks_{16, 20'000};
+  ThreadPool releases_{16, 20'000};
+};
+
+}  // namespace conclave::fleetlock

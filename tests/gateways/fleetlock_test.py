@@ -1,0 +1,73 @@
+"""`conclave fleetlock` as curl sees it."""
+import concurrent.futures
+import json
+import subprocess
+
+from rig import BIN, PEERS, Rig, get
+
+HEADER = ("-H", "fleet-lock-protocol: true")
+OK = (200, "")
+
+
+class OnConclaved(Rig):
+    store = BIN / "conclaved"
+
+    def setUp(self) -> None:
+        super().setUp()
+        [self.member] = self.start_store(self.store).values()
+        self.do("rollout", "start", "default", "--limit", 1)
+
+    def serve(self, *flags: str) -> None:
+        self.at = self.port()
+        self.conclave("fleetlock", "--listen", f"127.0.0.1:{self.at}", *flags)
+        self.until("health", lambda: get(self.at, "/health")[0] == 200)
+
+    def curl(self, path: str, *words: str) -> tuple[int, str]:
+        """The status and the error's kind."""
+        output = subprocess.run(["curl", "-sS", "--max-time", "25", "-w", "%{http_code}", "-H", "Content-Type:", *words,
+                                 f"http://127.0.0.1:{self.at}{path}"], capture_output=True, check=True).stdout
+        if not output[:-3]:
+            return int(output), ""
+        error = json.loads(output[:-3])
+        self.assertTrue(error["value"])
+        return int(output[-3:]), error["kind"]
+
+    def ask(self, host: object, group: object = "default", path: str = "/v1/pre-reboot") -> tuple[int, str]:
+        return self.curl(path, *HEADER, "-d", json.dumps({"client_params": {"id": host, "group": group}}))
+
+    def back(self, host: str, group: str = "default") -> tuple[int, str]:
+        return self.ask(host, group, "/v1/steady-state")
+
+    def test_the_protocol(self) -> None:
+        self.serve("--long-poll", "0")
+        self.assertEqual([self.back("a"), self.ask("a"), self.ask("a"), self.back("A"), self.ask("A"), self.back("a"),
+                          self.back("a"), self.ask("A")], [OK, OK, OK, OK, (423, "full"), OK, OK, OK])
+        self.do("rollout", "pause", "default")
+        self.assertEqual([self.ask("A"), self.back("A"), self.ask("A")], [OK, OK, (423, "paused")])
+        self.do("rollout", "start", "versioned", "--version", 1)
+        self.assertEqual(self.ask("a", "versioned"), (409, "not_standing"))
+        self.assertEqual([self.ask("a", "typo"), self.back("a", "typo")], [(400, "unknown_group")] * 2)
+        for host, group in (("", "g"), (7, "g"), ("a\nb", "default"), ("a", ""), ("a", "a/b"), ("a", None)):
+            self.assertEqual(self.ask(host, group), (400, "invalid_client_identity"))
+        for body in ("", "{", "[]", "{}", '{"client_params":1}', "[" * 60000):
+            self.assertEqual(self.curl("/v1/pre-reboot", *HEADER, "-d", body), (400, "decode_error"))
+        self.assertEqual(self.curl("/v1/pre-reboot", "-d", "{}"), (400, "missing_header"))
+        self.assertEqual(self.curl("/v1/pre-reboot", *HEADER), (405, "method_not_allowed"))
+        self.assertEqual(self.curl("/v2/pre-reboot"), (404, "not_found"))
+        self.assertEqual(self.ask("a" * 70000), (413, "bad_request"))
+
+    def test_a_long_poll_and_an_outage(self) -> None:
+        self.serve()
+        self.assertEqual(self.ask("a"), OK)
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            polling = threads.submit(self.ask, "b")
+            self.until("a wait", lambda: "\nconclave_http_waiting_requests 1\n" in get(self.at, "/metrics")[1])
+            self.assertEqual([self.back("a"), polling.result()], [OK, OK])
+        self.member.kill()
+        self.member.wait()
+        self.assertEqual(self.ask("b"), (503, "unavailable"))
+        self.until("ill health", lambda: get(self.at, "/health")[0] == 503)
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
