@@ -12,6 +12,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 
 class Gateways(Rig):
+    drain = "3s"
+
     def setUp(self) -> None:
         super().setUp()
         self.members = self.start_store(BIN / "conclaved", 3)
@@ -32,7 +34,7 @@ class Gateways(Rig):
         port = self.backend_ports[name]
         return self.conclave("register", "web", f"127.0.0.1:{port}", "--weight", weight, "--tag", "traefik.enable=true",
                              "--check", f"http://127.0.0.1:{port}/", "--check-interval", "200ms", "--fall", 20,
-                             "--", sys.executable, HERE / "backend.py", port, name)
+                             "--drain", self.drain, "--", sys.executable, HERE / "backend.py", port, name)
 
     def prometheus(self, program: pathlib.Path, jobs: int) -> int:
         self.configure("prometheus.yml")
@@ -119,6 +121,8 @@ class Debian(Gateways):
 
 
 class Conda(Gateways):
+    drain = "10s"
+
     def test_traefik_and_prometheus(self) -> None:
         programs = PEERS / "../../conda/bin"
         self.configure("retry.yml")
