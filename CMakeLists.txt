@@ -59,6 +59,8 @@ if(CONCLAVE_SERVER)
     embedded
     runner
     bridges/http
+    bridges/catalog
+    bridges/fleetlock
     bridges/dns
     bridges/mirror
     bridges/render
