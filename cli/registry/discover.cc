@@ -4,9 +4,13 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/text/text.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
 
 namespace conclave::cli {
@@ -46,6 +50,11 @@ int show(const Arguments& arguments, const std::string& service, const MakeText&
   if (const auto tried = make_text({0, {}, {}}, {}); !tried) return fail(tried.error());
   DirectoryOptions options = directory_options(arguments);
   options.service = service;
+  if (!service.empty()) {
+    auto selector = selector_of(arguments);
+    if (!selector) return fail(selector.error());
+    options.selector = std::move(*selector);
+  }
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto directory =
@@ -55,13 +64,33 @@ int show(const Arguments& arguments, const std::string& service, const MakeText&
   const DirectoryStatus status = directory->status();
   for (const std::string& problem : view->unreadable()) say(problem);
   if (!service.empty() && !watches && view->service(service)->instances().empty()) {
-    return fail({Errc::not_found, "nobody offers " + service});
+    return fail(
+        {Errc::not_found, "nobody offers " + service + printable(selector_text(options.selector))});
   }
   StoreAbsence absence;
   if (const auto news = absence.look(BootClock::now(), status)) say(*news);
   const int printed = print(make_text(*view, status));
   if (printed != 0 || !watches) return printed;
   return follow(*directory, view, make_text, absence, in_json);
+}
+
+int override_host(Client& client, const std::string& host, const InstanceOverride* decided) {
+  const auto names =
+      decided != nullptr ? decide_host(client, host, *decided) : undecide_host(client, host);
+  if (!names) {
+    Error error = names.error();
+    if (machine::is_transient(error.code)) error.message += "; some may have changed: run it again";
+    return fail(error);
+  }
+  if (names->empty()) {
+    return fail({Errc::not_found, decided != nullptr ? "no instance has an address at " + host
+                                                     : "nothing was decided about " + host});
+  }
+  std::string lines;
+  for (const InstanceName& name : *names) {
+    lines.append(printable(name.service)).append(" ").append(printable(name.id)).append("\n");
+  }
+  return print(lines);
 }
 
 }  // namespace
@@ -86,13 +115,17 @@ int run_services(const Invocation& invocation) {
 
 int run_override(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const std::string& service = arguments.operands.at(0);
-  const std::string& id = arguments.operands.at(1);
-  const bool decides = arguments.has("status") || arguments.has("weight");
+  const bool has_host = arguments.has("host");
+  if (arguments.operands.size() != (has_host ? 0U : 2U)) {
+    return fail({Errc::invalid_argument, "override takes SERVICE and ID, or else --host"});
+  }
+  const bool has_decision = arguments.has("status") || arguments.has("weight");
+  const bool decides = has_decision || (has_host && !arguments.is_set("clear"));
   if (arguments.is_set("clear") == decides) {
     return fail({Errc::invalid_argument, "override takes --status or --weight, or else --clear"});
   }
   InstanceOverride decided{.reason = arguments.text("reason")};
+  if (!has_decision) decided.status = InstanceStatus::draining;
   if (arguments.has("status")) {
     const auto status = parse_status(arguments.text("status"));
     if (!status) return fail(status.error());
@@ -101,6 +134,12 @@ int run_override(const Invocation& invocation) {
   if (arguments.has("weight")) decided.weight = arguments.number("weight");
   auto client = connect(arguments);
   if (!client) return fail(client.error());
+  if (has_host) {
+    return override_host(*client, std::string(trimmed(arguments.text("host"))),
+                         decides ? &decided : nullptr);
+  }
+  const std::string& service = arguments.operands.at(0);
+  const std::string& id = arguments.operands.at(1);
   if (!decides) {
     const Result<void> done = Registry::undecide(*client, service, id);
     return done ? 0 : fail(done.error());

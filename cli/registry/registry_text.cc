@@ -50,6 +50,7 @@ Json instance_json(const KnownInstance& known) {
     for (const auto& [name, value] : instance.metadata) metadata.add(name, value);
     out.add("metadata", std::move(metadata));
   }
+  if (!instance.tags.empty()) out.add("tags", Json::array(instance.tags));
   if (known.decided) out.add("decided", decided_json(*known.decided));
   if (known.missing) out.add("missing", true);
   out.add("revision", known.revision);

@@ -2,6 +2,7 @@
 
 #include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/registry/directory_flags.h"
+#include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
@@ -26,6 +27,10 @@ constexpr Flag kRegisterFlags[] = {
     {.name = "meta",
      .kind = FlagKind::text,
      .help = "more data for its clients: NAME=VALUE,NAME=VALUE",
+     .is_list = true},
+    {.name = "tag",
+     .kind = FlagKind::text,
+     .help = "a text by which clients select it, or a gateway's route; may be repeated",
      .is_list = true},
     {.name = "drain",
      .kind = FlagKind::duration,
@@ -65,12 +70,14 @@ constexpr std::string_view kRegisterDetails =
 
 constexpr Flag kWatchFlag{.name = "watch",
                           .help = "keep running, and print them again on each change"};
-constexpr Flag kDiscoverFlags[] = {kWatchFlag, kCopyFlag};
+constexpr Flag kServicesFlags[] = {kWatchFlag, kCopyFlag};
+constexpr Flag kDiscoverFlags[] = {kSelectTagFlag,     kSelectMetaFlag, kSelectZoneFlag,
+                                   kSelectVersionFlag, kWatchFlag,      kCopyFlag};
 
 constexpr std::string_view kDiscoverDetails =
     "Prints the instances of SERVICE: id, address, status, weight, zone, version. With\n"
     "--write-out addr, only the addresses of those that get requests; json also has the\n"
-    "metadata. Exit status 1: SERVICE has no instances.\n"
+    "metadata and tags. Exit status 1: SERVICE has no such instances.\n"
     "\n"
     "With --watch, prints them again whenever they change: as one line of JSON, or with an\n"
     "empty line after them. While the store is unreachable, the last answer stays valid, and a\n"
@@ -80,6 +87,9 @@ constexpr std::string_view kDiscoverDetails =
     "cause may be a fault of the store.";
 
 constexpr Flag kOverrideFlags[] = {
+    {.name = "host",
+     .kind = FlagKind::text,
+     .help = "instead of SERVICE ID: all instances whose address has this host"},
     {.name = "status", .kind = FlagKind::text, .help = "starting, up, draining or down"},
     {.name = "weight", .kind = FlagKind::number, .help = "its share of the requests, 0 to 256"},
     {.name = "reason", .kind = FlagKind::text, .help = "reason that conclave discover shows"},
@@ -107,7 +117,7 @@ constexpr VerbRow kRegistryRows[] = {
       .summary = "print the instances of a service",
       .details = kDiscoverDetails,
       .example = "  conclave discover web\n"
-                 "  conclave discover web -w addr\n"
+                 "  conclave discover web -w addr --tag canary --zone rack-1\n"
                  "  conclave discover web --watch -w json --copy /var/lib/gateway/web",
       .flags = kDiscoverFlags},
      run_discover},
@@ -115,19 +125,25 @@ constexpr VerbRow kRegistryRows[] = {
       .summary = "list the services",
       .example = "  conclave services\n"
                  "  conclave services --watch -w json",
-      .flags = kDiscoverFlags},
+      .flags = kServicesFlags},
      run_services},
     {{.name = "override",
-      .operands = "SERVICE ID",
-      .operands_min = 2,
+      .operands = "[SERVICE] [ID]",
+      .operands_min = 0,
       .operands_max = 2,
       .summary = "take an instance out of a service, or change its weight, from outside",
       .details =
           "Stays until --clear, even if the instance restarts. Flags that are not given change "
-          "nothing.",
+          "nothing.\n"
+          "\n"
+          "--host drains the instances that a machine has now, in all services, unless --status "
+          "or\n"
+          "--weight says otherwise, and prints them. --host with --clear gives each the override\n"
+          "that it had before, also while the machine is off. Exit status 1: there is none.",
       .example = "  conclave override web web-3 --status down --reason hangs\n"
                  "  conclave override web web-4 --weight 10\n"
-                 "  conclave override web web-3 --clear",
+                 "  conclave override web web-3 --clear\n"
+                 "  conclave override --host 10.0.0.7 --reason reboot",
       .flags = kOverrideFlags},
      run_override},
 };

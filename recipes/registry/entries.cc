@@ -37,6 +37,23 @@ Result<std::optional<InstanceStatus>> status_in(const Fields& fields) {
   return std::optional(*status);
 }
 
+// Adds a decision to the one before it.
+InstanceOverride added_to(const KeyValue& kv, InstanceOverride decided) {
+  const Result<InstanceOverride> before = decode_override(kv);
+  if (!before) return decided;
+  if (decided.reason.empty() && !decided.status) decided.reason = before->reason;
+  if (!decided.status) decided.status = before->status;
+  if (!decided.weight) decided.weight = before->weight;
+  return decided;
+}
+
+std::string encode_marked(const InstanceOverride& decided, const HostMark& mark) {
+  Fields fields;
+  fields.set("host", mark.host);
+  if (!mark.before.empty()) fields.set("before", mark.before);
+  return encode(decided) + fields.encode();
+}
+
 }  // namespace
 
 std::string registry_prefix() {
@@ -137,6 +154,25 @@ Result<InstanceOverride> decode_override(const KeyValue& kv) {
     return unreadable(kv, good.error().message);
   }
   return decided;
+}
+
+HostMark host_mark_of(const KeyValue& kv) {
+  const std::optional<Fields> fields = fields_of(kv.value);
+  return fields ? HostMark{fields->text("host"), fields->text("before")} : HostMark();
+}
+
+std::string with_decision(const KeyValue& kv, const InstanceOverride& decided) {
+  HostMark mark = host_mark_of(kv);
+  if (mark.host.empty() || decided.status) return encode(added_to(kv, decided));
+  // A new weight is to outlast the machine's drain, and must not make that permanent.
+  mark.before = encode(added_to({.value = mark.before}, decided));
+  return encode_marked(added_to(kv, decided), mark);
+}
+
+std::string with_host_decision(const KeyValue& kv, const std::string& host,
+                               const InstanceOverride& decided) {
+  const HostMark mark = host_mark_of(kv);
+  return encode_marked(added_to(kv, decided), {host, mark.host.empty() ? kv.value : mark.before});
 }
 
 Announcer announcer_of(const KeyValue& kv) {

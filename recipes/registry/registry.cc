@@ -27,14 +27,6 @@ Result<void> check_name(const std::string& service, const std::string& id) {
   return session::check_part("id", id);
 }
 
-// Adds a decision to the one before it.
-InstanceOverride added_to(const InstanceOverride& before, InstanceOverride decided) {
-  if (decided.reason.empty() && !decided.status) decided.reason = before.reason;
-  if (!decided.status) decided.status = before.status;
-  if (!decided.weight) decided.weight = before.weight;
-  return decided;
-}
-
 }  // namespace
 
 Result<Registry> Registry::open(Store& store, RegistryOptions options) {
@@ -95,16 +87,9 @@ Result<bool> Registry::decide(Store& store, const std::string& service, const st
     const Result<GetResult> before = session::read(store, {.key = key});
     if (!before) return before.error();
     Txn txn;
-    InstanceOverride whole = decided;
-    if (before->kvs.empty()) {
-      txn.compares.push_back(absent(key));
-    } else {
-      txn.compares.push_back(modified_at(key, before->kvs.front().mod_revision));
-      // A decision that cannot be read is replaced.
-      const auto old = registry::decode_override(before->kvs.front());
-      if (old) whole = added_to(*old, std::move(whole));
-    }
-    txn.success.emplace_back(Put{.key = key, .value = registry::encode(whole)});
+    const KeyValue old = before->kvs.empty() ? KeyValue() : before->kvs.front();
+    txn.compares.push_back(before->kvs.empty() ? absent(key) : modified_at(key, old.mod_revision));
+    txn.success.emplace_back(Put{.key = key, .value = registry::with_decision(old, decided)});
     txn.success.emplace_back(Get{.key = registry::instance_key(service, id), .count_only = true});
     const Result<TxnResult> answer = session::commit(store, std::move(txn));
     if (!answer) return answer.error();

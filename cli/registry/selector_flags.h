@@ -1,0 +1,72 @@
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/cli/args/parse.h"
+#include "conclave/cli/args/spec.h"
+#include "conclave/registry/instance.h"
+
+namespace conclave::cli {
+
+// Of the verbs that show some of a service's instances.
+inline constexpr Flag kSelectTagFlag{.name = "tag",
+                                     .kind = FlagKind::text,
+                                     .help = "only instances with this tag; if repeated, with all",
+                                     .is_list = true};
+inline constexpr Flag kSelectMetaFlag{.name = "meta",
+                                      .kind = FlagKind::text,
+                                      .help = "only instances with this metadata: NAME=VALUE,…",
+                                      .is_list = true};
+inline constexpr Flag kSelectZoneFlag{
+    .name = "zone", .kind = FlagKind::text, .help = "only instances in this zone"};
+inline constexpr Flag kSelectVersionFlag{
+    .name = "version", .kind = FlagKind::text, .help = "only instances of this version"};
+
+// One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
+inline std::vector<std::string> tags_of(const Arguments& arguments) {
+  std::vector<std::string> tags;
+  const std::string all = arguments.text("tag");
+  for (std::size_t begin = 0; arguments.has("tag") && begin <= all.size();) {
+    const std::size_t end = std::min(all.find('\0', begin), all.size());
+    std::string tag = all.substr(begin, end - begin);
+    // From a file with Windows line ends.
+    if (tag.ends_with('\r')) tag.pop_back();
+    tags.push_back(std::move(tag));
+    begin = end + 1;
+  }
+  return tags;
+}
+
+// Errors: invalid_argument, naming the flag.
+inline Result<InstanceSelector> selector_of(const Arguments& arguments) {
+  auto metadata = arguments.pairs("meta");
+  if (!metadata) return metadata.error();
+  InstanceSelector selector{tags_of(arguments), std::move(*metadata), arguments.text("zone"),
+                            arguments.text("version")};
+  // An unset shell variable must not select every instance.
+  for (const auto& [flag, is_empty] :
+       {std::pair("tag", std::ranges::count(selector.tags, "") > 0),
+        std::pair("meta", selector.metadata.empty()), std::pair("zone", selector.zone.empty()),
+        std::pair("version", selector.version.empty())}) {
+    if (!arguments.has(flag) || !is_empty) continue;
+    return Error{Errc::invalid_argument, "--" + std::string(flag) + " must not be empty"};
+  }
+  return selector;
+}
+
+// For messages: " with --tag a --zone b"; empty if it selects all.
+inline std::string selector_text(const InstanceSelector& selector) {
+  std::string text;
+  for (const std::string& tag : selector.tags) text.append(" --tag ").append(tag);
+  for (const auto& [name, value] : selector.metadata) {
+    text.append(" --meta ").append(name).append("=").append(value);
+  }
+  if (!selector.zone.empty()) text += " --zone " + selector.zone;
+  if (!selector.version.empty()) text += " --version " + selector.version;
+  return text.empty() ? text : " with" + text;
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,122 @@
+#include "conclave/registry/host_override.h"
+
+#include <array>
+#include <cctype>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include <arpa/inet.h>
+
+#include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave {
+namespace {
+
+using registry::EntryName;
+using registry::HostMark;
+
+constexpr std::int64_t kKeysOfPage = 2000;
+
+std::string canonical_host(std::string host) {
+  in6_addr bytes{};
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (::inet_pton(AF_INET6, host.c_str(), &bytes) == 1) {
+    return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  }
+  for (char& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (host.ends_with('.')) host.pop_back();
+  return host;
+}
+
+Result<std::string> checked_host(const std::string& host) {
+  const bool needs_brackets = host.find(':') != std::string::npos && !host.starts_with('[');
+  const Result<HostPort> at = parse_host_port((needs_brackets ? "[" + host + "]" : host) + ":1");
+  if (at) return canonical_host(at->host);
+  return Error{Errc::invalid_argument,
+               "\"" + host + "\" is no host: it takes an IP address or a name, without a port"};
+}
+
+using KeyTest = std::function<bool(const EntryName&, const KeyValue&)>;
+Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is_wanted) {
+  std::vector<InstanceName> found;
+  const std::string prefix = registry::registry_prefix();
+  for (std::string from = prefix;;) {
+    const Result<GetResult> page =
+        session::read(store, {.key = from, .range_end = prefix_end(prefix), .limit = kKeysOfPage});
+    if (!page) return page.error();
+    for (const KeyValue& kv : page->kvs) {
+      const std::optional<EntryName> name = registry::parse_key(kv.key);
+      if (name && is_wanted(*name, kv)) found.push_back({name->service, name->id});
+    }
+    if (!page->more || page->kvs.empty()) return found;
+    from = page->kvs.back().key + '\0';
+  }
+}
+
+// `edit` gets the override's key, whose value is empty if there is none, and returns its new value;
+// empty: none.
+using OverrideEdit = std::function<std::string(const KeyValue&)>;
+Result<void> edit_override(Store& store, const InstanceName& name, const OverrideEdit& edit) {
+  const std::string key = registry::override_key(name.service, name.id);
+  for (;;) {
+    const Result<GetResult> before = session::read(store, {.key = key});
+    if (!before) return before.error();
+    const KeyValue kv = before->kvs.empty() ? KeyValue{.key = key} : before->kvs.front();
+    const std::string value = edit(kv);
+    if (value == kv.value) return {};
+    Txn txn;
+    txn.compares.push_back(modified_at(key, kv.mod_revision));
+    if (value.empty()) {
+      txn.success.emplace_back(Delete{.key = key});
+    } else {
+      txn.success.emplace_back(Put{.key = key, .value = value});
+    }
+    const Result<TxnResult> answer = session::commit(store, std::move(txn));
+    if (!answer) return answer.error();
+    if (answer->succeeded) return {};
+  }
+}
+
+Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is_wanted,
+                                                 const OverrideEdit& edit) {
+  Result<std::vector<InstanceName>> names = find_instances(store, is_wanted);
+  if (!names) return names;
+  for (const InstanceName& name : *names) {
+    if (Result<void> done = edit_override(store, name, edit); !done) return done.error();
+  }
+  return names;
+}
+
+}  // namespace
+
+Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
+                                              const InstanceOverride& decided) {
+  const Result<std::string> wanted = checked_host(host);
+  if (!wanted) return wanted.error();
+  if (Result<void> good = decided.check(); !good) return good.error();
+  const auto is_there = [&](const EntryName& name, const KeyValue& kv) {
+    if (name.kind != EntryName::Kind::instance) return false;
+    const Result<Instance> instance = registry::decode_instance(name, kv);
+    return instance && canonical_host(parse_host_port(instance->address).value().host) == *wanted;
+  };
+  return edit_overrides(store, is_there, [&](const KeyValue& kv) {
+    return registry::with_host_decision(kv, *wanted, decided);
+  });
+}
+
+Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {
+  const Result<std::string> wanted = checked_host(host);
+  if (!wanted) return wanted.error();
+  const auto is_marked = [&](const EntryName& name, const KeyValue& kv) {
+    return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == *wanted;
+  };
+  return edit_overrides(store, is_marked, [&](const KeyValue& kv) {
+    HostMark mark = registry::host_mark_of(kv);
+    return mark.host == *wanted ? std::move(mark.before) : std::string(kv.value);
+  });
+}
+
+}  // namespace conclave
