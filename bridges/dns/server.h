@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/os/socket.h"
@@ -26,6 +27,9 @@ class DnsServer {
   static Result<DnsServer> listen(const HostPort& at);
 
   std::uint16_t port() const { return port_; }
+  // The addresses at which other machines reach it, 4 or 16 bytes each: on a wildcard, those of the
+  // machine's interfaces.
+  std::vector<std::string> addresses() const;
   // Blocks until `stop_fd` is readable.
   void serve(const Answer& answer, int stop_fd);
 

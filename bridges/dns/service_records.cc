@@ -42,7 +42,13 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
                                .port = at->port,
                                .weight = static_cast<std::uint16_t>(weight),
                                .address = address}};
-  if (address.empty()) return records;
+  if (address.empty()) {
+    records.push_back({.type = Record::Type::cname,
+                       .is_far = is_far,
+                       .rank = rank_of(at->host),
+                       .target = at->host});
+    return records;
+  }
   records.push_back({.type = address.size() == 4 ? Record::Type::a : Record::Type::aaaa,
                      .is_far = is_far,
                      .rank = rank_of(address),
@@ -51,6 +57,14 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
 }
 
 }  // namespace
+
+std::string underscored_label(std::string_view name) {
+  std::string label = registry::dns_label(name);
+  for (std::size_t i = 0; i < name.size(); ++i) {
+    if (name[i] == '_') label[i] = '_';
+  }
+  return label;
+}
 
 // Both lists are sorted by id, and share the instances that have not changed.
 void ServiceRecords::show(const std::shared_ptr<const ServiceView>& view) {
@@ -74,18 +88,28 @@ void ServiceRecords::show(const std::shared_ptr<const ServiceView>& view) {
 }
 
 void ServiceRecords::count(const Instance& instance, int change) {
-  std::string label = registry::instance_label(instance.id);
+  const std::string label = registry::instance_label(instance.id);
   for (Record& record : records_of(instance, label, zone_)) {
     const auto at = ring_.try_emplace(std::move(record), 0).first;
     at->second += change;
     if (at->second == 0) ring_.erase(at);
   }
-  if (change > 0) {
-    by_label_.emplace(std::move(label), &instance);
-    return;
-  }
-  const auto [first, last] = by_label_.equal_range(label);
-  by_label_.erase(std::find_if(first, last, [&](auto& one) { return one.second == &instance; }));
+  const auto list_under = [&](const std::string& name) {
+    if (change > 0) {
+      by_label_.emplace(name, &instance);
+      return;
+    }
+    const auto [first, last] = by_label_.equal_range(name);
+    by_label_.erase(std::find_if(first, last, [&](auto& one) { return one.second == &instance; }));
+  };
+  list_under(label);
+  if (instance.id != label && instance.id == underscored_label(instance.id))
+    list_under(instance.id);
+}
+
+bool ServiceRecords::has(Record::Type type) const {
+  const auto first = ring_.lower_bound({.type = type});
+  return first != ring_.end() && first->first.type == type;
 }
 
 bool ServiceRecords::offer(Record::Type type, std::string_view client,

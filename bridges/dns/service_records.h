@@ -15,18 +15,22 @@ namespace conclave::dns {
 
 // What one record says of an instance.
 struct Record {
-  enum class Type : std::uint8_t { a, aaaa, srv };
+  enum class Type : std::uint8_t { a, aaaa, srv, cname };
 
   Type type = Type::a;
   bool is_far = false;     // in another zone than the preferred one
   std::uint32_t rank = 0;  // its place on the ring; see ServiceRecords
-  std::string target{};    // of an SRV record: the instance's label, or else its host name
+  std::string target{};    // the instance's label in an SRV record, or else its host name
   std::uint16_t port = 0;
   std::uint16_t weight = 0;
   std::string address{};  // 4 or 16 bytes; empty if the instance has a host name
 
   friend auto operator<=>(const Record&, const Record&) = default;
 };
+
+// The label under which a name with underscores is known, too: as registry::dns_label(), but they
+// stay.
+std::string underscored_label(std::string_view name);
 
 // The records of the instances of one service that get requests.
 //
@@ -46,6 +50,7 @@ class ServiceRecords {
   // false. `client`: any bytes that identify it. Returns whether all were taken.
   bool offer(Record::Type type, std::string_view client,
              const std::function<bool(const Record&)>& take) const;
+  bool has(Record::Type type) const;
   // Those of the instances with this label, in a fixed order; empty: there is no such instance.
   std::vector<Record> of_instance(const std::string& label) const;
 

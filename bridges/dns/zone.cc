@@ -55,6 +55,20 @@ std::string label_of(std::string_view text) {
   return registry::dns_label(text).substr(0, kLabelMax);
 }
 
+std::set<std::string> labels_of_service(std::string_view name) {
+  return {label_of(name), underscored_label(name).substr(0, kLabelMax)};
+}
+
+bool is_domain(const std::string& name) {
+  const std::vector<std::string> labels = labels_of(name);
+  // 200 leaves room for the labels of a service and an instance.
+  return !labels.empty() && name.size() <= 200 &&
+         std::ranges::all_of(labels, [](const std::string& label) {
+           return !label.empty() && label.size() <= kLabelMax &&
+                  registry::dns_label(label) == label;
+         });
+}
+
 ldns_rdf* name_data(const std::string& name) {
   return ldns_dname_new_frm_str(name.c_str());
 }
@@ -110,15 +124,32 @@ class DnsZone::Reply {
     const auto revision = zone_.view_ ? zone_.view_->revision() : 0;
     WireRecord record =
         make(name_data(domain), LDNS_RR_TYPE_SOA,
-             {name_data("ns." + domain), name_data("hostmaster." + domain),
+             {name_data(zone_.options_.name_servers.front()), name_data("hostmaster." + domain),
               ldns_native2rdf_int32(LDNS_RDF_TYPE_INT32, static_cast<std::uint32_t>(revision)),
               period(3600), period(600), period(86'400), period(zone_.options_.ttl_seconds)});
     ldns_pkt_push_rr(packet_.get(), section, record.release());
   }
 
+  void add_name_servers() {
+    const std::string own = "ns." + zone_.options_.domain;
+    for (const std::string& name : zone_.options_.name_servers) {
+      ldns_rdf* const server = name_data(name);
+      WireRecord record = make(name_data(zone_.options_.domain), LDNS_RR_TYPE_NS, {server});
+      if (name == own && !zone_.services_.contains("ns")) {
+        for (const std::string& address : zone_.options_.own_addresses) {
+          add_additional(make_address(server, address));
+        }
+      }
+      static_cast<void>(add_if_room(std::move(record)));
+    }
+  }
+
   // There must be a question.
   bool asks_for(Record::Type type) const {
     const ldns_rr_type asked = ldns_rr_get_type(&question());
+    if (type == Record::Type::cname) {
+      return asked == LDNS_RR_TYPE_A || asked == LDNS_RR_TYPE_AAAA || asked == LDNS_RR_TYPE_CNAME;
+    }
     if (asked == LDNS_RR_TYPE_ANY) return true;
     if (type == Record::Type::srv) return asked == LDNS_RR_TYPE_SRV;
     return asked == (type == Record::Type::a ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA);
@@ -128,7 +159,11 @@ class DnsZone::Reply {
   bool add_answer(const Record& record, std::string_view service) {
     const ldns_rdf* const owner = ldns_rr_owner(&question());
     WireRecord answer(nullptr, ldns_rr_free);
-    if (record.type != Record::Type::srv) {
+    if (record.type == Record::Type::cname) {
+      ldns_rdf* const name = has_answers() ? nullptr : name_data(record.target);
+      if (name == nullptr) return true;
+      answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_CNAME, {name});
+    } else if (record.type != Record::Type::srv) {
       answer = make_address(owner, record.address);
     } else {
       std::string target = record.target;
@@ -142,15 +177,7 @@ class DnsZone::Reply {
                      number_data(record.port), name});
       if (!record.address.empty()) add_additional(make_address(name, record.address));
     }
-    // Instances in different zones may have the same address.
-    if (!added_.insert(text_of(*answer)).second) return true;
-    size_ += ldns_rr_uncompressed_size(answer.get()) - ldns_rdf_size(owner) + kPointerBytes;
-    if (size_ > size_max_) {
-      ldns_pkt_set_tc(packet_.get(), true);
-      return false;
-    }
-    answers_.push_back(std::move(answer));
-    return true;
+    return add_if_room(std::move(answer));
   }
   bool has_answers() const { return !answers_.empty(); }
 
@@ -172,6 +199,19 @@ class DnsZone::Reply {
 
  private:
   const ldns_rr& question() const { return *ldns_rr_list_rr(ldns_pkt_question(packet_.get()), 0); }
+
+  bool add_if_room(WireRecord answer) {
+    // Instances in different zones may have the same address.
+    if (!added_.insert(text_of(*answer)).second) return true;
+    size_ += ldns_rr_uncompressed_size(answer.get()) - ldns_rdf_size(ldns_rr_owner(answer.get())) +
+             kPointerBytes;
+    if (size_ > size_max_) {
+      ldns_pkt_set_tc(packet_.get(), true);
+      return false;
+    }
+    answers_.push_back(std::move(answer));
+    return true;
+  }
 
   // The record takes `owner` and `data`.
   WireRecord make(ldns_rdf* owner, ldns_rr_type type, std::initializer_list<ldns_rdf*> data) const {
@@ -226,13 +266,12 @@ class DnsZone::Reply {
 
 Result<void> DnsOptions::check() const {
   const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
-  const std::vector<std::string> labels = labels_of(domain);
-  const bool good = !labels.empty() && std::ranges::all_of(labels, [](const std::string& label) {
-    return !label.empty() && label.size() <= kLabelMax && registry::dns_label(label) == label;
-  });
-  // 200 leaves room for the labels of a service and an instance.
-  if (!good || domain.size() > 200) {
+  if (!is_domain(domain)) {
     return wrong("--domain must be a name such as example.internal, not \"" + domain + "\"");
+  }
+  if (const auto bad = std::ranges::find_if_not(name_servers, is_domain);
+      bad != name_servers.end()) {
+    return wrong("--name-server must be a name such as ns1.example.org, not \"" + *bad + "\"");
   }
   if (udp_bytes_max < kUdpBytesMin || udp_bytes_max > kUdpBytesMax) {
     return wrong("--max-udp-size must be from 512 to 65507, not " + std::to_string(udp_bytes_max));
@@ -241,23 +280,25 @@ Result<void> DnsOptions::check() const {
 }
 
 DnsZone::DnsZone(DnsOptions options, std::uint64_t seed)
-    : options_(std::move(options)), domain_(labels_of(options_.domain)), random_(seed) {}
+    : options_(std::move(options)), domain_(labels_of(options_.domain)), random_(seed) {
+  if (options_.name_servers.empty()) options_.name_servers = {"ns." + options_.domain};
+}
 
 void DnsZone::show(const std::shared_ptr<const DirectoryView>& view) {
   if (view == view_) return;
-  static const DirectoryView::Services none;
-  const DirectoryView::Services& before = view_ ? view_->services() : none;
-  for (const auto& [name, service] : view->services()) {
-    if (before.contains(name)) continue;
-    const auto at =
-        services_.try_emplace(label_of(name), Service{{}, ServiceRecords(options_.zone)});
-    at.first->second.names.insert(name);
-  }
-  for (const auto& [name, service] : before) {
-    if (view->services().contains(name)) continue;
-    const auto at = services_.find(label_of(name));
-    at->second.names.erase(name);
-    if (at->second.names.empty()) services_.erase(at);
+  const DirectoryView none(0, {}, {});
+  for (const std::string& name : changed_services(view_ ? *view_ : none, *view)) {
+    const bool exists = !view->service(name)->instances().empty();
+    for (const std::string& label : labels_of_service(name)) {
+      const auto at =
+          services_.try_emplace(label, Service{{}, ServiceRecords(options_.zone)}).first;
+      if (exists) {
+        at->second.names.insert(name);
+      } else {
+        at->second.names.erase(name);
+      }
+      if (at->second.names.empty()) services_.erase(at);
+    }
   }
   view_ = view;
 }
@@ -271,6 +312,19 @@ const ServiceRecords* DnsZone::find(std::string_view label) {
   return &records;
 }
 
+void DnsZone::add_service_records(Reply& reply, const ServiceRecords& records,
+                                  const std::string& label, bool may_be_alias,
+                                  std::string_view client) {
+  using enum Record::Type;
+  const auto take = [&](const Record& record) { return reply.add_answer(record, label); };
+  for (const Record::Type type : {a, aaaa, srv}) {
+    if (reply.asks_for(type) && !records.offer(type, client, take)) break;
+  }
+  if (!may_be_alias || !reply.asks_for(cname) || records.has(a) || records.has(aaaa)) return;
+  records.offer(cname, std::to_string(random_.next()),
+                [&](const Record& record) { return take(record) && !reply.has_answers(); });
+}
+
 bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
                           std::string_view client) {
   if (relative.size() > 2) return false;
@@ -278,16 +332,22 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
   // So _tcp exists, but has no records.
   if (relative.size() == 1 && relative[0] == "_tcp") return true;
   // The form of RFC 2782: "_web._tcp".
-  const bool underlined = relative.size() == 2 && relative[0].starts_with('_');
-  if (underlined && relative[1] != "_tcp") return false;
+  const bool underlined =
+      relative.size() == 2 && relative[0].starts_with('_') && relative[1] == "_tcp";
   const std::string service = underlined ? relative[0].substr(1) : relative.back();
   const ServiceRecords* const records = find(service);
-  if (records == nullptr) return false;
   const auto take = [&](const Record& record) { return reply.add_answer(record, service); };
-  if (relative.size() == 1 || underlined) {
-    for (const Record::Type type : {Record::Type::a, Record::Type::aaaa, Record::Type::srv}) {
-      if (reply.asks_for(type) && !records->offer(type, client, take)) break;
+  if (records == nullptr) {
+    if (relative.size() != 1 || service != "ns") return false;
+    for (const std::string& address : options_.own_addresses) {
+      const Record record{.type = address.size() == 4 ? Record::Type::a : Record::Type::aaaa,
+                          .address = address};
+      if (reply.asks_for(record.type) && !take(record)) break;
     }
+    return true;
+  }
+  if (relative.size() == 1 || underlined) {
+    add_service_records(reply, *records, service, !underlined, client);
     return true;
   }
   const std::vector<Record> of_instance = records->of_instance(relative[0]);
@@ -334,6 +394,10 @@ std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_v
   labels.resize(labels.size() - domain_.size());
   reply.speak_for_the_zone();
   if (labels.empty()) {
+    if (type == LDNS_RR_TYPE_NS) {
+      reply.add_name_servers();
+      return reply.encode();
+    }
     const bool wanted = type == LDNS_RR_TYPE_SOA || type == LDNS_RR_TYPE_ANY;
     reply.add_authority(wanted ? LDNS_SECTION_ANSWER : LDNS_SECTION_AUTHORITY);
     return reply.encode();

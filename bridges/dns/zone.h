@@ -23,6 +23,10 @@ struct DnsOptions {
   std::string zone{};
   // The longest reply over UDP, for a client that announces as much. The default is HAProxy's most.
   std::int64_t udp_bytes_max = 8192;
+  // The names in the zone's NS records. Empty: ns.<domain>.
+  std::vector<std::string> name_servers{};
+  // Those of ns.<domain>, 4 or 16 bytes each.
+  std::vector<std::string> own_addresses{};
 
   // Errors: invalid_argument, with the flag that is wrong.
   Result<void> check() const;
@@ -34,9 +38,13 @@ struct DnsOptions {
 //                                   SRV: their names, ports and weights
 //   _<service>._tcp.<domain>        the same
 //   <id>.<service>.<domain>         the same for one instance
+//   <domain>                        SOA, NS
+//   ns.<domain>                     A, AAAA: this server, unless a service has that name
 //
-// In names, every character that is not a letter or digit of ASCII becomes "-". An instance whose
-// address is a host name instead of a number appears only in SRV records.
+// In names, every character that is not a letter or digit of ASCII becomes "-"; a "_" may also
+// stay. An instance whose address is a host name has a CNAME in place of A and AAAA. A name can
+// have only one, and no address beside it: so a service has one, chosen at random, only if all its
+// instances have host names.
 //
 // Pure but for its random order of records. Not thread-safe.
 class DnsZone {
@@ -60,6 +68,8 @@ class DnsZone {
   };
   class Reply;
 
+  void add_service_records(Reply& reply, const ServiceRecords& records, const std::string& label,
+                           bool may_be_alias, std::string_view client);
   // nullptr: no service has the label.
   const ServiceRecords* find(std::string_view label);
   // `relative`: the labels before the domain, in lower case. False: there is no such name.

@@ -40,7 +40,7 @@ std::shared_ptr<const DirectoryView> some_services() {
   services["one-host"] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{
       known({.service = "one-host", .id = "a", .address = "10.0.0.1:80"}),
       known({.service = "one-host", .id = "b", .address = "10.0.0.1:81"})});
-  // These have the labels of the two above, and must appear in no answer.
+  // These have the labels of the two above, and must appear in no answer for them.
   for (const char* name : {"One.Host", "one_host", "web_api"}) {
     services[name] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{
         known({.service = name, .id = "z", .address = "10.9.9.9:80"})});
@@ -148,8 +148,15 @@ TEST_F(DnsZoneTest, HasWhatGetsRequests) {
               ElementsAre("A 10.0.0.1"));
 }
 
+TEST_F(DnsZoneTest, HasAliasesNameServersAndUnderscores) {
+  EXPECT_THAT(ask("c.web-api.example.internal", LDNS_RR_TYPE_A),
+              ElementsAre("CNAME c.example.org."));
+  EXPECT_THAT(ask("example.internal", LDNS_RR_TYPE_NS), ElementsAre("NS ns.example.internal."));
+  EXPECT_THAT(ask("one_host.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.9.9.9"));
+}
+
 TEST_F(DnsZoneTest, SaysWhatItHasNot) {
-  EXPECT_THAT(ask("c.web-api.example.internal", LDNS_RR_TYPE_A), IsEmpty());
+  EXPECT_THAT(ask("b.web-api.example.internal", LDNS_RR_TYPE_A), IsEmpty());
   EXPECT_THAT(ask("_tcp.example.internal", LDNS_RR_TYPE_A), IsEmpty())
       << "there are names below it";
   for (const char* name :
