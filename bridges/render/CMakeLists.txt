@@ -1,3 +1,4 @@
 conclave_room(render
-  SOURCES gateway_templates.cc names.cc render_text.cc renderer.cc rules.cc template.cc
-  DEPENDS base session registry)
+  SOURCES filler.cc gateway_templates.cc names.cc render_text.cc renderer.cc rules.cc template.cc
+  DEPENDS base session registry
+  LIBRARIES nlohmann_json::nlohmann_json)

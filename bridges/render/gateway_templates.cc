@@ -68,6 +68,7 @@ backend {{label}}
 {{/services}}
 )";
 
+// Caddy knows weights from 2.7 on, so they are written only where they differ.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
 {{#services}}
@@ -76,7 +77,11 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 {{#available}}
       to {{address}}
 {{/available}}
+{{#weighted}}
+      lb_policy weighted_round_robin{{#available}} {{weight}}{{/available}}
+{{/weighted}}{{^weighted}}
       lb_policy random
+{{/weighted}}
       lb_try_duration 2s
       fail_duration 2s
     }
@@ -89,7 +94,7 @@ constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Us
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;
 {{#services}}
-upstream {{small_label}} {
+upstream {{caseless_label}} {
 {{#available}}
   server {{address}} weight={{weight}} max_fails=1 fail_timeout=2s;
 {{/available}}{{^available}}
@@ -120,6 +125,9 @@ constexpr std::string_view kCaddyUpstreams =
 {{#available}}
   to {{address}}
 {{/available}}
+{{#weighted}}
+  lb_policy weighted_round_robin{{#available}} {{weight}}{{/available}}
+{{/weighted}}
   fail_duration 2s
 }
 {{/services}}

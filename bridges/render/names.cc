@@ -48,6 +48,14 @@ Datum list(Shape shape) {
 Datum list(std::span<const InstancePointer> instances) {
   return {.shape = Shape::instances, .instances = instances};
 }
+Datum flag(bool is_set) {
+  return {.shape = is_set ? Shape::flag : Shape::no};
+}
+bool weights_differ(std::span<const InstancePointer> instances) {
+  return std::ranges::any_of(instances, [&](const InstancePointer& known) {
+    return known->instance.weight != instances.front()->instance.weight;
+  });
+}
 HostPort host_port(const Datum& of) {
   return parse_host_port(of.known->instance.address).value();
 }
@@ -55,9 +63,18 @@ HostPort host_port(const Datum& of) {
 using In = const RenderInput&;
 using Of = const Datum&;
 
+Datum is_first(In, Of of) {
+  return flag(of.is_first);
+}
+Datum is_last(In, Of of) {
+  return flag(of.is_last);
+}
+
 // clang-format off
 constexpr auto kFields = std::to_array<Field>({
   {Shape::root, "services", Shape::services, [](In, Of) { return list(Shape::services); }},
+  {Shape::root, "service", Shape::service_by_name,
+   [](In, Of) { return list(Shape::service_by_name); }},
   {Shape::root, "keys", Shape::keys, [](In, Of) { return list(Shape::keys); }},
   {Shape::root, "value", Shape::object, [](In in, Of) { return object(in.keys); }},
   {Shape::root, "set", Shape::object, [](In in, Of) { return object(&in.values); }},
@@ -66,6 +83,10 @@ constexpr auto kFields = std::to_array<Field>({
    [](In, Of of) { return text(label(of.text, is_letter)); }},
   {Shape::service, "small_label", Shape::text,
    [](In, Of of) { return text(label(of.text, is_small)); }},
+  {Shape::service, "caseless_label", Shape::text,
+   [](In, Of of) { return text(label(of.text, of.has_twin ? is_small : is_letter)); }},
+  {Shape::service, "weighted", Shape::flag,
+   [](In in, Of of) { return flag(weights_differ(in.view->service(of.text)->available())); }},
   {Shape::service, "instances", Shape::instances,
    [](In in, Of of) { return list(in.view->service(of.text)->instances()); }},
   {Shape::service, "available", Shape::instances,
@@ -85,13 +106,24 @@ constexpr auto kFields = std::to_array<Field>({
   {Shape::instance, "zone", Shape::text, [](In, Of of) { return text(of.known->instance.zone); }},
   {Shape::instance, "version", Shape::text,
    [](In, Of of) { return text(of.known->instance.version); }},
-  {Shape::instance, "missing", Shape::flag,
-   [](In, Of of) { return Datum{.shape = of.known->missing ? Shape::flag : Shape::no}; }},
+  {Shape::instance, "missing", Shape::flag, [](In, Of of) { return flag(of.known->missing); }},
+  {Shape::instance, "tags", Shape::tags,
+   [](In, Of of) { return Datum{.shape = Shape::tags, .known = of.known}; }},
+  {Shape::instance, "tagged", Shape::tag_by_name,
+   [](In, Of of) { return Datum{.shape = Shape::tag_by_name, .known = of.known}; }},
   {Shape::instance, "metadata", Shape::object,
    [](In, Of of) { return object(&of.known->instance.metadata); }},
   {Shape::key, "key", Shape::text, [](In in, Of of) { return text(in.prefix + of.text); }},
   {Shape::key, "name", Shape::text, [](In, Of of) { return text(of.text); }},
   {Shape::key, "value", Shape::text, [](In, Of of) { return text(*of.value); }},
+  {Shape::service, "first", Shape::flag, is_first},
+  {Shape::service, "last", Shape::flag, is_last},
+  {Shape::instance, "first", Shape::flag, is_first},
+  {Shape::instance, "last", Shape::flag, is_last},
+  {Shape::key, "first", Shape::flag, is_first},
+  {Shape::key, "last", Shape::flag, is_last},
+  {Shape::tag, "first", Shape::flag, is_first},
+  {Shape::tag, "last", Shape::flag, is_last},
 });
 // clang-format on
 
@@ -102,6 +134,13 @@ std::span<const Field> fields() {
 }
 
 Datum member_of(const Datum& object, std::string_view name) {
+  if (object.shape == Shape::service_by_name) {
+    return {.shape = Shape::service, .text = std::string(name)};
+  }
+  if (object.shape == Shape::tag_by_name) {
+    const std::vector<std::string>& tags = object.known->instance.tags;
+    return flag(std::ranges::find(tags, name) != tags.end());
+  }
   if (object.values == nullptr) return {};
   std::string path = object.text + std::string(name);
   const auto found = object.values->find(path);

@@ -16,15 +16,21 @@ namespace conclave::render {
 //     label: the name, in which each character other than letters, digits, "-", "_" and a single
 //              "." becomes ".." and two hexadecimal digits; so no two services have the same
 //     small_label: the same, but capital letters are replaced, too; for case-insensitive uses
+//     caseless_label: the label, unless another service's differs only in capital letters; then
+//              the small_label
+//     weighted: whether those that get requests have different weights
 //     instances: all; available: only those that get requests. Each instance has
 //       id label address host port status weight zone version missing metadata.<name>
-//       where ":" stays as it is in the label
+//       tags tagged.<tag>, where ":" stays as it is in the label
+//   service    service.<name> is one service
 //   keys       those that begin with --prefix, in order. Each has key, value, and name: the key
 //              without the prefix
 //   value      value.<name> is the value of that key
 //   set        set.<name> is the value of --set
 //
-// Values are not escaped; addresses and labels contain no character that ends a word.
+// Each item of a list has the flags first and last.
+//
+// Values are not escaped unless "json " stands before the name; addresses and labels contain no character that ends a word.
 
 enum class Shape : std::uint8_t {
   absent,
@@ -39,6 +45,10 @@ enum class Shape : std::uint8_t {
   instance,
   keys,
   key,
+  service_by_name,  // these two need a name after a dot
+  tag_by_name,
+  tags,
+  tag,
 };
 
 // What a name stands for. It points into the RenderInput, so nothing is built that is not written.
@@ -50,6 +60,10 @@ struct Datum {
   std::span<const InstancePointer> instances{};
   const KnownInstance* known = nullptr;
   const std::string* value = nullptr;  // of a key
+  // Of an item of a list.
+  bool is_first = true;
+  bool is_last = true;
+  bool has_twin = false;  // another service's name differs only in capital letters
 };
 
 struct Field {
@@ -60,7 +74,7 @@ struct Field {
 };
 std::span<const Field> fields();
 
-// `name` may have dots.
+// `object` may also be a service_by_name or a tag_by_name. `name` may have dots.
 Datum member_of(const Datum& object, std::string_view name);
 
 }  // namespace conclave::render

@@ -65,6 +65,7 @@ AdjustedView without_hosts(const std::shared_ptr<const DirectoryView>& view,
 }
 
 AdjustedView LastInstances::add_to(const std::shared_ptr<const DirectoryView>& view) const {
+  if (last_.empty()) return {view};
   AdjustedView out;
   DirectoryView::Services services = view->services();
   for (const auto& [name, last] : last_) {

@@ -21,6 +21,8 @@ struct RenderInput {
   std::string prefix{};
   const Values* keys = nullptr;  // by their names without `prefix`
   Values values{};               // those of --set
+  // What selects the instances in `view`, for messages: " with --tag a".
+  std::string selection{};
 };
 
 // A changed view, with a message for the operator about each change.

@@ -15,7 +15,7 @@ constexpr Duration kRetry = std::chrono::seconds(10);
 constexpr Duration kIdle = std::chrono::hours(1);
 
 Record record_of(const Filled& filled) {
-  Record record{.digests = {digest_of(filled.text)}, .had = filled.had};
+  Record record{.digests = {digest_of(filled.text)}, .had = filled.had, .lists = filled.lists};
   for (const auto& [name, hole] : filled.lacked) record.lacked.insert(name);
   return record;
 }
@@ -61,7 +61,7 @@ Result<void> Renderer::update(RenderInput input) {
     if (Result<void> enough = check_enough(input, options_.min); !enough) return enough;
   }
   const Result<Filled> filled =
-      input.view ? fill_with_services(std::move(input), *old) : template_.fill(input);
+      input.view ? fill_with_services(std::move(input), *old) : template_.fill(input, &pieces_);
   if (!filled) return filled.error();
   Result<void> written = write(*filled, *old);
   if (written && found_) last_instances_.written(*found_);
@@ -85,25 +85,30 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
   adopt(last_instances_.add_to(input.view));
   if (Result<void> enough = check_enough(input, options_.min); !enough) return enough.error();
   if (input.view == found_ || dead.empty() || CONCLAVE_PLANTED(keep_dead_names)) {
-    return template_.fill(input);
+    return template_.fill(input, &pieces_);
   }
   // If an instance is still announced, the name servers may be at fault, and the gateway still has
   // its address. That alone is no reason for a new file.
   std::set<std::string> gone = dead;
   std::erase_if(gone, [&announced](const std::string& host) { return announced.contains(host); });
   adopt(without_hosts(input.view, gone));
-  Result<Filled> filled = template_.fill(input);
+  Result<Filled> filled = template_.fill(input, &pieces_);
   if (!filled || old == filled->text) return filled;
   adopt(without_hosts(input.view, dead));
-  return template_.fill(input);
+  return template_.fill(input, &pieces_);
 }
 
 Result<void> Renderer::write(const Filled& filled, const std::optional<std::string>& old) {
   Record record = Record::decode(place_.read_record());
-  if (Result<void> good = check_values(filled, old, record); !good) return good;
-  if (step_for(filled.text, old, record) == Step::keep) {
+  Result<void> safe = check_values(filled, old, record, options_.allows_missing);
+  if (safe && !options_.allows_missing) safe = check_lists(filled, old, record);
+  if (!safe) return safe;
+  if (old == filled.text) {
     const Record fresh = record_of(filled);
-    if (record.digests.contains(*fresh.digests.begin()) && record.had == fresh.had) return {};
+    if (record.digests.contains(*fresh.digests.begin()) && record.had == fresh.had &&
+        record.lists == fresh.lists) {
+      return {};
+    }
     // Without the record, the worst is one copy too many.
     static_cast<void>(place_.write_record(fresh.encode()));
     return {};
@@ -151,6 +156,9 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
     if (record.lacked.contains(name)) continue;
     notes_.insert("value." + name + " in line " + std::to_string(hole.template_line) +
                   " of the template has no key, and is empty in " + options_.path);
+  }
+  for (const auto& [name, has_items] : filled.lists) {
+    if (!has_items && !record.lists.contains(name)) notes_.insert("there is no " + name + " yet");
   }
   is_new_ = true;
   is_loaded_ = false;

@@ -55,6 +55,7 @@ struct RendererOptions {
   Values values{};  // of --set
   bool once = false;
   bool quiet = false;
+  bool allows_missing = false;  // see rules.h
 };
 
 struct Round {
@@ -69,7 +70,10 @@ class Renderer {
   // The ports must outlive it.
   Renderer(Template text, Place& place, Resolver& resolver, RendererOptions options);
 
-  void set_template(Template text) { template_ = std::move(text); }
+  void set_template(Template text) {
+    template_ = std::move(text);
+    pieces_ = {};
+  }
   // Call this at the start, and whenever the data or the template may have changed.
   Round round(RenderInput input);
 
@@ -83,6 +87,7 @@ class Renderer {
   Result<void> load();
 
   Template template_;
+  Template::Pieces pieces_;
   Place& place_;
   Resolver& resolver_;
   const RendererOptions options_;

@@ -1,5 +1,6 @@
 #include "conclave/render/rules.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "conclave/base/bytes.h"
@@ -9,12 +10,15 @@
 namespace conclave::render {
 namespace {
 
-bool seems_to_have_had(const std::string& old, const Hole& hole) {
+enum class OldLine : std::uint8_t { none, with_hole, with_value };
+
+OldLine line_in(const std::string& old, const Hole& hole) {
   const std::string lines = "\n" + old + (old.ends_with('\n') ? "" : "\n");
   const auto has = [&lines](const std::string& text) {
     return lines.find("\n" + text) != std::string::npos;
   };
-  return has(hole.before) && !has(hole.line + "\n") && !has(hole.line + "\r");
+  if (old.empty() || !has(hole.before)) return OldLine::none;
+  return has(hole.line + "\n") || has(hole.line + "\r") ? OldLine::with_hole : OldLine::with_value;
 }
 
 }  // namespace
@@ -28,6 +32,7 @@ std::string Record::encode() const {
   for (const Digest digest : digests) add("digest.", hex(digest));
   for (const std::string& name : had) add("had.", name);
   for (const std::string& name : lacked) add("lacked.", name);
+  for (const auto& [name, has_items] : lists) add(has_items ? "list." : "empty.", name);
   return fields.encode();
 }
 
@@ -42,6 +47,8 @@ Record Record::decode(std::string_view text) {
   }
   for (const auto& [number, name] : fields->below("had.")) record.had.insert(name);
   for (const auto& [number, name] : fields->below("lacked.")) record.lacked.insert(name);
+  for (const auto& [number, name] : fields->below("list.")) record.lists[name] = true;
+  for (const auto& [number, name] : fields->below("empty.")) record.lists[name] = false;
   return record;
 }
 
@@ -50,10 +57,10 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min) {
     return Error{Errc::refused, "only " + std::to_string(count) + " " + what + ", and --min is " +
                                     std::to_string(min)};
   };
-  if (input.keys != nullptr && std::ssize(*input.keys) < min) {
+  if (!input.view && input.keys != nullptr && std::ssize(*input.keys) < min) {
     return too_few(std::ssize(*input.keys), "keys begin with \"" + input.prefix + "\"");
   }
-  if (!input.view) return {};
+  if (!input.view || min == 0) return {};
   std::int64_t all = 0;
   for (const auto& [name, service] : input.view->services()) {
     all += std::ssize(service->available());
@@ -67,15 +74,39 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min) {
 }
 
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
-                          const Record& record) {
-  if (!old || old->empty() || *old == filled.text || CONCLAVE_PLANTED(write_holes)) return {};
+                          const Record& record, bool allows_missing) {
+  if (filled.lacked.empty() || old == filled.text || CONCLAVE_PLANTED(write_holes)) return {};
+  const std::string text = old.value_or("");
+  const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
   for (const auto& [name, hole] : filled.lacked) {
-    if (record.lacked.contains(name) && record.digests.contains(digest_of(*old))) continue;
-    if (!record.had.contains(name) && !seems_to_have_had(*old, hole)) continue;
+    if (is_recorded && record.lacked.contains(name)) continue;
+    const OldLine line =
+        !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, hole);
+    if (line == OldLine::with_hole || (line == OldLine::none && allows_missing)) continue;
     std::string why = "value." + name + " in line " + std::to_string(hole.template_line);
-    why += " of the template has no key, and the file has a value there; ";
-    why += "if it may be absent, ask with {{#value." + name + "}}";
+    why += " of the template has no key";
+    if (line == OldLine::with_value) why += ", and the file has a value there";
+    why += "; if it may be absent, ask with {{#value." + name + "}}";
+    if (line == OldLine::none) why += ", or give --allow-missing";
     return Error{Errc::refused, std::move(why)};
+  }
+  return {};
+}
+
+Result<void> check_lists(const Filled& filled, const std::optional<std::string>& old,
+                         const Record& record) {
+  if (!old || old->empty() || *old == filled.text) return {};
+  const auto has_items = [](const auto& list) { return list.second; };
+  const bool loses_items = record.lists.empty()
+                               ? std::ranges::none_of(filled.lists, has_items)
+                               : std::ranges::any_of(record.lists, [&](const auto& list) {
+                                   return list.second && !filled.lists.contains(list.first);
+                                 });
+  for (const auto& list : filled.lists) {
+    if (!loses_items || has_items(list) || record.lists.contains(list.first)) continue;
+    return Error{Errc::refused,
+                 "there is no " + list.first +
+                     "; if that is no typo, give --allow-missing to replace the file"};
   }
   return {};
 }

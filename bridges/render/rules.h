@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -20,6 +21,7 @@ struct Record {
   std::set<Digest> digests{};
   std::set<std::string> had{};  // as in Filled
   std::set<std::string> lacked{};
+  std::map<std::string, bool> lists{};
 
   std::string encode() const;
   // A malformed text gives an empty record.
@@ -27,7 +29,7 @@ struct Record {
 };
 
 //   the data                                              the file
-//   keys, fewer than `min`                                stays
+//   keys alone, fewer than `min`                          stays
 //   a service of --service with fewer instances           stays
 //   without --service, fewer instances in all             stays
 //
@@ -37,17 +39,30 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min);
 // For each value that the new text lacks, the first line that applies:
 //
 //   the old file                                          the file
-//   is absent or empty                                    is written
+//   is absent or empty                                    stays *
 //   lacked it too, says the record                        is written
 //   had it, says the record                               stays
 //   has the very line with the hole                       is written
 //   has a line that begins like it                        stays
-//   has no such line                                      is written
+//   has no such line                                      stays *
 //
 // The last three are for a file that has no record, or was made from another template.
-// Errors: refused, with the reason.
+// * is written with `allows_missing`. Errors: refused, with the reason.
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
-                          const Record& record);
+                          const Record& record, bool allows_missing = false);
+
+// If one of Filled::lists is empty, its name may be a typo. The first line that applies:
+//
+//   the old file                                          the file
+//   is absent or empty                                    is written
+//   had this list, says the record                        is written: its items have gone
+//   had items in a list that is no longer asked for       stays
+//   has no record of lists, and all of them are empty     stays
+//   is any other                                          is written: a service is yet to come
+//
+// Errors: refused, with the reason.
+Result<void> check_lists(const Filled& filled, const std::optional<std::string>& old,
+                         const Record& record);
 
 enum class Step : std::uint8_t { keep, replace, save_and_replace };
 

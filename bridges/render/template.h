@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -25,12 +26,15 @@ struct Filled {
   // The keys that the template has asked for as value.<name>, other than by a section.
   std::set<std::string> had{};
   std::map<std::string, Hole> lacked{};
+  // The lists that the template has used and that the user has named, so that a typo empties them,
+  // and whether each has an item. They are called as in "there is no instance of web".
+  std::map<std::string, bool> lists{};
 };
 
 // A template in the language of Mustache, with the names of names.h. Pure.
 class Template {
  public:
-  enum class Data : std::uint8_t { services, keys };
+  enum class Data : std::uint8_t { services, keys, both };
 
   // Errors: invalid_argument, with the line: the syntax is wrong, or the data can never have a
   // name.
@@ -38,9 +42,23 @@ class Template {
 
   // Errors: invalid_argument, with the line: a name that only these data show to be wrong, such as
   // one that --set does not give.
-  Result<Filled> fill(const RenderInput& input) const;
+  //
+  // With `pieces`, the text of a service that has not changed is taken from the last call. They are
+  // for one template and one set of --set.
+  struct Pieces;
+  Result<Filled> fill(const RenderInput& input, Pieces* pieces = nullptr) const;
 
   struct Part;
+  // What a section has written for a service.
+  struct Piece {
+    std::shared_ptr<const ServiceView> service{};
+    unsigned circumstances = 0;  // all else on which the text depends, as bits
+    std::string text{};
+    std::optional<std::size_t> last_line{};  // where in `text` it begins; nullopt: before
+  };
+  struct Pieces {
+    std::map<std::pair<const Part*, std::string>, Piece> of_service{};
+  };
 
  private:
   explicit Template(std::shared_ptr<const Part> root) : root_(std::move(root)) {}

@@ -261,18 +261,20 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
     bool is_written;
   };
   for (const Case& one : std::vector<Case>{
-           {std::nullopt, {.had = {"pass"}}, true},
-           {"", {.had = {"pass"}}, true},
+           {std::nullopt, {.had = {"pass"}}, false},
+           {"", {.had = {"pass"}}, false},
            {other, {.digests = {digest_of(other)}, .lacked = {"pass"}}, true},
            {"anything", {.had = {"pass"}}, false},
            {"user v\npass ;\n", {}, true},
            {"user u\npass secret;\n", {}, false},
-           {"anything", {}, true},
+           {"anything", {}, false},
        }) {
     EXPECT_EQ(check_values(made, one.old, Record::decode(one.record.encode())).has_value(),
               one.is_written)
         << one.old.value_or("no file");
   }
+  EXPECT_TRUE(check_values(made, std::nullopt, {}, /*allows_missing=*/true));
+  EXPECT_FALSE(check_values(made, "user u\npass secret;\n", {}, /*allows_missing=*/true));
   const Filled asked =
       filled("{{#value.pass}}{{value.pass}}{{/value.pass}}", {.keys = &keys}).value();
   EXPECT_TRUE(check_values(asked, "secret", {.had = {"pass"}}));
@@ -286,6 +288,43 @@ TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
   EXPECT_EQ(step_for("new", "own", record), Step::replace);
   EXPECT_EQ(step_for("new", "own, edited", record), Step::save_and_replace);
   EXPECT_EQ(step_for("new", "own", {}), Step::save_and_replace);
+}
+
+TEST(RenderRules, ATypoEmptiesNoFile) {
+  const Record web = Record::decode(Record{.lists = {{"web", true}}}.encode());
+  EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", web));
+  EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", {}));
+  EXPECT_TRUE(check_lists({.lists = {{"wbe", false}}}, std::nullopt, {}));
+  EXPECT_TRUE(check_lists({.lists = {{"web", false}}}, "old", web));
+  EXPECT_TRUE(check_lists({.lists = {{"web", true}, {"next", false}}}, "old", web));
+}
+
+TEST(RenderText, OneServiceWithKeysAsJson) {
+  const Values keys{{"a", "\"\n"}};
+  RenderInput input = two_services();
+  input.keys = &keys;
+  const auto text = Template::parse(
+      "{{#service.web api}}[{{#instances}}{{json id}}{{^last}},"
+      "{{/last}}{{/instances}}]{{/service.web api}}{{json value.a}}",
+      Template::Data::both);
+  EXPECT_EQ(text.value().fill(input).value().text, R"(["a","b"]"\"\n")");
+}
+
+TEST(RenderText, KeptPiecesChangeNoText) {
+  for (const std::string_view source :
+       {built_in_template("nginx").value(), built_in_template("caddy").value(),
+        std::string_view("[{{#services}}{{caseless_label}}{{^last}},{{/last}}{{/services}}]")}) {
+    const Template text = Template::parse(source, Template::Data::services).value();
+    Template::Pieces pieces;
+    DirectoryView::Services services;
+    for (const std::string name : {"B", "c", "A", "b", "c"}) {
+      services[name] =
+          view_of({{name, {"h:" + std::to_string(services.size() + 1)}}})->service(name);
+      const RenderInput input{
+          .view = std::make_shared<const DirectoryView>(DirectoryView(1, services, {}))};
+      EXPECT_EQ(text.fill(input, &pieces).value().text, text.fill(input).value().text);
+    }
+  }
 }
 
 TEST(RenderRules, MinCountsKeysOrInstances) {

@@ -1,0 +1,274 @@
+#include <algorithm>
+#include <cctype>
+#include <optional>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "conclave/render/template_part.h"
+
+namespace conclave::render {
+namespace {
+
+using Part = Template::Part;
+
+std::string json_string(const std::string& text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+std::string in_small_letters(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return text;
+}
+
+class Filler {
+ public:
+  Filler(const RenderInput& input, Template::Pieces* pieces) : input_(input), pieces_(pieces) {
+    if (pieces != nullptr) old_pieces_ = std::exchange(*pieces, {});
+  }
+
+  Result<Filled> fill(const Part& root) {
+    const Datum all{.shape = Shape::root};
+    write_within(root, all);
+    end_line("");
+    if (error_) return *error_;
+    return std::move(filled_);
+  }
+
+ private:
+  void write_within(const Part& section, const Datum& datum) {
+    around_.push_back(&datum);
+    write(section.parts);
+    around_.pop_back();
+  }
+
+  // Writes a service, or copies what it has written the last time.
+  void write_service(const Part& section, const Datum& service) {
+    std::string& text = filled_.text;
+    const std::size_t begin = text.size();
+    // end_line() may remove blanks that stand before the service's text, or complete a hole.
+    const bool begins_line = line_begin_ == begin;
+    const bool stands_alone =
+        open_holes_.empty() && !section.looks_outside && around_.size() == 1 &&
+        (begins_line || text.find_first_not_of(" \t", line_begin_) != std::string::npos);
+    if (pieces_ == nullptr || !stands_alone) return write_within(section, service);
+    Template::Piece piece{input_.view->service(service.text)};
+    for (const bool bit : {begins_line, service.is_first, service.is_last, service.has_twin}) {
+      piece.circumstances = piece.circumstances * 2 + (bit ? 1 : 0);
+    }
+    auto old = old_pieces_.of_service.extract({&section, service.text});
+    if (old && old.mapped().service == piece.service &&
+        old.mapped().circumstances == piece.circumstances) {
+      text += old.mapped().text;
+      if (const auto line = old.mapped().last_line) line_begin_ = begin + *line;
+      pieces_->of_service.insert(std::move(old));
+      return;
+    }
+    write_within(section, service);
+    if (error_) return;
+    piece.text = text.substr(begin);
+    if (line_begin_ >= begin) piece.last_line = line_begin_ - begin;
+    pieces_->of_service.insert_or_assign({&section, service.text}, std::move(piece));
+  }
+
+  void write(const std::vector<Part>& parts) {
+    for (const Part& part : parts) {
+      if (part.kind == Part::Kind::text) {
+        filled_.text += part.text;
+      } else if (part.kind == Part::Kind::line_end) {
+        end_line(part.text);
+      } else if (part.kind == Part::Kind::variable) {
+        write_variable(part);
+      } else {
+        write_section(part);
+      }
+    }
+  }
+
+  // A line that has nothing but blanks and the tags of sections is left out.
+  void end_line(std::string_view end) {
+    std::string& text = filled_.text;
+    for (Hole* hole : std::exchange(open_holes_, {})) hole->line = text.substr(line_begin_);
+    const bool is_blank = text.find_first_not_of(" \t", line_begin_) == std::string::npos;
+    if (std::exchange(line_has_section_, false) && is_blank) {
+      text.resize(line_begin_);
+    } else {
+      text += end;
+    }
+    line_begin_ = text.size();
+  }
+
+  // `asked`: the name of the value in its object.
+  Datum find(const Part& part, std::string* asked = nullptr) const {
+    if (part.text == ".") return *around_.back();
+    for (auto frame = around_.rbegin(); frame != around_.rend(); ++frame) {
+      const Datum& owner = **frame;
+      Datum found;
+      if (owner.shape == Shape::object) {
+        found = member_of(owner, part.text);
+        if (asked != nullptr && owner.values == input_.keys) *asked = owner.text + part.text;
+      }
+      for (const Field* field : part.fields) {
+        if (field->owner != owner.shape) continue;
+        found = field->of(input_, owner);
+        if (part.member.empty()) continue;
+        if (asked != nullptr && field->name == "value") *asked = part.member;
+        found = member_of(found, part.member);
+      }
+      if (found.shape != Shape::absent) return found;
+    }
+    return {};
+  }
+
+  // Whether the name is one of an object's, such as those of the metadata.
+  bool may_be_absent(const Part& part) const {
+    const auto has_it = [&part](const Datum* owner) {
+      return owner->shape == Shape::object ||
+             std::ranges::find(part.fields, owner->shape, &Field::owner) != part.fields.end();
+    };
+    return std::ranges::any_of(around_, has_it);
+  }
+
+  void write_variable(const Part& part) {
+    std::string key;
+    const Datum found = find(part, input_.keys != nullptr ? &key : nullptr);
+    if (found.shape == Shape::text || found.shape == Shape::tag) {
+      if (!key.empty() && found.values == input_.keys) filled_.had.insert(std::move(key));
+      filled_.text += part.is_json ? json_string(found.text) : found.text;
+      return;
+    }
+    if (part.text.starts_with("set.")) {
+      fail(part, "--set does not give " + tag_text(part) + "; a section can ask whether it does");
+    } else if (!key.empty()) {
+      const auto [hole, is_new] = filled_.lacked.try_emplace(
+          key, Hole{.template_line = part.line, .before = filled_.text.substr(line_begin_)});
+      if (is_new) open_holes_.push_back(&hole->second);
+    } else if (!may_be_absent(part)) {
+      fail(part, "there is no name " + tag_text(part) + " here");
+    }
+    if (part.is_json) filled_.text += json_string("");
+  }
+
+  void write_section(const Part& part) {
+    const Datum found = find(part);
+    if (found.shape == Shape::absent && !may_be_absent(part)) {
+      return fail(part, "there is no name " + tag_text(part) + " here");
+    }
+    if (found.shape == Shape::service && !is_selected(found.text)) {
+      return fail(part, tag_text(part) + " is not among those of --service");
+    }
+    note_list(found);
+    bool is_empty = true;
+    for_each_item(found, [&](const Datum& item) {
+      is_empty = false;
+      if (part.kind == Part::Kind::inverted) return false;
+      line_has_section_ = true;
+      if (item.shape == Shape::service) {
+        write_service(part, item);
+      } else {
+        write_within(part, item);
+      }
+      line_has_section_ = true;
+      return !error_;
+    });
+    if (part.kind != Part::Kind::inverted || !is_empty) return;
+    line_has_section_ = true;
+    write(part.parts);
+    line_has_section_ = true;
+  }
+
+  bool is_selected(const std::string& service) const {
+    return input_.services.empty() || std::ranges::count(input_.services, service) > 0;
+  }
+
+  void note_list(const Datum& list) {
+    const auto note_service = [this](const std::string& name) {
+      filled_.lists["instance of " + name + input_.selection] =
+          !input_.view->service(name)->instances().empty();
+    };
+    if (list.shape == Shape::keys && input_.keys != nullptr) {
+      filled_.lists["key that begins with \"" + input_.prefix + "\""] = !input_.keys->empty();
+    }
+    if (!input_.view) return;
+    if (list.shape == Shape::service) note_service(list.text);
+    if (list.shape != Shape::services) return;
+    for (const std::string& name : input_.services) note_service(name);
+    if (input_.services.empty() && !input_.selection.empty()) {
+      filled_.lists["instance" + input_.selection] = !input_.view->services().empty();
+    }
+  }
+
+  // Ends when `visit` returns false.
+  template <class Visit>
+  void for_each_item(const Datum& list, const Visit& visit) const {
+    const auto each = [&visit](const auto& items, const auto& datum_of) {
+      std::size_t count = 0;
+      for (const auto& item : items) {
+        Datum datum = datum_of(item);
+        datum.is_first = count == 0;
+        datum.is_last = ++count == items.size();
+        if (!visit(datum)) return;
+      }
+    };
+    if (list.shape == Shape::services) {
+      each(services(), [](const Datum& service) { return service; });
+    } else if (list.shape == Shape::instances) {
+      each(list.instances, [](const InstancePointer& known) {
+        return Datum{.shape = Shape::instance, .known = known.get()};
+      });
+    } else if (list.shape == Shape::tags) {
+      each(list.known->instance.tags,
+           [](const std::string& tag) { return Datum{.shape = Shape::tag, .text = tag}; });
+    } else if (list.shape == Shape::keys) {
+      if (input_.keys == nullptr) return;
+      each(*input_.keys, [](const auto& key) {
+        return Datum{.shape = Shape::key, .text = key.first, .value = &key.second};
+      });
+    } else if (list.shape == Shape::service) {
+      if (input_.view) visit(list);
+    } else if (list.shape != Shape::absent && list.shape != Shape::no) {
+      visit(list);
+    }
+  }
+
+  std::vector<Datum> services() const {
+    if (!input_.view) return {};
+    std::vector<std::string> names = input_.services;
+    if (names.empty()) {
+      for (const auto& [name, service] : input_.view->services()) names.push_back(name);
+      std::ranges::sort(names);
+    }
+    std::map<std::string, int> spellings;
+    for (const std::string& name : names) ++spellings[in_small_letters(name)];
+    std::vector<Datum> all;
+    all.reserve(names.size());
+    for (const std::string& name : names) {
+      all.push_back({.shape = Shape::service,
+                     .text = name,
+                     .has_twin = spellings[in_small_letters(name)] > 1});
+    }
+    return all;
+  }
+
+  void fail(const Part& part, const std::string& what) {
+    if (!error_) error_ = wrong_at(part.line, what);
+  }
+
+  const RenderInput& input_;
+  Template::Pieces* const pieces_;
+  Template::Pieces old_pieces_;
+  std::vector<const Datum*> around_;
+  Filled filled_;
+  std::size_t line_begin_ = 0;
+  bool line_has_section_ = false;
+  std::vector<Hole*> open_holes_;  // on the present line
+  std::optional<Error> error_;
+};
+
+}  // namespace
+
+Result<Filled> Template::fill(const RenderInput& input, Pieces* pieces) const {
+  return Filler(input, pieces).fill(*root_);
+}
+
+}  // namespace conclave::render

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "conclave/render/names.h"
+#include "conclave/render/template.h"
+
+namespace conclave::render {
+
+// A parsed template is a tree of these: template.cc makes it, filler.cc fills it in.
+struct Template::Part {
+  enum class Kind : std::uint8_t { text, line_end, variable, section, inverted };
+  Kind kind = Kind::text;
+  std::string text{};  // of a tag, its name
+  int line = 0;
+  std::vector<const Field*> fields{};  // that the name may stand for, up to its first dot
+  std::string member{};                // the name after its first dot
+  std::vector<Part> parts{};
+  bool is_json = false;
+  // A name within it may stand for something outside the section's item, other than --set.
+  bool looks_outside = false;
+};
+
+inline Error wrong_at(int line, const std::string& what) {
+  return {Errc::invalid_argument, "line " + std::to_string(line) + ": " + what};
+}
+
+inline std::string tag_text(const Template::Part& part) {
+  std::string name = part.text.substr(0, 60);
+  std::ranges::replace_if(
+      name, [](unsigned char c) { return c < 0x20; }, ' ');
+  return "\"" + name + "\"";
+}
+
+}  // namespace conclave::render
