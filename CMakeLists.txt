@@ -61,6 +61,7 @@ if(CONCLAVE_SERVER)
     bridges/dns
     bridges/mirror
     bridges/render
+    bridges/xds
     cli
   )
 endif()

@@ -34,12 +34,12 @@ cli_folder(semaphore checkpoint.cc command_permit.cc permit_wait.cc semaphore.cc
 
 cli_folder(registry check_flags.cc discover.cc register.cc registry_text.cc registry_verbs.cc)
 
-cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc rendered_file.cc
-  serving.cc)
+cli_folder(bridges dns.cc file_access.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc
+  rendered_file.cc serving.cc xds.cc)
 
 conclave_room(cli
   SOURCES ${sources} exit_status.cc signals.cc
-  DEPENDS base api client session lock election once registry semaphore runner node mirror render dns http
+  DEPENDS base api client session lock election once registry semaphore runner node mirror render xds dns http
   LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)

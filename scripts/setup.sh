@@ -124,3 +124,4 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
   echo "setup: done"
 fi
 if $wants_current_etcd; then build_current_etcd; fi
+if [ "$what" = peers ]; then scripts/build_xds_go.sh "$programs"; fi

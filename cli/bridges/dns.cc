@@ -1,7 +1,9 @@
+#include <atomic>
 #include <random>
 #include <string>
 #include <utility>
 
+#include "conclave/cli/bridges/monitoring_port.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/registry/followed_directory.h"
 #include "conclave/cli/signals.h"
@@ -20,6 +22,7 @@ Result<DnsOptions> options_of(const Arguments& arguments) {
   DnsOptions options;
   options.domain = arguments.text("domain");
   options.zone = arguments.text("zone");
+  options.name_servers = arguments.list("name-server");
   options.udp_bytes_max = arguments.number("max-udp-size");
   const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.duration("ttl"));
   if (ttl != arguments.duration("ttl") || ttl > std::chrono::hours(24)) {
@@ -49,38 +52,42 @@ std::string address_text(const HostPort& at, std::uint16_t port) {
 
 int run_dns(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const auto dns_options = options_of(arguments);
+  auto dns_options = options_of(arguments);
   if (!dns_options) return fail(dns_options.error());
   const auto at = listen_address(arguments.text("listen"));
   if (!at) return fail(at.error());
   auto server = DnsServer::listen(*at);
   if (!server) return fail(server.error());
-  auto options = client_options(arguments);
-  if (!options) return fail(options.error());
-  const Signals signals(/*with_command=*/false);
-  StopOnSignal stop(signals);
-  const int status = [&] {
-    auto client = Client::connect(std::move(*options));
-    if (!client) return fail(client.error());
-    const auto directory = open_patiently(*client, directory_options(arguments), stop.token());
-    if (!directory) return stop.token().stop_requested() ? 0 : fail(directory.error());
+  dns_options->own_addresses = server->addresses();
+  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
+    DirectoryMonitor monitor;
+    std::atomic<std::uint64_t> over_udp_count = 0;
+    std::atomic<std::uint64_t> over_tcp_count = 0;
+    const auto pages = serve_monitoring(arguments, monitor.monitor([&](MetricsText& text) {
+      text.begin("conclave_dns_queries_total", "counter", "Queries that came.");
+      text.add({{"protocol", "udp"}}, static_cast<double>(over_udp_count));
+      text.add({{"protocol", "tcp"}}, static_cast<double>(over_tcp_count));
+    }));
+    if (!pages) return fail(pages.error());
+    const auto directory = open_patiently(client, directory_options(arguments), stop);
+    if (!directory) return stop.stop_requested() ? 0 : fail(directory.error());
+    const std::shared_ptr<void> shown = monitor.show(*directory);
     const AbsenceWatch absence(*directory);
     if (!arguments.is_set("quiet")) {
       say("answers for " + dns_options->domain + " on " + address_text(*at, server->port()));
     }
     DnsZone zone(*dns_options, std::random_device()());
     DirectoryReader reader(*directory);
-    const StopEvent stopped(stop.token());
+    const StopEvent stopped(stop);
     server->serve(
         [&](std::string_view query, bool over_udp, std::string_view asker) {
+          ++(over_udp ? over_udp_count : over_tcp_count);
           zone.show(reader.view());
           return zone.answer(query, over_udp, asker);
         },
         stopped.fd());
     return 0;
-  }();
-  if (const auto signal = stop.finish()) die_by(*signal);
-  return status;
+  });
 }
 
 }  // namespace conclave::cli

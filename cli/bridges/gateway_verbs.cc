@@ -1,6 +1,8 @@
 #include <string_view>
 
+#include "conclave/cli/bridges/serving.h"
 #include "conclave/cli/registry/directory_flags.h"
+#include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
@@ -15,13 +17,21 @@ constexpr Flag kRenderFlags[] = {
      .kind = FlagKind::text,
      .help = "services to write, separated by commas (without it: all)",
      .is_list = true},
+    kSelectTagFlag,
+    kSelectMetaFlag,
+    kSelectZoneFlag,
+    kSelectVersionFlag,
     {.name = "prefix",
      .kind = FlagKind::text,
-     .help = "write the keys that begin with this, instead of services"},
+     .help = "give the template the keys that begin with this"},
     {.name = "min",
      .kind = FlagKind::number,
      .fallback = "0",
      .help = "least number of instances that a service keeps in FILE, or of keys"},
+    {.name = "allow-missing",
+     .help = "write FILE although a service or value.NAME that it never had is missing"},
+    {.name = "owner", .kind = FlagKind::text, .help = "USER, USER:GROUP or :GROUP for a new FILE"},
+    {.name = "mode", .kind = FlagKind::text, .help = "permissions for a new FILE, as 640"},
     {.name = "check",
      .kind = FlagKind::text,
      .help = "shell line that must accept the new file, $CONCLAVE_FILE"},
@@ -65,21 +75,26 @@ constexpr std::string_view kRenderDetails =
     "--min N applies to each service by itself: if it had at least N instances in FILE, and now\n"
     "fewer than N get requests, the former ones stay in FILE until it has N again or conclave\n"
     "render is restarted. After a start, FILE is first written when each --service has N\n"
-    "instances or, without --service, all services together have them. With --prefix, FILE stays\n"
-    "as it is while there are fewer than N keys.\n"
+    "instances or, without --service, all services together have them. A FILE of keys alone\n"
+    "stays as it is while there are fewer than N keys.\n"
     "\n"
     "An instance whose address is a host name is left out of a new FILE while that name cannot\n"
     "be resolved, --min or not, since nginx would refuse all of FILE. A line on stderr names it.\n"
     "\n"
     "Templates are in the language of Mustache:\n"
     "  {{#services}} {{name}} {{#available}} {{address}} {{weight}} {{/available}} {{/services}}\n"
-    "writes the instances that get requests; {{#instances}} has all. An instance has id,\n"
-    "address, host, port, status, weight, zone, version and metadata.NAME. {{label}} is the\n"
-    "name or id with its special characters replaced, such as \"/\" by \"..2f\"; {{small_label}}\n"
-    "replaces capital letters, too. Only labels, addresses and numbers are sure to be one word.\n"
+    "writes the instances that get requests; {{#instances}} has all. {{#service.NAME}} is one\n"
+    "service. An instance has id, address, host, port, status, weight, zone, version,\n"
+    "metadata.NAME, {{#tags}} {{.}} {{/tags}} and {{#tagged.TAG}}. {{label}} is the name or id\n"
+    "with its special characters replaced, such as \"/\" by \"..2f\"; {{small_label}} replaces\n"
+    "capital letters, too, and {{caseless_label}} only where two services differ in nothing else.\n"
+    "Only labels, addresses and numbers are sure to be one word; {{json NAME}} writes any text as\n"
+    "a string of JSON, with its quotes. The items of a list have first and last, as in\n"
+    "{{^last}},{{/last}}. {{#weighted}} asks whether a service's weights differ.\n"
     "With --prefix there are {{#keys}} {{name}} {{value}} {{/keys}} and {{value.NAME}}.\n"
-    "{{set.NAME}} is a value of --set. Any other name is an error. If a value.NAME that FILE has\n"
-    "is gone, FILE stays. A section asks whether a name exists:\n"
+    "{{set.NAME}} is a value of --set. Any other name is an error. FILE stays if a value.NAME has\n"
+    "no key, or if it would lose its instances or keys to a name that has none, as by a typo.\n"
+    "A section asks whether a name exists:\n"
     "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
     "\n"
     "Checks, where MAIN is your own configuration:\n"
@@ -111,6 +126,11 @@ constexpr Flag kDnsFlags[] = {
      .kind = FlagKind::number,
      .fallback = "8192",
      .help = "longest answer over UDP, in bytes; 1232 if your network drops fragments"},
+    {.name = "name-server",
+     .kind = FlagKind::text,
+     .help = "the servers to which the domain is delegated (without it: ns.DOMAIN, this one)",
+     .is_list = true},
+    kListenMetricsFlag,
     kCopyFlag,
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
@@ -122,18 +142,18 @@ constexpr std::string_view kDnsDetails =
     "  _web._tcp.conclave.internal   the same; _udp has nothing\n"
     "  ID.web.conclave.internal      the same for one instance\n"
     "In names, each character that is no letter or digit becomes \"-\":\n"
-    "10-0-0-7-8080.web.conclave.internal. An instance whose address is a host name appears only\n"
-    "in SRV records. Let your resolver forward the queries for this domain; the server answers\n"
-    "no others. While the store is unreachable, it keeps giving the last answers, and a line on\n"
-    "stderr says how old they are.\n"
+    "10-0-0-7-8080.web.conclave.internal; a \"_\" may also stay. An instance whose address is a\n"
+    "host name has a CNAME; a service has one only if all its instances do. Let your resolver\n"
+    "forward the queries for this domain; the server answers no others. While the store is\n"
+    "unreachable, it keeps giving the last answers, and a line on stderr says how old they are.\n"
     "\n"
     "An answer over UDP is as long as the client allows (HAProxy: accepted_payload_size 8192).\n"
     "If not all instances fit, it is marked as truncated, and each client address always gets\n"
     "the same ones, those of --zone first. The weight in an SRV record is 256 times that of the\n"
     "instance, since HAProxy divides it by 256.\n"
     "\n"
-    "If several services get the same name (my-app, my_app), only one is served: the one that is\n"
-    "spelled so, or else the first in byte order.";
+    "If several services get the same name (my-app, my_app), it stands for the one that is\n"
+    "spelled so, or else for the first in byte order.";
 
 constexpr VerbRow kGatewayRows[] = {
     {{.name = "render",

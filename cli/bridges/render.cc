@@ -29,24 +29,35 @@ Result<std::string> text_of_template(const std::string& name) {
                    "caddy-upstreams, nginx, haproxy and caddy"};
 }
 
+using TemplateData = render::Template::Data;
+
+// A template of keys alone does not read the registry, to which its user may have no right.
+TemplateData data_for(const Arguments& arguments, const std::string& text) {
+  if (!arguments.has("prefix")) return TemplateData::services;
+  for (const char* flag : {"service", "tag", "meta", "zone", "version"}) {
+    if (arguments.has(flag)) return TemplateData::both;
+  }
+  return render::Template::parse(text, TemplateData::keys) ? TemplateData::keys
+                                                           : TemplateData::both;
+}
+
 // Reports a wrong template at once, without waiting for the store.
 Result<render::Template> parse_template(const Arguments& arguments, const std::string& text,
-                                        const render::Values& values) {
+                                        TemplateData data, const render::Values& values) {
   // An editor may be in the middle of saving it, or a download has failed.
   if (text.empty()) return Error{Errc::invalid_argument, arguments.operands.at(0) + " is empty"};
-  using Data = render::Template::Data;
-  auto parsed =
-      render::Template::parse(text, arguments.has("prefix") ? Data::keys : Data::services);
+  auto parsed = render::Template::parse(text, data);
   const render::Values no_keys;
-  const auto tried =
-      parsed
-          ? parsed->fill({.keys = arguments.has("prefix") ? &no_keys : nullptr, .values = values})
-          : parsed.error();
+  const auto tried = parsed ? parsed->fill({.services = arguments.list("service"),
+                                            .keys = arguments.has("prefix") ? &no_keys : nullptr,
+                                            .values = values})
+                            : parsed.error();
   if (tried) return parsed;
   return Error{Errc::invalid_argument, arguments.operands.at(0) + ": " + tried.error().message};
 }
 
-Result<render::Template> reread_template(const Arguments& arguments, const render::Values& values) {
+Result<render::Template> reread_template(const Arguments& arguments, TemplateData data,
+                                         const render::Values& values) {
   const std::string& name = arguments.operands.at(0);
   std::error_code absent;
   if (!render::built_in_template(name) && !std::filesystem::is_regular_file(name, absent)) {
@@ -54,7 +65,7 @@ Result<render::Template> reread_template(const Arguments& arguments, const rende
   }
   const Result<std::string> text = text_of_template(name);
   if (!text) return text.error();
-  return parse_template(arguments, *text, values);
+  return parse_template(arguments, *text, data, values);
 }
 
 // SIGHUP as a request to reload, also under nohup. Must be constructed before Signals, which leaves
@@ -93,8 +104,8 @@ class Hangups {
 
 // Without `hangups`, there is only one round.
 int keep_rendering(const Arguments& arguments, render::Renderer& renderer, RenderSource& source,
-                   const render::Values& values, const std::optional<Hangups>& hangups,
-                   const std::stop_token& stop) {
+                   TemplateData data, const render::Values& values,
+                   const std::optional<Hangups>& hangups, const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     const render::Round round = renderer.round(source.input());
     for (const std::string& line : round.lines) say(line);
@@ -103,7 +114,7 @@ int keep_rendering(const Arguments& arguments, render::Renderer& renderer, Rende
     const Instant deadline = BootClock::now() + round.next_within;
     const auto wait = [&](const std::stop_token& wake) { source.wait(wake, deadline); };
     if (!hangups->during(stop, wait)) continue;
-    Result<render::Template> text = reread_template(arguments, values);
+    Result<render::Template> text = reread_template(arguments, data, values);
     if (!text) {
       say("the template stays as it was: " + text.error().message);
       continue;
@@ -130,9 +141,6 @@ int run_render(const Invocation& invocation) {
                               std::filesystem::equivalent(name, arguments.operands.at(1), absent)) {
     return fail({Errc::invalid_argument, "FILE would overwrite the template " + name});
   }
-  if (arguments.has("prefix") && arguments.has("service")) {
-    return fail({Errc::invalid_argument, "--prefix is for keys, --service for services"});
-  }
   if (arguments.number("min") < 0) {
     return fail({Errc::invalid_argument, "--min must not be below 0"});
   }
@@ -140,7 +148,8 @@ int run_render(const Invocation& invocation) {
   if (!text) return fail(text.error());
   auto values = arguments.pairs("set");
   if (!values) return fail(values.error());
-  auto parsed = parse_template(arguments, *text, *values);
+  const TemplateData data = data_for(arguments, *text);
+  auto parsed = parse_template(arguments, *text, data, *values);
   if (!parsed) return fail(parsed.error());
   auto file = RenderedFile::open(invocation, arguments.operands.at(1));
   if (!file) return fail(file.error());
@@ -154,13 +163,14 @@ int run_render(const Invocation& invocation) {
   const int status = [&] {
     auto client = Client::connect(std::move(*options));
     if (!client) return fail(client.error());
-    const auto source = open_source(*client, arguments, stop.token());
+    const auto source = open_source(*client, arguments, data, stop.token());
     if (!source) return stop.token().stop_requested() ? 0 : fail(source.error());
     HostLookup hosts(stop.token());
-    render::Renderer renderer(std::move(*parsed), **file, hosts,
-                              {arguments.operands.at(1), arguments.number("min"), *values,
-                               arguments.is_set("once"), arguments.is_set("quiet")});
-    return keep_rendering(arguments, renderer, **source, *values, hangups, stop.token());
+    render::Renderer renderer(
+        std::move(*parsed), **file, hosts,
+        {arguments.operands.at(1), arguments.number("min"), *values, arguments.is_set("once"),
+         arguments.is_set("quiet"), arguments.is_set("allow-missing")});
+    return keep_rendering(arguments, renderer, **source, data, *values, hangups, stop.token());
   }();
   if (const auto signal = stop.finish()) die_by(*signal);
   return status;

@@ -15,6 +15,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/registry/selector_flags.h"
 
 namespace conclave::cli {
 namespace {
@@ -28,8 +29,11 @@ constexpr Duration kProbeInterval = 5s;
 
 class Services final : public RenderSource {
  public:
-  Services(Directory directory, std::vector<std::string> names, bool once)
-      : directory_(std::move(directory)), names_(std::move(names)), view_(directory_.view()) {
+  Services(Directory directory, std::vector<std::string> names, std::string selection, bool once)
+      : directory_(std::move(directory)),
+        names_(std::move(names)),
+        selection_(std::move(selection)),
+        view_(directory_.view()) {
     if (!once) {
       absence_.emplace(directory_);
     } else if (const auto news = StoreAbsence().look(BootClock::now(), directory_.status())) {
@@ -37,14 +41,36 @@ class Services final : public RenderSource {
     }
   }
 
-  render::RenderInput input() const override { return {.services = names_, .view = view_}; }
+  render::RenderInput input() const override {
+    if (names_.empty()) return {.view = view_, .selection = selection_};
+    // The other services must cost a round nothing.
+    DirectoryView::Services named;
+    for (const std::string& name : names_) {
+      auto service = view_->service(name);
+      if (!service->instances().empty()) named.emplace(name, std::move(service));
+    }
+    return {.services = names_,
+            .view = std::make_shared<const DirectoryView>(view_->revision(), std::move(named),
+                                                          std::vector<std::string>()),
+            .selection = selection_};
+  }
   void wait(const std::stop_token& stop, Instant deadline) override {
-    if (const auto next = directory_.next(view_, stop, deadline)) view_ = *next;
+    const auto is_shown = [this](const std::string& name) {
+      return names_.empty() || std::ranges::count(names_, name) > 0;
+    };
+    while (!stop.stop_requested() && BootClock::now() < deadline) {
+      const auto next = directory_.next(view_, stop, deadline);
+      if (!next) return;
+      const std::vector<std::string> changed = changed_services(*view_, **next);
+      view_ = *next;
+      if (std::ranges::any_of(changed, is_shown)) return;
+    }
   }
 
  private:
   Directory directory_;
   std::vector<std::string> names_;
+  std::string selection_;
   std::shared_ptr<const DirectoryView> view_;
   std::optional<AbsenceWatch> absence_;
 };
@@ -158,6 +184,67 @@ class Keys final : public RenderSource {
   bool is_away_ = false;
 };
 
+class ServicesAndKeys final : public RenderSource {
+ public:
+  ServicesAndKeys(std::unique_ptr<RenderSource> services, std::unique_ptr<RenderSource> keys)
+      : services_(std::move(services)), keys_(std::move(keys)) {}
+
+  render::RenderInput input() const override {
+    render::RenderInput both = services_->input();
+    render::RenderInput keys = keys_->input();
+    both.prefix = std::move(keys.prefix);
+    both.keys = keys.keys;
+    return both;
+  }
+  // Whichever changes first ends the wait for the other.
+  void wait(const std::stop_token& stop, Instant deadline) override {
+    std::stop_source changed;
+    const std::stop_callback stopped(stop, [&changed] { changed.request_stop(); });
+    const auto wait_for = [&](RenderSource* source) {
+      source->wait(changed.get_token(), deadline);
+      changed.request_stop();
+    };
+    const std::jthread other(wait_for, services_.get());
+    wait_for(keys_.get());
+  }
+
+ private:
+  std::unique_ptr<RenderSource> services_;
+  std::unique_ptr<RenderSource> keys_;
+};
+
+Result<std::unique_ptr<RenderSource>> open_keys(Client& client, const Arguments& arguments,
+                                                const std::stop_token& stop) {
+  const bool once = arguments.is_set("once");
+  auto keys = std::make_unique<Keys>(client, arguments.text("prefix"), arguments.duration("wait"));
+  Result<void> read = keys->read(stop);
+  for (bool told = false; !read && !once && machine::is_transient(read.error().code);) {
+    if (stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
+    if (!std::exchange(told, true)) say("waiting for the store: " + read.error().message);
+    Keys::pause(stop, 1s);
+    read = keys->read(stop);
+  }
+  if (!read) return of_store(read.error());
+  return std::unique_ptr<RenderSource>(std::move(keys));
+}
+
+Result<std::unique_ptr<RenderSource>> open_services(Client& client, const Arguments& arguments,
+                                                    const std::stop_token& stop) {
+  const bool once = arguments.is_set("once");
+  auto selector = selector_of(arguments);
+  if (!selector) return selector.error();
+  DirectoryOptions options = directory_options(arguments);
+  options.publish_interval = arguments.duration("wait");
+  options.selector = std::move(*selector);
+  const std::vector<std::string> names = arguments.list("service");
+  if (names.size() == 1) options.service = names.front();
+  auto directory =
+      once ? Directory::open(client, options, stop) : open_patiently(client, options, stop);
+  if (!directory) return directory.error();
+  return std::unique_ptr<RenderSource>(std::make_unique<Services>(
+      std::move(*directory), names, selector_text(options.selector), once));
+}
+
 }  // namespace
 
 struct HostLookup::Book {
@@ -233,30 +320,15 @@ std::set<std::string> HostLookup::without_address(const std::set<std::string>& h
 }
 
 Result<std::unique_ptr<RenderSource>> open_source(Client& client, const Arguments& arguments,
+                                                  render::Template::Data data,
                                                   const std::stop_token& stop) {
-  const bool once = arguments.is_set("once");
-  if (arguments.has("prefix")) {
-    auto keys =
-        std::make_unique<Keys>(client, arguments.text("prefix"), arguments.duration("wait"));
-    Result<void> read = keys->read(stop);
-    for (bool told = false; !read && !once && machine::is_transient(read.error().code);) {
-      if (stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
-      if (!std::exchange(told, true)) say("waiting for the store: " + read.error().message);
-      Keys::pause(stop, 1s);
-      read = keys->read(stop);
-    }
-    if (!read) return of_store(read.error());
-    return std::unique_ptr<RenderSource>(std::move(keys));
-  }
-  DirectoryOptions options = directory_options(arguments);
-  options.publish_interval = arguments.duration("wait");
-  const std::vector<std::string> names = arguments.list("service");
-  if (names.size() == 1) options.service = names.front();
-  auto directory =
-      once ? Directory::open(client, options, stop) : open_patiently(client, options, stop);
-  if (!directory) return directory.error();
+  if (data == render::Template::Data::keys) return open_keys(client, arguments, stop);
+  auto services = open_services(client, arguments, stop);
+  if (!services || data == render::Template::Data::services) return services;
+  auto keys = open_keys(client, arguments, stop);
+  if (!keys) return keys;
   return std::unique_ptr<RenderSource>(
-      std::make_unique<Services>(std::move(*directory), names, once));
+      std::make_unique<ServicesAndKeys>(std::move(*services), std::move(*keys)));
 }
 
 }  // namespace conclave::cli

@@ -14,7 +14,7 @@
 
 namespace conclave::cli {
 
-// The source of the values for `conclave render`: services or, with --prefix, keys. While the store
+// The source of the values for `conclave render`: services, keys, or both. While the store
 // is away, the last values remain.
 class RenderSource {
  public:
@@ -48,6 +48,7 @@ class HostLookup final : public render::Resolver {
 // Blocks until the store has answered: with --once for --command-timeout at most, otherwise until
 // `stop` is requested. Errors: those of Directory::open() or of reading the keys.
 Result<std::unique_ptr<RenderSource>> open_source(Client& client, const Arguments& arguments,
+                                                  render::Template::Data data,
                                                   const std::stop_token& stop);
 
 }  // namespace conclave::cli

@@ -100,6 +100,9 @@ Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const Invocation& invoc
   const Result<FilePlace> place = find_place(file->path_);
   if (!place) return place.error();
   file->place_ = *place;
+  const Result<FileAccess> access = FileAccess::of(arguments);
+  if (!access) return access.error();
+  file->access_ = *access;
   if (place->in_place && (arguments.has("check") || arguments.has("check-installed"))) {
     return Error{Errc::invalid_argument,
                  "--check needs a file that can be replaced, and " + path + " is none"};
@@ -146,6 +149,10 @@ std::filesystem::path RenderedFile::beside(const std::string& ending) const {
 
 Result<void> RenderedFile::write_alike(const std::filesystem::path& path,
                                        const std::string& text) const {
+  if (std::error_code unknown;
+      access_.is_given() && !std::filesystem::exists(place_.path, unknown)) {
+    return access_.create(path, text);
+  }
   Result<void> written = write_successor(path, place_.path, text);
   if (written || !is_mount_point(place_.path)) return written;
   // A mount point keeps its owner anyway, who may be another user.

@@ -10,6 +10,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/result.h"
+#include "conclave/cli/bridges/file_access.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/render/renderer.h"
 #include "conclave/runner/guardian/guarded_command.h"
@@ -59,6 +60,7 @@ class RenderedFile final : public render::Place {
   Result<void> run(std::optional<GuardedCommand>& line, const char* flag, const std::string& file);
 
   const std::string path_;
+  FileAccess access_{};
   FilePlace place_{};              // as of the last read()
   std::filesystem::path spare_{};  // the temporary folder, if there is one
   std::filesystem::path fresh_{};  // the prepared file

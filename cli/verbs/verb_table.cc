@@ -40,6 +40,8 @@ static std::vector<VerbRow> rows_of_all_tables() {
 
   CONCLAVE_TABLE(gateway_verbs);
 
+  CONCLAVE_TABLE(xds_verbs);
+
   job = "Keys and leases";
 
   CONCLAVE_TABLE(put_get_del_verbs);

@@ -15,7 +15,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LINES_MAX = 520
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
-GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client"}
+GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client", "bridges/xds"}
 
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())

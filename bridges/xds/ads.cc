@@ -1,0 +1,380 @@
+#include "conclave/xds/ads.h"
+
+#include <algorithm>
+#include <charconv>
+#include <functional>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/text/utf8.h"
+
+namespace conclave::xds {
+namespace {
+
+// Less than the 15 s after which a gRPC client takes a resource for absent.
+constexpr Duration kStartingTime = std::chrono::seconds(10);
+// More assignments go into further responses: gRPC's clients take 4 MiB at most.
+constexpr std::size_t kResponseBytesEnough = std::size_t{1} << 20;
+// What a subscribed name takes in the sets and maps, apart from its characters.
+constexpr std::size_t kBytesOfName = 256;
+constexpr std::size_t kNotesMax = 100;
+constexpr std::size_t kNoteBytesMax = 2000;
+constexpr std::size_t kNodeBytesMax = 256;
+
+// Whether a client can take the name. One that it cannot would make it reject the whole response.
+bool is_resource_name(const std::string& name) {
+  return !name.empty() && !name.starts_with("xdstp:") && is_utf8(name) &&
+         std::ranges::none_of(name, is_ascii_control);
+}
+
+bool is_sent_whole(Type type) {
+  return type == Type::cluster || type == Type::listener;
+}
+
+Digest digest_of_names(const std::vector<std::string>& names) {
+  Digest sum = 0;
+  for (const std::string& name : names) sum += digest_of(name);
+  return sum;
+}
+
+// A version is the number of resources and a digest of them, so that all bridges agree on it.
+std::string version_of(std::size_t count, Digest digest) {
+  return std::to_string(count) + "-" + hex(digest);
+}
+// 0 for a version of another server.
+std::size_t count_in(std::string_view version) {
+  std::size_t count = 0;
+  const char* const end = version.data() + version.size();
+  const char* const rest = std::from_chars(version.data(), end, count).ptr;
+  return rest != end && *rest == '-' ? count : 0;
+}
+
+}  // namespace
+
+Ads::Ads(Instant now, std::shared_ptr<const DirectoryView> view, AdsLimits limits)
+    : limits_(limits),
+      view_(std::make_shared<const DirectoryView>(DirectoryView(0, {}, {}))),
+      starting_until_(now + kStartingTime) {
+  show(std::move(view));
+}
+
+void Ads::show(std::shared_ptr<const DirectoryView> view) {
+  const std::vector<std::string> changed = changed_services(*view_, *view);
+  view_ = std::move(view);
+  bool has_other_clusters = false;
+  for (const std::string& name : changed) {
+    if (!is_resource_name(name)) continue;
+    std::shared_ptr<const ServiceView> service = view_->service(name);
+    const bool exists = !service->instances().empty();
+    const bool is_new = exists && !clusters_.contains(name);
+    if (is_new) {
+      clusters_.emplace(name, encode_resource(Type::cluster, name));
+      clusters_digest_ += digest_of(name);
+      has_other_clusters = true;
+    } else if (!exists && clusters_.erase(name) > 0) {
+      clusters_digest_ -= digest_of(name);
+      has_other_clusters = true;
+    }
+    // Envoy does not use a new cluster until it gets its assignment, even an unchanged one.
+    if (followers_.contains(name) && (assignments_.show(name, std::move(service)) || is_new)) {
+      send_again(name);
+    }
+  }
+  if (!has_other_clusters) return;
+  for (const StreamId id : followers_of_clusters_) {
+    streams_.at(id).of(Type::cluster).is_due = true;
+    due_.insert(id);
+  }
+}
+
+void Ads::send_again(const std::string& service) {
+  for (const StreamId id : followers_.at(service)) {
+    streams_.at(id).of(Type::assignment).unsent.insert(service);
+    due_.insert(id);
+  }
+}
+
+void Ads::on_lookup(Instant now, const std::string& host, const Result<std::string>& ip) {
+  for (const std::string& service : assignments_.on_lookup(now, host, ip)) send_again(service);
+  for (std::string& line : assignments_.take_notes()) note(std::move(line));
+}
+
+void Ads::on_timer(Instant now) {
+  const bool has_started = starting_until_ && now >= *starting_until_;
+  if (has_started) starting_until_.reset();
+  std::vector<StreamId> late;
+  for (auto& [id, stream] : streams_) {
+    if (has_started) {
+      stream.earlier_assignments.clear();
+      stream.earlier_clusters = 0;
+      due_.insert(id);
+    }
+    const bool waits = !stream.has_asked || stream.unread_bytes > 0;
+    if (waits && now >= stream.waits_since + limits_.patience) late.push_back(id);
+  }
+  for (const StreamId id : late) {
+    end(id, {Errc::timed_out,
+             streams_.at(id).has_asked ? "it does not read its responses" : "it sends no request"});
+  }
+}
+
+void Ads::open(Instant now, StreamId id, std::string peer) {
+  streams_.emplace(id, Stream{.peer = std::move(peer), .waits_since = now});
+  if (streams_.size() <= limits_.streams) return;
+  // Streams that ask for nothing must not keep out those that do.
+  const auto idle = std::ranges::min_element(
+      streams_, {}, [](const auto& one) { return std::pair(one.second.has_asked, one.first); });
+  end(idle->first, {Errc::resource_exhausted,
+                    "the bridge serves at most " + std::to_string(limits_.streams) + " streams"});
+}
+
+void Ads::on_request(StreamId id, std::string_view bytes) {
+  const auto found = streams_.find(id);
+  if (found == streams_.end()) return;
+  std::optional<Request> request = decode_request(bytes);
+  if (!request) return end(id, {Errc::invalid_argument, "its message is no DiscoveryRequest"});
+  if (Result<void> good = take(id, found->second, std::move(*request)); !good) {
+    return end(id, good.error());
+  }
+  count_memory(found->second);
+  due_.insert(id);
+  keep_within_memory();
+}
+
+Result<void> Ads::take(StreamId id, Stream& stream, Request request) {
+  stream.has_asked = true;
+  if (stream.node.empty()) stream.node = request.node.substr(0, kNodeBytesMax);
+  if (stream.responses == 0 && !request.zone.empty()) {
+    stream.zone = request.zone.substr(0, limits_.name_bytes);
+  }
+  const auto is_long = [this](const std::string& name) { return name.size() > limits_.name_bytes; };
+  if (request.names.size() > limits_.names || std::ranges::any_of(request.names, is_long)) {
+    return Error{Errc::resource_exhausted, "a request may have " + std::to_string(limits_.names) +
+                                               " names of " + std::to_string(limits_.name_bytes) +
+                                               " bytes at most"};
+  }
+  if (request.type_url.empty()) return Error{Errc::invalid_argument, "its request has no type_url"};
+  const std::optional<Type> type = type_of(request.type_url);
+  if (!type) {
+    // The stream goes on: it carries the client's other types, too.
+    if (!std::exchange(stream.has_asked_unknown, true)) {
+      note(stream, "asks for a type that the bridge does not serve: " + request.type_url);
+    }
+    return {};
+  }
+  Subscription& subscription = stream.of(*type);
+  if (request.rejection) {
+    ++counts_.rejections.at(static_cast<std::size_t>(*type));
+    const std::string why = "has rejected its " + std::string(name_of(*type)) +
+                            "s: " + request.rejection->substr(0, kNoteBytesMax);
+    if (std::exchange(subscription.rejection, why) != why) note(stream, why);
+  } else if (request.nonce == subscription.nonce) {
+    subscription.rejection.clear();
+  }
+  const bool is_first = !subscription.is_begun;
+  subscription.deferred.reset();
+  if (!is_first && digest_of_names(request.names) == subscription.names_digest) return {};
+  if (!is_first && !request.nonce.empty() && request.nonce != subscription.nonce) {
+    subscription.deferred = std::move(request.names);
+    return {};
+  }
+  subscribe(id, stream, *type, std::move(request.names));
+  if (is_first && starting_until_ && count_in(request.version) > 0) {
+    if (*type == Type::assignment) stream.earlier_assignments = subscription.names;
+    if (*type == Type::cluster) stream.earlier_clusters = count_in(request.version);
+  }
+  return {};
+}
+
+void Ads::subscribe(StreamId id, Stream& stream, Type type, std::vector<std::string> names) {
+  Subscription& subscription = stream.of(type);
+  const bool is_first = !std::exchange(subscription.is_begun, true);
+  subscription.names_digest = digest_of_names(names);
+  subscription.has_named = subscription.has_named || !names.empty();
+  const bool wants_all =
+      is_sent_whole(type) && (std::erase(names, "*") > 0 || !subscription.has_named);
+  const bool is_widened = wants_all && !subscription.wants_all;
+  subscription.wants_all = wants_all;
+  subscription.is_due = subscription.is_due || is_first || is_widened;
+  std::erase_if(names, std::not_fn(is_resource_name));
+  const Names before = std::exchange(subscription.names, Names(names.begin(), names.end()));
+
+  for (const std::string& name : before) {
+    if (subscription.names.contains(name)) continue;
+    subscription.unsent.erase(name);
+    if (type == Type::assignment) unfollow(id, name);
+  }
+  Subscription& assignments = stream.of(Type::assignment);
+  for (const std::string& name : subscription.names) {
+    if (before.contains(name)) continue;
+    if (is_sent_whole(type)) {
+      subscription.is_due = true;
+    } else {
+      subscription.unsent.insert(name);
+    }
+    if (type == Type::cluster && assignments.names.contains(name)) assignments.unsent.insert(name);
+    if (type != Type::assignment) continue;
+    followers_[name].insert(id);
+    assignments_.show(name, view_->service(name));
+  }
+  if (type != Type::cluster) return;
+  if (is_widened) assignments.unsent = assignments.names;
+  if (wants_all) {
+    followers_of_clusters_.insert(id);
+  } else {
+    followers_of_clusters_.erase(id);
+  }
+}
+
+void Ads::unfollow(StreamId id, const std::string& service) {
+  std::set<StreamId>& followers = followers_.at(service);
+  followers.erase(id);
+  if (!followers.empty()) return;
+  assignments_.forget(service);
+  followers_.erase(service);
+}
+
+std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
+  const auto found = streams_.find(id);
+  if (found == streams_.end() || found->second.unread_bytes > 0) return std::nullopt;
+  Stream& stream = found->second;
+  for (const Type type : kTypes) {
+    Subscription& subscription = stream.of(type);
+    if (!subscription.is_due && subscription.unsent.empty()) continue;
+    // If services change faster than the client acknowledges, all of its nonces are outdated.
+    if (auto names = std::exchange(subscription.deferred, std::nullopt)) {
+      subscribe(id, stream, type, std::move(*names));
+    }
+    const auto body = is_sent_whole(type) ? whole_body(stream, type) : partial_body(stream, type);
+    if (!body) continue;
+    subscription.is_due = false;
+    subscription.nonce = std::to_string(++stream.responses);
+    ++counts_.responses.at(static_cast<std::size_t>(type));
+    std::string response = encode_head(type, body->version, subscription.nonce) + body->resources;
+    stream.unread_bytes = response.size();
+    stream.waits_since = now;
+    memory_bytes_ += response.size();
+    keep_within_memory();
+    if (!streams_.contains(id)) break;
+    return response;
+  }
+  return std::nullopt;
+}
+
+std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
+  const Subscription& subscription = stream.of(type);
+  const bool has_all = type == Type::cluster && subscription.wants_all;
+  Body body;
+  std::size_t count = 0;
+  Digest digest = 0;
+  if (has_all) {
+    if (clusters_.size() < stream.earlier_clusters) return std::nullopt;
+    stream.earlier_clusters = 0;
+    for (const auto& [name, resource] : clusters_) body.resources += resource;
+    count = clusters_.size();
+    digest = clusters_digest_;
+  }
+  for (const std::string& name : subscription.names) {
+    if (has_all && clusters_.contains(name)) continue;
+    body.resources += encode_resource(type, name);
+    ++count;
+    digest += digest_of(name);
+  }
+  body.version = version_of(count, digest);
+  return body;
+}
+
+std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
+  Subscription& subscription = stream.of(type);
+  Body body;
+  std::size_t count = 0;
+  Digest digest = 0;
+  auto name = subscription.unsent.begin();
+  while (name != subscription.unsent.end() && body.resources.size() < kResponseBytesEnough) {
+    if (type == Type::route) {
+      body.resources += encode_resource(type, *name);
+      digest += digest_of(*name);
+    } else if (assignments_.is_pending(*name) ||
+               (assignments_.is_empty(*name) && stream.earlier_assignments.contains(*name))) {
+      ++name;
+      continue;
+    } else {
+      const Assignments::Encoded& encoded = assignments_.encoded(*name, stream.zone);
+      body.resources += encoded.resource;
+      digest += encoded.digest;
+      stream.earlier_assignments.erase(*name);
+    }
+    ++count;
+    name = subscription.unsent.erase(name);
+  }
+  if (count == 0 && !(subscription.is_due && subscription.unsent.empty())) return std::nullopt;
+  body.version = version_of(count, digest);
+  return body;
+}
+
+void Ads::on_written(StreamId id) {
+  const auto found = streams_.find(id);
+  if (found != streams_.end()) memory_bytes_ -= std::exchange(found->second.unread_bytes, 0);
+}
+
+void Ads::count_memory(Stream& stream) {
+  std::size_t bytes = 0;
+  const auto add = [&bytes](const auto& names) {
+    // A name is also in `unsent`, in followers_ and in assignments_.
+    for (const std::string& name : names) bytes += kBytesOfName + 4 * name.size();
+  };
+  for (const Subscription& subscription : stream.subscriptions) {
+    add(subscription.names);
+    if (subscription.deferred) add(*subscription.deferred);
+  }
+  memory_bytes_ += bytes;
+  memory_bytes_ -= std::exchange(stream.memory_bytes, bytes);
+}
+
+void Ads::keep_within_memory() {
+  while (memory_bytes_ > limits_.memory_bytes) {
+    const auto largest = std::ranges::max_element(streams_, {}, [](const auto& one) {
+      return one.second.memory_bytes + one.second.unread_bytes;
+    });
+    end(largest->first,
+        {Errc::resource_exhausted, "the bridge is short of memory, and this stream takes most"});
+  }
+}
+
+void Ads::close(StreamId id) {
+  const auto found = streams_.find(id);
+  if (found == streams_.end()) return;
+  Stream& stream = found->second;
+  for (const std::string& name : stream.of(Type::assignment).names) unfollow(id, name);
+  followers_of_clusters_.erase(id);
+  memory_bytes_ -= stream.memory_bytes + stream.unread_bytes;
+  due_.erase(id);
+  streams_.erase(found);
+}
+
+void Ads::end(StreamId id, Error why) {
+  note(streams_.at(id), "is ended: " + why.message);
+  close(id);
+  ++counts_.ended;
+  ended_.emplace_back(id, std::move(why));
+}
+
+void Ads::note(const Stream& stream, std::string_view what) {
+  const std::string node = stream.node.empty() ? "" : "\"" + stream.node + "\" ";
+  note("the client " + node + "at " + stream.peer + " " + std::string(what));
+}
+
+// A client's text must neither begin a line of the log nor steer a terminal.
+void Ads::note(std::string line) {
+  if (notes_.size() >= kNotesMax) return;
+  line = as_utf8(line.substr(0, kNoteBytesMax));
+  std::ranges::replace_if(line, is_ascii_control, ' ');
+  notes_.push_back(std::move(line));
+}
+
+AdsCounts Ads::counts() const {
+  AdsCounts counts = counts_;
+  counts.streams = streams_.size();
+  return counts;
+}
+
+}  // namespace conclave::xds

@@ -1,0 +1,153 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/registry/directory_view.h"
+#include "conclave/xds/assignments.h"
+#include "conclave/xds/messages.h"
+
+namespace conclave::xds {
+
+using StreamId = std::uint64_t;
+
+struct AdsLimits {
+  std::size_t streams = 20'000;
+  std::size_t names = 50'000;  // in one request
+  std::size_t name_bytes = 1024;
+  // For the subscriptions and unread responses of all streams. Beyond it, the largest one is ended.
+  std::size_t memory_bytes = std::size_t{512} << 20;
+  // For a stream's first request, and for the client to take a response.
+  Duration patience = std::chrono::seconds(30);
+};
+
+struct AdsCounts {
+  std::size_t streams = 0;
+  std::array<std::uint64_t, kTypes.size()> responses{};  // by Type
+  std::array<std::uint64_t, kTypes.size()> rejections{};
+  std::uint64_t ended = 0;  // for a fault of the client, or a limit
+};
+
+// The aggregated discovery service, state of the world: what each stream is sent, and when.
+//
+//   the request                                  the response
+//   is the first of its type                     comes, whatever its version and nonce
+//   has new names                                has them, also if no such service exists
+//   acknowledges or rejects                      none, until something changes
+//   has an outdated nonce                        none; its names count from the next response on
+//   asks for all clusters                        all services that have an instance
+//   asks for all listeners                       has none: ours are for gRPC's clients
+//
+// Nothing is queued for a stream. It has one response under way, and the next is made from the view
+// of that moment; so a slow client skips states, and costs no more than a quick one.
+//
+// A bridge that starts beside a wiped store finds it empty until the instances have announced
+// themselves again. So for its first ten seconds it sends a client that comes with an earlier
+// version neither an empty assignment nor fewer clusters than it has.
+//
+// Pure. Not thread-safe.
+class Ads {
+ public:
+  Ads(Instant now, std::shared_ptr<const DirectoryView> view, AdsLimits limits = {});
+
+  // Costs nothing for services that have not changed, and little for those that nobody follows.
+  void show(std::shared_ptr<const DirectoryView> view);
+  // To be called about once a second.
+  void on_timer(Instant now);
+  // See Assignments.
+  std::vector<Lookup> take_lookups(Instant now) { return assignments_.take_lookups(now); }
+  void on_lookup(Instant now, const std::string& host, const Result<std::string>& ip);
+
+  // `peer` names the client in notes. The functions below ignore a stream that is closed or ended.
+  void open(Instant now, StreamId id, std::string peer);
+  void on_request(StreamId id, std::string_view bytes);
+  // The response to send now, if there is one; none follows before on_written().
+  std::optional<std::string> take_response(Instant now, StreamId id);
+  void on_written(StreamId id);
+  void close(StreamId id);
+
+  // The streams for which take_response() may have something new.
+  std::set<StreamId> take_due() { return std::exchange(due_, {}); }
+  // The streams that the caller has to end. Errors: invalid_argument, resource_exhausted, timed_out.
+  std::vector<std::pair<StreamId, Error>> take_ended() { return std::exchange(ended_, {}); }
+  // For the operator: one line each, and at most a hundred between two calls.
+  std::vector<std::string> take_notes() { return std::exchange(notes_, {}); }
+  AdsCounts counts() const;
+
+ private:
+  using Names = std::set<std::string>;
+  struct Subscription {
+    bool is_begun = false;
+    bool has_named = false;  // from then on, no names mean none instead of all
+    bool wants_all = false;
+    Names names{};
+    Digest names_digest = 0;  // tells an acknowledgement from a change without sorting its names
+    std::optional<std::vector<std::string>> deferred{};  // those of a request with an old nonce
+    bool is_due = false;
+    Names unsent{};  // of assignments and routes, whose responses have only what has changed
+    std::string nonce{};
+    std::string rejection{};  // the last one that was noted
+  };
+  struct Stream {
+    std::string peer{};
+    std::string node{};
+    std::string zone{};
+    std::array<Subscription, kTypes.size()> subscriptions{};
+    std::uint64_t responses = 0;
+    bool has_asked = false;
+    bool has_asked_unknown = false;
+    Instant waits_since{};         // for the first request, or for the end of a write
+    std::size_t unread_bytes = 0;  // of the response under way
+    std::size_t memory_bytes = 0;  // of the subscriptions
+    // What the client had before this bridge started; empty once the first seconds are over.
+    Names earlier_assignments{};
+    std::size_t earlier_clusters = 0;
+
+    Subscription& of(Type type) { return subscriptions.at(static_cast<std::size_t>(type)); }
+  };
+  struct Body {
+    std::string resources{};
+    std::string version{};
+  };
+
+  Result<void> take(StreamId id, Stream& stream, Request request);
+  void subscribe(StreamId id, Stream& stream, Type type, std::vector<std::string> names);
+  void unfollow(StreamId id, const std::string& service);
+  void send_again(const std::string& service);
+  void count_memory(Stream& stream);
+  void keep_within_memory();
+  std::optional<Body> whole_body(Stream& stream, Type type);
+  std::optional<Body> partial_body(Stream& stream, Type type);
+  void end(StreamId id, Error why);
+  void note(const Stream& stream, std::string_view what);
+  void note(std::string line);
+
+  AdsLimits limits_;
+  std::shared_ptr<const DirectoryView> view_;
+  std::optional<Instant> starting_until_;
+  Assignments assignments_;
+  std::unordered_map<StreamId, Stream> streams_;
+  std::unordered_map<std::string, std::set<StreamId>> followers_;  // of each assignment
+  std::set<StreamId> followers_of_clusters_;
+  std::map<std::string, std::string> clusters_;  // of the services in view_, encoded
+  Digest clusters_digest_ = 0;
+  std::size_t memory_bytes_ = 0;
+  AdsCounts counts_;
+
+  std::set<StreamId> due_;
+  std::vector<std::pair<StreamId, Error>> ended_;
+  std::vector<std::string> notes_;
+};
+
+}  // namespace conclave::xds

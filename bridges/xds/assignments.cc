@@ -1,0 +1,143 @@
+#include "conclave/xds/assignments.h"
+
+#include <algorithm>
+#include <charconv>
+#include <tuple>
+
+#include <arpa/inet.h>
+
+#include "conclave/base/text/utf8.h"
+
+namespace conclave::xds {
+namespace {
+
+constexpr Duration kLookupInterval = std::chrono::seconds(10);
+
+// One spelling for each address, by which equal ones are found. Empty: `host` is no IP address.
+std::string canonical_ip(const std::string& host) {
+  in6_addr bytes{};
+  if (::inet_pton(AF_INET, host.c_str(), &bytes) == 1) return host;
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (::inet_pton(AF_INET6, host.c_str(), &bytes) != 1) return {};
+  if (IN6_IS_ADDR_V4MAPPED(&bytes)) {
+    return ::inet_ntop(AF_INET, &bytes.s6_addr[12], text.data(), text.size());
+  }
+  return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+}
+
+// Cheaper than parse_host_port(); a directory shows only valid addresses.
+HostPort split_address(std::string_view address) {
+  const std::size_t colon = address.rfind(':');
+  HostPort at;
+  std::from_chars(address.data() + colon + 1, address.data() + address.size(), at.port);
+  at.host = address.starts_with('[') ? address.substr(1, colon - 2) : address.substr(0, colon);
+  return at;
+}
+
+void merge_equal_addresses(std::vector<Endpoint>& endpoints) {
+  std::ranges::sort(endpoints, std::greater());
+  const auto twice = std::ranges::unique(
+      endpoints, {}, [](const Endpoint& one) { return std::tie(one.ip, one.port); });
+  endpoints.erase(twice.begin(), twice.end());
+}
+
+}  // namespace
+
+bool Assignments::show(const std::string& service, std::shared_ptr<const ServiceView> instances) {
+  Service& followed = services_[service];
+  if (followed.instances == instances) return false;
+  followed.instances = std::move(instances);
+  return rebuild(service, followed);
+}
+
+void Assignments::forget(const std::string& service) {
+  for (const std::string& host : services_.at(service).hosts) {
+    hosts_.at(host).services.erase(service);
+  }
+  services_.erase(service);
+}
+
+bool Assignments::rebuild(const std::string& name, Service& service) {
+  for (const std::string& host : std::exchange(service.hosts, {})) {
+    hosts_.at(host).services.erase(name);
+  }
+  std::vector<Endpoint> endpoints;
+  endpoints.reserve(service.instances->available().size());
+  bool awaits_lookup = false;
+  for (const InstancePointer& known : service.instances->available()) {
+    const Instance& instance = known->instance;
+    const HostPort at = split_address(instance.address);
+    std::string ip = canonical_ip(at.host);
+    if (ip.empty() && !instance.address.starts_with('[')) {
+      const auto [host, is_new] = hosts_.try_emplace(at.host);
+      if (is_new) new_hosts_.push_back(at.host);
+      host->second.services.insert(name);
+      service.hosts.insert(at.host);
+      awaits_lookup = awaits_lookup || !host->second.ip;
+      ip = canonical_ip(host->second.ip.value_or(""));
+    }
+    if (ip.empty()) continue;
+    endpoints.push_back({std::move(ip), at.port, static_cast<std::uint32_t>(instance.weight),
+                         as_utf8(instance.zone)});
+  }
+  merge_equal_addresses(endpoints);
+  const bool was_pending = std::exchange(service.is_pending, awaits_lookup && endpoints.empty());
+  if (endpoints == service.endpoints) return was_pending && !service.is_pending;
+  service.endpoints = std::move(endpoints);
+  service.encoded.clear();
+  service.zones.clear();
+  for (const Endpoint& one : service.endpoints) service.zones.insert(one.zone);
+  return true;
+}
+
+bool Assignments::is_empty(const std::string& service) const {
+  return services_.at(service).endpoints.empty();
+}
+
+bool Assignments::is_pending(const std::string& service) const {
+  return services_.at(service).is_pending;
+}
+
+const Assignments::Encoded& Assignments::encoded(const std::string& service,
+                                                 const std::string& zone) {
+  Service& followed = services_.at(service);
+  const auto [at, is_new] = followed.encoded.try_emplace(followed.zones.contains(zone) ? zone : "");
+  if (is_new) {
+    at->second.resource = encode_assignment(service, followed.endpoints, at->first);
+    at->second.digest = digest_of(at->second.resource);
+  }
+  return at->second;
+}
+
+std::vector<Lookup> Assignments::take_lookups(Instant now) {
+  std::vector<Lookup> lookups;
+  lookups.reserve(new_hosts_.size());
+  for (std::string& host : std::exchange(new_hosts_, {})) {
+    lookups.push_back({std::move(host), true});
+  }
+  while (!due_.empty() && due_.begin()->first <= now) {
+    std::string host = std::move(due_.extract(due_.begin()).value().second);
+    if (hosts_.at(host).services.empty()) {
+      hosts_.erase(host);
+    } else {
+      lookups.push_back({std::move(host), false});
+    }
+  }
+  return lookups;
+}
+
+std::vector<std::string> Assignments::on_lookup(Instant now, const std::string& host,
+                                                const Result<std::string>& ip) {
+  Host& known = hosts_.at(host);
+  due_.emplace(now + kLookupInterval, host);
+  if (!ip && ip.error().code != Errc::not_found && known.ip) return {};
+  const std::string found = ip ? *ip : "";
+  if (std::exchange(known.ip, found) == found) return {};
+  if (!ip) notes_.push_back("instances at " + host + " are left out: " + ip.error().message);
+  std::vector<std::string> changed(known.services.begin(), known.services.end());
+  std::erase_if(changed,
+                [this](const std::string& name) { return !rebuild(name, services_.at(name)); });
+  return changed;
+}
+
+}  // namespace conclave::xds

@@ -1,0 +1,180 @@
+#include "conclave/xds/messages.h"
+
+#include <map>
+#include <utility>
+
+#include "conclave/base/check.h"
+#include "conclave/xds/envoy.pb.h"
+
+namespace conclave::xds {
+namespace {
+
+constexpr std::array<std::string_view, 4> kTypeNames = {"cluster", "assignment", "listener",
+                                                        "route"};
+constexpr std::array<std::string_view, 4> kTypeUrls = {
+    "type.googleapis.com/envoy.config.cluster.v3.Cluster",
+    "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
+    "type.googleapis.com/envoy.config.listener.v3.Listener",
+    "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"};
+constexpr char kManagerUrl[] =
+    "type.googleapis.com/"
+    "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager";
+constexpr char kRouterUrl[] = "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router";
+
+// Values of Envoy's enumerations.
+constexpr std::uint32_t kApiV3 = 2;
+constexpr std::uint32_t kDiscoveryByEds = 3;
+constexpr std::uint32_t kHealthy = 1;
+
+constexpr std::uint32_t kConnectTimeoutSeconds = 2;
+
+// Protobuf merges messages that follow each other, so this is a response with one resource.
+std::string as_resource(Type type, const google::protobuf::MessageLite& message) {
+  wire::DiscoveryResponse response;
+  wire::Any& any = *response.add_resources();
+  any.set_type_url(std::string(url_of(type)));
+  any.set_value(message.SerializeAsString());
+  return response.SerializeAsString();
+}
+
+void use_this_stream(wire::ConfigSource& source) {
+  source.set_ads("");
+  source.set_resource_api_version(kApiV3);
+}
+
+wire::Cluster cluster_of(const std::string& service) {
+  wire::Cluster cluster;
+  cluster.set_name(service);
+  cluster.set_type(kDiscoveryByEds);
+  use_this_stream(*cluster.mutable_eds_cluster_config()->mutable_eds_config());
+  cluster.mutable_connect_timeout()->set_value(kConnectTimeoutSeconds);
+  return cluster;
+}
+
+wire::Listener listener_of(const std::string& service) {
+  wire::HttpConnectionManager manager;
+  manager.set_stat_prefix("conclave");
+  use_this_stream(*manager.mutable_rds()->mutable_config_source());
+  manager.mutable_rds()->set_route_config_name(service);
+  auto& router = *manager.add_http_filters();
+  router.set_name("envoy.filters.http.router");
+  router.mutable_typed_config()->set_type_url(kRouterUrl);
+  wire::Listener listener;
+  listener.set_name(service);
+  wire::Any& any = *listener.mutable_api_listener()->mutable_api_listener();
+  any.set_type_url(kManagerUrl);
+  any.set_value(manager.SerializeAsString());
+  return listener;
+}
+
+wire::RouteConfiguration route_of(const std::string& service) {
+  wire::RouteConfiguration configuration;
+  configuration.set_name(service);
+  auto& host = *configuration.add_virtual_hosts();
+  host.set_name(service);
+  host.add_domains("*");
+  auto& route = *host.add_routes();
+  route.mutable_match()->set_prefix("");
+  route.mutable_route()->set_cluster(service);
+  return configuration;
+}
+
+}  // namespace
+
+std::string_view name_of(Type type) {
+  return kTypeNames.at(static_cast<std::size_t>(type));
+}
+
+std::string_view url_of(Type type) {
+  return kTypeUrls.at(static_cast<std::size_t>(type));
+}
+
+std::optional<Type> type_of(std::string_view url) {
+  for (const Type type : kTypes) {
+    if (url == url_of(type)) return type;
+  }
+  return std::nullopt;
+}
+
+std::optional<Request> decode_request(std::string_view bytes) {
+  wire::DiscoveryRequest message;
+  if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return std::nullopt;
+  Request request{.type_url = message.type_url(),
+                  .version = message.version_info(),
+                  .nonce = message.response_nonce(),
+                  .node = message.node().id(),
+                  .zone = message.node().locality().zone()};
+  request.names.reserve(static_cast<std::size_t>(message.resource_names_size()));
+  for (std::string& name : *message.mutable_resource_names()) {
+    request.names.push_back(std::move(name));
+  }
+  if (message.has_error_detail()) request.rejection = message.error_detail().message();
+  return request;
+}
+
+std::string encode(const Request& request) {
+  wire::DiscoveryRequest message;
+  message.set_type_url(request.type_url);
+  for (const std::string& name : request.names) message.add_resource_names(name);
+  message.set_version_info(request.version);
+  message.set_response_nonce(request.nonce);
+  if (request.rejection) message.mutable_error_detail()->set_message(*request.rejection);
+  if (!request.node.empty()) message.mutable_node()->set_id(request.node);
+  if (!request.zone.empty()) message.mutable_node()->mutable_locality()->set_zone(request.zone);
+  return message.SerializeAsString();
+}
+
+std::string encode_head(Type type, std::string_view version, std::string_view nonce) {
+  wire::DiscoveryResponse response;
+  response.set_version_info(std::string(version));
+  response.set_type_url(std::string(url_of(type)));
+  response.set_nonce(std::string(nonce));
+  return response.SerializeAsString();
+}
+
+std::string encode_resource(Type type, const std::string& service) {
+  CONCLAVE_CHECK(type != Type::assignment, "an assignment needs its endpoints");
+  if (type == Type::cluster) return as_resource(type, cluster_of(service));
+  if (type == Type::listener) return as_resource(type, listener_of(service));
+  return as_resource(type, route_of(service));
+}
+
+// gRPC's round robin ignores the weights of endpoints but heeds those of localities, and Envoy does
+// the opposite. So the endpoints of one zone and weight form a locality with the sum of their
+// weights.
+std::string encode_assignment(const std::string& service, std::span<const Endpoint> endpoints,
+                              std::string_view near_zone) {
+  std::map<std::pair<std::string_view, std::uint32_t>, std::vector<const Endpoint*>> localities;
+  for (const Endpoint& one : endpoints) localities[{one.zone, one.weight}].push_back(&one);
+  wire::ClusterLoadAssignment assignment;
+  assignment.set_cluster_name(service);
+  for (const auto& [key, members] : localities) {
+    const auto& [zone, weight] = key;
+    auto& locality = *assignment.add_endpoints();
+    locality.mutable_locality()->set_zone(std::string(zone));
+    locality.mutable_locality()->set_sub_zone("weight-" + std::to_string(weight));
+    locality.mutable_load_balancing_weight()->set_value(weight *
+                                                        static_cast<std::uint32_t>(members.size()));
+    locality.set_priority(near_zone.empty() || zone == near_zone ? 0 : 1);
+    for (const Endpoint* member : members) {
+      auto& endpoint = *locality.add_lb_endpoints();
+      auto& address = *endpoint.mutable_endpoint()->mutable_address()->mutable_socket_address();
+      address.set_address(member->ip);
+      address.set_port_value(member->port);
+      endpoint.set_health_status(kHealthy);
+      endpoint.mutable_load_balancing_weight()->set_value(weight);
+    }
+  }
+  return as_resource(Type::assignment, assignment);
+}
+
+std::optional<ResponseHead> decode_head(std::string_view response) {
+  wire::DiscoveryResponse message;
+  if (!message.ParseFromArray(response.data(), static_cast<int>(response.size()))) {
+    return std::nullopt;
+  }
+  return ResponseHead{message.version_info(), message.nonce(),
+                      static_cast<std::size_t>(message.resources_size())};
+}
+
+}  // namespace conclave::xds

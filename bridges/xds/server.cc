@@ -1,0 +1,314 @@
+#include "conclave/xds/server.h"
+
+#include <chrono>
+#include <mutex>
+#include <thread>
+#include <unordered_map>
+#include <utility>
+
+#include <grpcpp/generic/async_generic_service.h>
+#include <grpcpp/grpcpp.h>
+
+#include "conclave/listener/library.h"
+#include "conclave/listener/listener.h"
+#include "conclave/xds/host_lookups.h"
+
+namespace conclave::xds {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr int kRequestBytesMax = 4 << 20;
+// Left for the store's connection, the copy, the name servers and /health.
+constexpr int kReservedDescriptors = 64;
+constexpr Duration kTimerInterval = 1s;
+constexpr Duration kLookupPollInterval = 10ms;
+
+void set_limits(grpc::ServerBuilder& builder) {
+  builder.SetMaxReceiveMessageSize(kRequestBytesMax);
+  for (const auto& [name, value] : std::initializer_list<std::pair<const char*, int>>{
+           // Envoy finds a dead server by pings; by default gRPC hangs up on frequent ones.
+           {GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0},
+           {GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1},
+           // The server finds dead clients in the same way.
+           {GRPC_ARG_KEEPALIVE_TIME_MS, 60'000},
+           {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 30'000},
+           {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},
+           {GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 20'000},
+           {GRPC_ARG_MAX_CONNECTION_IDLE_MS, 60'000},
+           {GRPC_ARG_MAX_CONCURRENT_STREAMS, 1000},
+           // It would cost a ping for each acknowledgement, to find a window that nobody needs.
+           {GRPC_ARG_HTTP2_BDP_PROBE, 0},
+           {GRPC_ARG_ENABLE_CHANNELZ, 0}}) {
+    builder.AddChannelArgument(name, value);
+  }
+  // A small compressed request could unpack to any size.
+  builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_GZIP, false);
+  builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_DEFLATE, false);
+}
+
+grpc::Status status_of(const Error& error) {
+  if (error.code == Errc::invalid_argument) return {grpc::INVALID_ARGUMENT, error.message};
+  if (error.code == Errc::timed_out) return {grpc::DEADLINE_EXCEEDED, error.message};
+  return {grpc::RESOURCE_EXHAUSTED, error.message};
+}
+
+// One call of a client. It lives until gRPC has reported the end of all its operations.
+struct Call {
+  enum class Step : std::uint8_t { accept, read, write, finish };
+  struct Tag {
+    Call* call;
+    Step step;
+  };
+
+  StreamId id = 0;
+  grpc::GenericServerContext context;
+  grpc::GenericServerAsyncReaderWriter stream{&context};
+  grpc::ByteBuffer request;
+  Tag accepted{this, Step::accept};
+  Tag read{this, Step::read};
+  Tag written{this, Step::write};
+  Tag finished{this, Step::finish};
+  int operations = 0;
+  bool is_writing = false;
+  bool is_finishing = false;
+  std::optional<grpc::Status> ending;  // how it ends, once nothing is left to write
+
+  void* begin(Tag& tag) {
+    ++operations;
+    return &tag;
+  }
+};
+
+}  // namespace
+
+class XdsServer::Loop {
+ public:
+  explicit Loop(AdsLimits limits) : limits_(limits) {}
+  Loop(const Loop&) = delete;
+  Loop& operator=(const Loop&) = delete;
+
+  ~Loop() {
+    if (!server_) return;
+    ports_->shut_down(*server_, 0ms);
+    {
+      const std::lock_guard lock(mutex_);
+      is_closed_ = true;
+    }
+    queue_->Shutdown();
+    thread_.join();
+  }
+
+  Result<void> bind(const Url& url, const tls::Files& tls) {
+    listener::keep_grpc_initialised();
+    grpc::ServerBuilder builder;
+    set_limits(builder);
+    auto ports = listener::Listener::open({url}, tls, builder, kReservedDescriptors);
+    if (!ports) return ports.error();
+    ports_ = *std::move(ports);
+    builder.RegisterAsyncGenericService(&service_);
+    queue_ = builder.AddCompletionQueue();
+    server_ = builder.BuildAndStart();
+    if (!server_) return ports_->build_error();
+    expect_call();
+    thread_ = std::thread([this] { run(); });
+    return {};
+  }
+
+  Url url() const { return ports_->urls().front(); }
+
+  Result<void> start(std::shared_ptr<const DirectoryView> view) {
+    {
+      const std::lock_guard lock(mutex_);
+      ads_.emplace(BootClock::now(), std::move(view), limits_);
+    }
+    return ports_->start();
+  }
+
+  void show(std::shared_ptr<const DirectoryView> view) {
+    const std::lock_guard lock(mutex_);
+    ads().show(std::move(view));
+    carry_out();
+  }
+
+  std::vector<std::string> take_notes() {
+    const std::lock_guard lock(mutex_);
+    return ads_ ? ads_->take_notes() : std::vector<std::string>();
+  }
+
+  AdsCounts counts() const {
+    const std::lock_guard lock(mutex_);
+    return ads_ ? ads_->counts() : AdsCounts();
+  }
+
+ private:
+  // No client connects before start().
+  Ads& ads() { return ads_.value(); }
+
+  void run() {
+    for (Instant timer = BootClock::now();;) {
+      void* tag = nullptr;
+      bool ok = false;
+      const Duration wait = lookups_.is_busy() ? kLookupPollInterval : kTimerInterval / 4;
+      const auto next = queue_->AsyncNext(&tag, &ok, listener::grpc_time(wait));
+      if (next == grpc::CompletionQueue::SHUTDOWN) return;
+      const std::lock_guard lock(mutex_);
+      if (next == grpc::CompletionQueue::GOT_EVENT) complete(*static_cast<Call::Tag*>(tag), ok);
+      if (!ads_ || is_closed_) continue;
+      const Instant now = BootClock::now();
+      for (const auto& [host, ip] : lookups_.take_answers()) ads().on_lookup(now, host, ip);
+      if (now >= timer) {
+        ads().on_timer(now);
+        timer = now + kTimerInterval;
+      }
+      carry_out();
+    }
+  }
+
+  void expect_call() {
+    auto made = std::make_unique<Call>();
+    Call& call = *made;
+    call.id = ++last_id_;
+    calls_.emplace(call.id, std::move(made));
+    service_.RequestCall(&call.context, &call.stream, queue_.get(), queue_.get(),
+                         call.begin(call.accepted));
+  }
+
+  void complete(Call::Tag tag, bool ok) {
+    Call& call = *tag.call;
+    --call.operations;
+    if (is_closed_) return;
+    if (tag.step == Call::Step::accept && ok) on_accepted(call);
+    if (tag.step == Call::Step::read) on_read(call, ok);
+    if (tag.step == Call::Step::write) {
+      call.is_writing = false;
+      ads().on_written(call.id);
+      if (!ok) end(call, grpc::Status::CANCELLED);
+      write(call);
+    }
+    if (call.operations > 0) return;
+    const StreamId id = call.id;
+    if (ads_) ads_->close(id);
+    calls_.erase(id);
+  }
+
+  void on_accepted(Call& call) {
+    expect_call();
+    if (call.context.method() != kAdsPath) {
+      end(call, {grpc::UNIMPLEMENTED,
+                 "conclave xds serves only StreamAggregatedResources of version 3: ADS, state of "
+                 "the world (api_type: GRPC)"});
+      return write(call);
+    }
+    ads().open(BootClock::now(), call.id, call.context.peer());
+    call.stream.Read(&call.request, call.begin(call.read));
+  }
+
+  void on_read(Call& call, bool ok) {
+    if (call.ending) return;
+    if (!ok) {
+      // The client may only have closed its own half, and still gets what it has asked for.
+      call.ending = grpc::Status::OK;
+      return write(call);
+    }
+    grpc::Slice bytes;
+    static_cast<void>(call.request.DumpToSingleSlice(&bytes));
+    call.request.Clear();
+    ads().on_request(call.id, {reinterpret_cast<const char*>(bytes.begin()), bytes.size()});
+    call.stream.Read(&call.request, call.begin(call.read));
+  }
+
+  // Writes the call's next response or, after the last one, its status.
+  void write(Call& call) {
+    if (call.is_writing || call.is_finishing) return;
+    if (const auto response = ads().take_response(BootClock::now(), call.id)) {
+      const grpc::Slice bytes(*response);
+      call.is_writing = true;
+      call.stream.Write(grpc::ByteBuffer(&bytes, 1), call.begin(call.written));
+    } else if (call.ending) {
+      call.is_finishing = true;
+      call.stream.Finish(*call.ending, call.begin(call.finished));
+    }
+  }
+
+  void end(Call& call, grpc::Status status) {
+    ads().close(call.id);
+    call.ending = std::move(status);
+    // A status would wait behind the response that the client does not read.
+    if (call.is_writing) call.context.TryCancel();
+  }
+
+  void carry_out() {
+    if (is_closed_) return;
+    for (const StreamId id : ads().take_due()) write(*calls_.at(id));
+    for (const auto& [id, why] : ads().take_ended()) {
+      const auto found = calls_.find(id);
+      if (found == calls_.end()) continue;
+      end(*found->second, status_of(why));
+      write(*found->second);
+    }
+    for (Lookup& lookup : ads().take_lookups(BootClock::now())) lookups_.ask(std::move(lookup));
+  }
+
+  const AdsLimits limits_;
+  grpc::AsyncGenericService service_;
+  std::unique_ptr<listener::Listener> ports_;
+  std::unique_ptr<grpc::ServerCompletionQueue> queue_;
+  std::unique_ptr<grpc::Server> server_;
+  HostLookups lookups_;
+
+  mutable std::mutex mutex_;  // for the four below
+  std::optional<Ads> ads_;
+  std::unordered_map<StreamId, std::unique_ptr<Call>> calls_;
+  StreamId last_id_ = 0;
+  bool is_closed_ = false;  // the queue takes no more operations
+
+  std::thread thread_;
+};
+
+XdsServer::XdsServer(std::unique_ptr<Loop> loop) : loop_(std::move(loop)) {}
+XdsServer::~XdsServer() = default;
+
+Result<std::unique_ptr<XdsServer>> XdsServer::bind(XdsOptions options) {
+  options.url.scheme = options.tls ? "https" : "http";
+  auto loop = std::make_unique<Loop>(options.limits);
+  const Result<void> bound = loop->bind(options.url, options.tls.value_or(tls::Files()));
+  if (!bound) return bound.error();
+  return std::unique_ptr<XdsServer>(new XdsServer(std::move(loop)));
+}
+
+Url XdsServer::url() const {
+  return loop_->url();
+}
+
+Result<void> XdsServer::start(std::shared_ptr<const DirectoryView> view) {
+  return loop_->start(std::move(view));
+}
+
+void XdsServer::show(std::shared_ptr<const DirectoryView> view) {
+  loop_->show(std::move(view));
+}
+
+std::vector<std::string> XdsServer::take_notes() {
+  return loop_->take_notes();
+}
+
+void XdsServer::add_metrics(MetricsText& text) const {
+  const AdsCounts counts = loop_->counts();
+  text.gauge("conclave_xds_streams", "Streams of clients.", static_cast<double>(counts.streams));
+  const auto add_by_type = [&text](const auto& values) {
+    for (const Type type : kTypes) {
+      text.add({{"type", name_of(type)}},
+               static_cast<double>(values.at(static_cast<std::size_t>(type))));
+    }
+  };
+  text.begin("conclave_xds_responses_total", "counter", "Responses that were sent.");
+  add_by_type(counts.responses);
+  text.begin("conclave_xds_rejections_total", "counter", "Responses that a client has rejected.");
+  add_by_type(counts.rejections);
+  text.counter("conclave_xds_ended_streams_total",
+               "Streams that were ended for a limit or a fault of the client.",
+               static_cast<double>(counts.ended));
+}
+
+}  // namespace conclave::xds

@@ -1,0 +1,87 @@
+#include "conclave/cli/bridges/file_access.h"
+
+#include <cerrno>
+#include <charconv>
+#include <system_error>
+#include <vector>
+
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/base/text/text.h"
+
+namespace conclave::cli {
+namespace {
+
+std::optional<unsigned> whole_number_in(std::string_view text, int base) {
+  unsigned number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
+  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
+}
+
+// By name with getpwnam_r() or getgrnam_r(), or else as a number.
+template <class Entry, class Find>
+std::optional<unsigned> account_id(const std::string& name, Find find, unsigned Entry::*id) {
+  constexpr std::size_t kEntryBytesMax = std::size_t{1} << 20;  // a group lists its members
+  std::vector<char> room(kEntryBytesMax);
+  Entry entry{};
+  Entry* found = nullptr;
+  find(name.c_str(), &entry, room.data(), room.size(), &found);
+  return found != nullptr ? std::optional(entry.*id) : whole_number_in(name, 10);
+}
+
+}  // namespace
+
+Result<FileAccess> FileAccess::of(const Arguments& arguments) {
+  const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
+  FileAccess access;
+  if (arguments.has("mode")) {
+    access.mode = whole_number_in(trimmed(arguments.text("mode")), 8);
+    if (!access.mode || *access.mode > 0777) {
+      return wrong("--mode takes three octal digits, as 640, not " + arguments.text("mode"));
+    }
+  }
+  if (!arguments.has("owner")) return access;
+  const std::string owner(trimmed(arguments.text("owner")));
+  const std::size_t colon = owner.find(':');
+  if (colon != 0) {
+    const std::string name = owner.substr(0, colon);
+    access.user = account_id(name, ::getpwnam_r, &passwd::pw_uid);
+    if (!access.user) return wrong("--owner: there is no user \"" + name + "\"");
+  }
+  if (colon != std::string::npos) {
+    const std::string name = owner.substr(colon + 1);
+    access.group = account_id(name, ::getgrnam_r, &::group::gr_gid);
+    if (!access.group) return wrong("--owner: there is no group \"" + name + "\"");
+  }
+  return access;
+}
+
+Result<void> FileAccess::create(const std::filesystem::path& path, const std::string& text) const {
+  const UniqueFd file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode ? 0600 : 0666));
+  const auto failure = [&path](const char* what) {
+    return Error{Errc::io, what + path.parent_path().string() + ": " +
+                               std::generic_category().message(errno)};
+  };
+  if (!file.valid()) return failure("cannot write a file in ");
+  if (::fchown(file.get(), user.value_or(static_cast<uid_t>(-1)),
+               group.value_or(static_cast<gid_t>(-1))) != 0 ||
+      (mode && ::fchmod(file.get(), *mode) != 0)) {
+    return failure("cannot give --owner and --mode to a file in ");
+  }
+  for (std::string_view rest = text; !rest.empty();) {
+    const ssize_t written = ::write(file.get(), rest.data(), rest.size());
+    if (written < 0 && errno != EINTR) return failure("cannot write a file in ");
+    if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
+  }
+  if (::fdatasync(file.get()) != 0) return failure("cannot write a file in ");
+  return {};
+}
+
+}  // namespace conclave::cli

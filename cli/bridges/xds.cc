@@ -1,0 +1,164 @@
+#include <array>
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <utility>
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "conclave/cli/bridges/monitoring_port.h"
+#include "conclave/cli/bridges/serving.h"
+#include "conclave/cli/registry/directory_flags.h"
+#include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/xds/bootstrap.h"
+#include "conclave/xds/server.h"
+
+namespace conclave::cli {
+namespace {
+
+constexpr Flag kXdsFlags[] = {
+    {.name = "listen",
+     .kind = FlagKind::text,
+     .fallback = "127.0.0.1:18000",
+     .help = "address for the clients; with --bootstrap, where they reach it"},
+    kListenMetricsFlag,
+    kCertFileFlag,
+    kKeyFileFlag,
+    kTrustedCaFileFlag,
+    kCopyFlag,
+    {.name = "bootstrap",
+     .kind = FlagKind::text,
+     .help = "grpc or envoy: print the file that such a client needs, and exit"},
+    {.name = "id",
+     .kind = FlagKind::text,
+     .help = "with --bootstrap: the client's name in the log (without it: the host's name)"},
+    {.name = "zone", .kind = FlagKind::text, .help = "with --bootstrap: the client's zone"},
+    {.name = "client-cacert",
+     .kind = FlagKind::text,
+     .help = "with --bootstrap: the client's PEM file with the authority of --cert-file"},
+    {.name = "client-cert",
+     .kind = FlagKind::text,
+     .help = "with --bootstrap: the client's PEM file with its certificate"},
+    {.name = "client-key", .kind = FlagKind::text, .help = "the key of --client-cert"},
+    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+};
+
+constexpr std::string_view kXdsDetails =
+    "Serves the registry by xDS (ADS, state of the world). Envoy gets a cluster for each service;\n"
+    "a gRPC client dials xds:///SERVICE, with GRPC_XDS_BOOTSTRAP naming its bootstrap file.\n"
+    "\n"
+    "Clients get only the instances that get requests, and heed their weights. A client with a\n"
+    "zone uses other zones only while no instance of its own works. Host names are looked up\n"
+    "here. An update that a client rejects is reported on stderr, with its reason.\n"
+    "\n"
+    "The port opens once the registry has been read. While the store is unreachable, the last\n"
+    "answers stay; while the bridge is, clients keep what they have.";
+
+Result<std::string> xds_bootstrap_text(const Arguments& arguments, const Url& url) {
+  const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
+  const std::string kind = arguments.text("bootstrap");
+  if (kind != "grpc" && kind != "envoy") return wrong("--bootstrap is grpc or envoy, not " + kind);
+  if (url.port == 0 || is_wildcard_host(url.host)) {
+    return wrong(
+        "--bootstrap needs the address at which clients reach the bridge as --listen, not " +
+        url.address());
+  }
+  if (arguments.has("client-cert") != arguments.has("client-key")) {
+    return wrong("--client-cert and --client-key go together");
+  }
+  if (arguments.has("trusted-ca-file") && !arguments.has("client-cert")) {
+    return wrong("with --trusted-ca-file, a client needs --client-cert and --client-key");
+  }
+  std::array<char, 256> host{};
+  ::gethostname(host.data(), host.size() - 1);
+  const xds::BootstrapOptions options{
+      .bridge = {url.host, url.port},
+      .node = arguments.text("id").empty() ? host.data() : arguments.text("id"),
+      .zone = arguments.text("zone"),
+      .has_tls = arguments.has("cert-file") || arguments.has("client-cacert") ||
+                 arguments.has("client-cert"),
+      .ca_file = arguments.text("client-cacert"),
+      .certificate_file = arguments.text("client-cert"),
+      .key_file = arguments.text("client-key")};
+  return kind == "grpc" ? xds::grpc_bootstrap(options) : xds::envoy_bootstrap(options);
+}
+
+// On a thread of its own, so that a full stderr holds up no client.
+void say_xds_notes(xds::XdsServer& server, const std::stop_token& stop) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any never;
+  while (!stop.stop_requested()) {
+    never.wait_for(lock, stop, std::chrono::milliseconds(250), [] { return false; });
+    for (const std::string& line : server.take_notes()) say(line);
+  }
+}
+
+int serve_xds(const Arguments& arguments, const xds::XdsOptions& options, Client& client,
+              const std::stop_token& stop) {
+  const auto bound = xds::XdsServer::bind(options);
+  if (!bound) return fail(bound.error());
+  xds::XdsServer& server = **bound;
+  DirectoryMonitor monitor;
+  const auto pages = serve_monitoring(
+      arguments, monitor.monitor([&server](MetricsText& text) { server.add_metrics(text); }));
+  if (!pages) return fail(pages.error());
+  const auto directory = open_patiently(client, directory_options(arguments), stop);
+  if (!directory) return stop.stop_requested() ? 0 : fail(directory.error());
+  std::shared_ptr<const DirectoryView> view = directory->view();
+  if (const Result<void> started = server.start(view); !started) return fail(started.error());
+  const std::shared_ptr<void> shown = monitor.show(*directory);
+  const AbsenceWatch absence(*directory);
+  const std::jthread notes([&server](const std::stop_token& end) { say_xds_notes(server, end); });
+  if (!arguments.is_set("quiet")) say("serves xDS on " + server.url().address());
+  while (!stop.stop_requested()) {
+    auto next = directory->next(view, stop);
+    if (!next) break;
+    view = *std::move(next);
+    server.show(view);
+  }
+  return 0;
+}
+
+int run_xds(const Invocation& invocation) {
+  const Arguments& arguments = invocation.arguments;
+  const Result<Url> url = listen_url(arguments, "listen");
+  if (!url) return fail(url.error());
+  if (arguments.has("bootstrap")) return print(xds_bootstrap_text(arguments, *url));
+  for (const char* flag : {"id", "zone", "client-cacert", "client-cert", "client-key"}) {
+    if (!arguments.has(flag)) continue;
+    return fail({Errc::invalid_argument, "--" + std::string(flag) + " is only for --bootstrap"});
+  }
+  const auto tls = listen_tls(arguments);
+  if (!tls) return fail(tls.error());
+  // Each client has a connection, and the usual soft limit is 1,024.
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &files);
+  }
+  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
+    return serve_xds(arguments, {.url = *url, .tls = *tls}, client, stop);
+  });
+}
+
+constexpr VerbRow kXdsRows[] = {
+    {{.name = "xds",
+      .summary = "serve the services to Envoy and to gRPC clients",
+      .details = kXdsDetails,
+      .example = "  conclave xds --listen 10.0.0.2:18000 --listen-metrics 10.0.0.2:18001\n"
+                 "  conclave xds --listen 10.0.0.2:18000 --bootstrap grpc --zone rack-1",
+      .flags = kXdsFlags},
+     run_xds},
+};
+
+}  // namespace
+
+std::span<const VerbRow> xds_verbs() {
+  return kXdsRows;
+}
+
+}  // namespace conclave::cli
