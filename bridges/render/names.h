@@ -30,7 +30,8 @@ namespace conclave::render {
 //
 // Each item of a list has the flags first and last.
 //
-// Values are not escaped unless "json " stands before the name; addresses and labels contain no character that ends a word.
+// Values are not escaped unless "json " stands before the name; addresses and labels contain no
+// character that ends a word.
 
 enum class Shape : std::uint8_t {
   absent,

@@ -79,7 +79,7 @@ class Ads {
 
   // The streams for which take_response() may have something new.
   std::set<StreamId> take_due() { return std::exchange(due_, {}); }
-  // The streams that the caller has to end. Errors: invalid_argument, resource_exhausted, timed_out.
+  // The streams that have to be ended. Errors: invalid_argument, resource_exhausted, timed_out.
   std::vector<std::pair<StreamId, Error>> take_ended() { return std::exchange(ended_, {}); }
   // For the operator: one line each, and at most a hundred between two calls.
   std::vector<std::string> take_notes() { return std::exchange(notes_, {}); }
