@@ -1,16 +1,18 @@
 # Not installed.
+set_source_files_properties(workloads/xds_workload.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_room(bench
   SOURCES workloads/auth_workload.cc load/checked_floods.cc load/connection.cc workloads/costly_client.cc workloads/costly_requests.cc workloads/costly_workload.cc
           load/event_loop.cc workloads/failover_workload.cc load/flood.cc report/floors.cc load/grpc_frame.cc
           leadership.cc workloads/lease_workloads.cc machine.cc options.cc load/paced_puts.cc parameters.cc report/plot.cc load/recipe_client.cc workloads/registry_workload.cc report/report.cc
           workloads/restart_workload.cc report/results.cc load/retrying_puts.cc rig.cc workloads/semaphore_workload.cc server_cluster.cc
           server_process.cc workloads/soak.cc load/sources.cc report/statistics.cc load/streams.cc workloads/three_member_workload.cc load/tls_client.cc workloads/tls_workload.cc workloads/unary_workloads.cc workloads/watch_workloads.cc
-          workload.cc
-  DEPENDS base api client semaphore registry tls
+          workload.cc workloads/xds_workload.cc
+  DEPENDS base api client semaphore registry tls xds
   LIBRARIES PkgConfig::NGHTTP2 Boost::program_options nlohmann_json::nlohmann_json)
 # The benchmarks start servers with the tests' helpers.
 target_include_directories(conclave_bench PUBLIC ${CMAKE_SOURCE_DIR})
 
 conclave_program(conclave-bench SOURCES main.cc LINKS conclave_bench)
+add_dependencies(conclave-bench conclave)
 target_compile_definitions(conclave-bench PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")

@@ -1,6 +1,9 @@
 #include "conclave/bench/workload.h"
 
 namespace conclave::bench {
+
+Result<std::vector<Row>> run_xds_bridge(Rig& rig);
+
 namespace {
 
 constexpr int kAnyNumber = 1'000;
@@ -26,6 +29,7 @@ constexpr Workload kWorkloads[] = {
     {"W23", "with authentication: puts and ranges", "w23-", kAnyNumber, run_with_authentication},
     {"W24", "memory for idle connections with a watch each", "w24-", 1, run_idle_watches},
     {"W25", "one client's costly requests, beside another's", "w25-", 1, run_costly_requests, 3},
+    {"W29", "xDS: from a change to its last subscriber", "w29-", 2, run_xds_bridge},
 };
 
 }  // namespace

@@ -47,6 +47,8 @@ constexpr Floor kFloors[] = {
     {"W25/", "growth", ours_at_most, 512},
     {"W25/", "worst read", ours_at_most, 100},
     {"W25/", "elections", ours_at_most, 0},
+    {"W29/", kTail, ours_at_most, 100'000},
+    {"W29/", "times the CPU", ours_at_most, 1.5},
 };
 
 }  // namespace
