@@ -1,0 +1,1 @@
+conclave_test(xds_test SOURCES ads_test.cc LINKS conclave_xds)

@@ -1,0 +1,52 @@
+#include "conclave/xds/ads.h"
+
+#include <gtest/gtest.h>
+
+namespace conclave::xds {
+namespace {
+
+using namespace std::chrono_literals;
+
+class AdsTest : public ::testing::Test {
+ protected:
+  AdsTest() { ads_.open(now_, 1, "peer"); }
+  void ask(Request request) {
+    request.type_url = url_of(Type::assignment);
+    ads_.on_request(1, encode(request));
+  }
+  bool responds() { return ads_.take_response(now_, 1).has_value(); }
+
+  Instant now_{1h};
+  Ads ads_{now_, std::make_shared<const DirectoryView>(DirectoryView(1, {}, {})), {.names = 2}};
+};
+
+TEST_F(AdsTest, ARejectionIsNotedAndNotAnswered) {
+  ask({.names = {"web"}});
+  EXPECT_TRUE(responds());
+  ads_.on_written(1);
+  ask({.names = {"web"}, .nonce = "1", .rejection = "a\nb"});
+  EXPECT_FALSE(responds());
+  EXPECT_EQ(ads_.take_notes().at(0), "the client at peer has rejected its assignments: a b");
+}
+
+TEST_F(AdsTest, AClientThatNeverReadsIsEnded) {
+  ask({.names = {"web"}});
+  EXPECT_TRUE(responds());
+  ads_.on_timer(now_ + 31s);
+  EXPECT_EQ(ads_.take_ended().at(0).second.code, Errc::timed_out);
+}
+
+TEST_F(AdsTest, ARequestPastTheLimitsIsEnded) {
+  ask({.names = {"a", "b", "c"}});
+  EXPECT_EQ(ads_.take_ended().at(0).second.code, Errc::resource_exhausted);
+}
+
+TEST_F(AdsTest, AStartBesideAWipedStoreEmptiesNobodyAtOnce) {
+  ask({.names = {"web"}, .version = "1-ab"});
+  EXPECT_FALSE(responds());
+  ads_.on_timer(now_ + 10s);
+  EXPECT_TRUE(responds());
+}
+
+}  // namespace
+}  // namespace conclave::xds
