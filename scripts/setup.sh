@@ -135,3 +135,4 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
 fi
 if [ "$what" = peers ]; then get_gateways; fi
 if $wants_current_etcd; then build_current_etcd; fi
+if [ "$what" = peers ]; then scripts/build_xds_go.sh "$programs"; fi

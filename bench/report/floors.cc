@@ -50,6 +50,8 @@ constexpr Floor kFloors[] = {
     {"W28", kTail, ours_at_most, 100'000},
     {"W28", "cost growth", ours_at_most, 1.5},
     {"W28", "watches", ours_at_most, 1},
+    {"W29/", kTail, ours_at_most, 100'000},
+    {"W29/", "times the CPU", ours_at_most, 1.5},
 };
 
 }  // namespace
