@@ -17,7 +17,7 @@ LINES_MAX = 500
 FILES_IN_FOLDER_MAX = 36
 # The top-level folders from the ground up. One may include those before it, and no other.
 FLOORS = ["common", "client", "kvcore", "recipes", "proxy", "embedded", "conclaved", "runner", "bridges", "console", "cli",
-          "bench"]
+          "packaging", "bench"]
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
 GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client", "bridges/xds"}
