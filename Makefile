@@ -75,7 +75,7 @@ asan tsan:
 	@scripts/sanitize.sh $@
 
 check-long:
-	@scripts/setup.sh peers
+	@scripts/setup.sh long
 	@$(MAKE) --no-print-directory test
 	@cd $(BUILD) && $(CTEST) -L long
 	@scripts/sanitize.sh asan all

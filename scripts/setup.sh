@@ -10,8 +10,8 @@
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
-#   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7;
-#                             with micromamba also Traefik, and a Prometheus with consul_sd
+#   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7
+#   scripts/setup.sh long     also, for the long tests, xDS clients in Go and, with micromamba, Traefik and Prometheus
 set -euo pipefail
 cd "$(dirname "$0")/.."
 current_etcd=3.7.4
@@ -47,12 +47,12 @@ case "$what" in
     packages+=(nghttp2-client)
     wants_current_etcd=true
     ;;
-  peers)
+  peers | long)
     packages=()
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, demo, test, bench, lint, tidy, fuzz nor peers" >&2
+    echo "setup: '$what' is neither build, demo, test, bench, lint, tidy, fuzz, peers nor long" >&2
     exit 2
     ;;
 esac
@@ -133,6 +133,6 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
   fi
   echo "setup: done"
 fi
-if [ "$what" = peers ]; then get_gateways; fi
+if [ "$what" = long ]; then get_gateways; fi
 if $wants_current_etcd; then build_current_etcd; fi
-if [ "$what" = peers ]; then scripts/build_xds_go.sh "$programs"; fi
+if [ "$what" = long ]; then scripts/build_xds_go.sh "$programs"; fi

@@ -1,4 +1,4 @@
-# Real gRPC clients behind `conclave xds`. The Go program is built by `scripts/setup.sh peers`.
+# Real gRPC clients behind `conclave xds`. The Go program is built by `scripts/setup.sh long`.
 conclave_program(xds_peer SOURCES peer.cc LINKS gRPC::grpc++)
 conclave_optimize_lightly(xds_peer)
 set(follow python3 ${CMAKE_CURRENT_SOURCE_DIR}/follow_test.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
