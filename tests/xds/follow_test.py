@@ -121,7 +121,7 @@ def play() -> None:
 
 
 if not (Path(CLIENT).exists() and Path(STORE).exists()):
-    print(f"skipped: this needs {CLIENT} and {STORE}; scripts/setup.sh peers gets them")
+    print(f"skipped: this needs {CLIENT} and {STORE}; scripts/setup.sh long gets them")
     sys.exit(77)
 with tempfile.TemporaryDirectory() as directory:
     os.chdir(directory)
