@@ -25,7 +25,8 @@ cli_folder(turns holding.cc queue_pace.cc queue_text.cc turn_queue.cc turn_wait.
 
 cli_folder(lock lock.cc lock_verbs.cc)
 
-cli_folder(election elect.cc election_operator.cc election_verbs.cc)
+cli_folder(election candidacy.cc candidacy_flags.cc elect.cc election_operator.cc election_verbs.cc
+  priority_source.cc)
 
 cli_folder(once once.cc once_text.cc once_verbs.cc)
 

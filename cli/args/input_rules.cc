@@ -110,7 +110,7 @@ std::string in_seconds(std::string_view text) {
 InputKind kind_of_flag(const Flag& flag) {
   const std::string_view name = flag.name;
   if (flag.kind != FlagKind::text) return InputKind::word;
-  if (is_among(name, {"id", "zone", "name", "go-naming", "release", "forget"})) {
+  if (is_among(name, {"id", "zone", "name", "go-naming", "release", "forget", "register"})) {
     return InputKind::name;
   }
   if (name.ends_with("user")) return InputKind::login;
@@ -118,6 +118,9 @@ InputKind kind_of_flag(const Flag& flag) {
   if (name == "endpoints" || name.ends_with("-urls")) return InputKind::addresses;
   if (name.ends_with("password") || name.ends_with("-file") || name.ends_with("cert") ||
       is_among(name, {"key", "dest-key", "check-key", "copy", "to", "check", "exec", "until"})) {
+    return InputKind::line;
+  }
+  if (is_among(name, {"on-leader", "on-follower", "on-demote", "priority-from"})) {
     return InputKind::line;
   }
   if (name.ends_with("limit") || is_among(name, {"write-out", "listen", "domain", "skydns", "lease",

@@ -1,6 +1,7 @@
 #include <optional>
 #include <string>
 
+#include "conclave/cli/election/candidacy_flags.h"
 #include "conclave/cli/election/election_operator.h"
 #include "conclave/cli/turns/held_turn.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -132,6 +133,7 @@ int run_elect(const Invocation& invocation) {
         {Errc::invalid_argument,
          "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break"});
   }
+  if (candidacy_flag(arguments) != nullptr) return run_candidacy(invocation);
   const std::string& value = arguments.operands.at(1);
   const std::string what = "the leadership " + name_text(name);
   return run_turn<Leadership>(

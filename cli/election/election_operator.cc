@@ -3,8 +3,10 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/cli/election/candidacy_flags.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/election/election.h"
 #include "conclave/election/standing/entries.h"
@@ -90,6 +92,16 @@ Result<void> check_election_flags(const Arguments& arguments) {
   }
   if ((looks || hands_over) && (arguments.has("priority") || arguments.is_set("preempt"))) {
     return wrong("--priority and --preempt are for a candidate");
+  }
+  if (const char* flag = candidacy_flag(arguments); flag != nullptr && (looks || hands_over)) {
+    return Error{Errc::invalid_argument, std::string("--") + flag + " is for a candidate"};
+  }
+  for (const Flag& flag : kCheckFlags) {
+    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
+    const bool has_use = arguments.has("check") || (is_pace && arguments.has("priority-from"));
+    if (arguments.has(flag.name) && !has_use) {
+      return Error{Errc::invalid_argument, std::string("--").append(flag.name) + " needs --check"};
+    }
   }
   return {};
 }

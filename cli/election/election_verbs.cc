@@ -1,5 +1,6 @@
 #include <string_view>
 
+#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
@@ -25,6 +26,25 @@ constexpr Flag kElectFlags[] = {
      .kind = FlagKind::number,
      .fallback = "0",
      .help = "when a term ends, the candidate with the highest number leads"},
+    {.name = "priority-from",
+     .kind = FlagKind::text,
+     .help = "shell line that prints the priority; run at the pace of --check-interval"},
+    {.name = "stay", .help = "stand again after a loss, an outage or a hand-over"},
+    {.name = "on-leader",
+     .kind = FlagKind::text,
+     .help = "shell line that promotes; if it fails, the turn passes on"},
+    {.name = "on-follower",
+     .kind = FlagKind::text,
+     .help = "shell line that follows $CONCLAVE_LEADER; repeated if it fails"},
+    {.name = "on-demote",
+     .kind = FlagKind::text,
+     .help = "shell line that demotes, also if conclave is killed; repeated if it fails"},
+    {.name = "hook-timeout",
+     .kind = FlagKind::duration,
+     .help = "a hook has failed after this time (without it: 1m; --ttl for --on-demote)"},
+    {.name = "register",
+     .kind = FlagKind::text,
+     .help = "announce VALUE as this service while it leads, as TEXT-replica while it follows"},
     {.name = "preempt", .help = "ask a leader of a lower --priority to hand over"},
     {.name = "hand-over",
      .kind = FlagKind::text,
@@ -32,11 +52,17 @@ constexpr Flag kElectFlags[] = {
     {.name = "list", .help = "show the candidates instead; without NAME, those of all elections"},
     kBreakFlag,
 };
+constexpr auto kElectAndCheckFlags = with_check_flags(kElectFlags);
 
 constexpr std::string_view kElectDetails =
     "Campaigns under NAME with VALUE and, once elected, prints key and value and leads until\n"
     "interrupted, or runs COMMAND while leading (as conclave lock does, with CONCLAVE_FENCE,\n"
-    "CONCLAVE_ELECTION_NAME, ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment).";
+    "CONCLAVE_ELECTION_NAME, ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment).\n"
+    "\n"
+    "With --check only a healthy candidate stands, and a leader that fails it steps down. Hooks\n"
+    "run one at a time. They find CONCLAVE_ELECTION_NAME, CONCLAVE_VALUE, and the leader's\n"
+    "value and fence as CONCLAVE_LEADER and CONCLAVE_FENCE. What they leave behind is ended,\n"
+    "unless --leave-running is given.";
 
 constexpr VerbRow kElectionRows[] = {
     {{.name = "elect",
@@ -48,9 +74,11 @@ constexpr VerbRow kElectionRows[] = {
       .summary = "campaign for leadership, or show who leads",
       .details = kElectDetails,
       .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
+                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
+                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
                  "  conclave elect --leader master\n"
                  "  conclave elect --listen master",
-      .flags = kElectFlags},
+      .flags = kElectAndCheckFlags},
      run_elect},
 };
 

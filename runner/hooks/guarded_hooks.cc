@@ -1,0 +1,113 @@
+#include "conclave/runner/hooks/guarded_hooks.h"
+
+#include <cerrno>
+#include <csignal>
+#include <system_error>
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/runner/hooks/hook_guardian.h"
+
+namespace conclave::runner {
+namespace {
+
+// Room for the longest value that a process can be given in its environment.
+constexpr int kLongestHookRequest = 512 * 1024;
+
+bool send_hook_request(const UniqueFd& connection, HookRequest request, const ToGuardian& body,
+                       election::StopReason reason = {}) {
+  const std::string bytes =
+      std::string{static_cast<char>(request), static_cast<char>(reason)} + encode(body);
+  // An extension may be dropped, since the next one replaces it.
+  const int flags = MSG_NOSIGNAL | (request == HookRequest::extend ? MSG_DONTWAIT : 0);
+  ssize_t sent = 0;
+  do {
+    sent = ::send(connection.get(), bytes.data(), bytes.size(), flags);
+  } while (sent < 0 && errno == EINTR);
+  return sent >= 0;
+}
+
+}  // namespace
+
+Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
+                                           std::span<char> command_line) {
+  int pair[2];
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
+    return Error{Errc::io, "cannot make a socket pair: " + std::generic_category().message(errno)};
+  }
+  UniqueFd ours(pair[0]);
+  UniqueFd theirs(pair[1]);
+  ::setsockopt(ours.get(), SOL_SOCKET, SO_SNDBUF, &kLongestHookRequest, sizeof(int));
+  const pid_t guardian = ::fork();
+  if (guardian < 0) {
+    return Error{Errc::io, "cannot fork: " + std::generic_category().message(errno)};
+  }
+  if (guardian == 0) {
+    ours.reset();
+    run_hook_guardian(std::move(theirs), setting, command_line);
+  }
+  return GuardedHooks(std::move(ours), guardian);
+}
+
+bool GuardedHooks::order(const election::Order& order, Instant valid_until,
+                         Environment environment) {
+  using Kind = election::Order::Kind;
+  const HookRequest request = order.kind == Kind::lead     ? HookRequest::lead
+                              : order.kind == Kind::stop   ? HookRequest::stop
+                              : order.kind == Kind::follow ? HookRequest::follow
+                                                           : HookRequest::wait;
+  told_until_ = {};
+  return send_hook_request(connection_, request,
+                           {.valid_until = valid_until, .environment = std::move(environment)},
+                           order.reason);
+}
+
+void GuardedHooks::extend(Instant valid_until) {
+  if (valid_until <= told_until_) return;
+  const ToGuardian body{.valid_until = valid_until, .environment = {}};
+  if (send_hook_request(connection_, HookRequest::extend, body)) told_until_ = valid_until;
+}
+
+void GuardedHooks::adopt_demotion(Environment environment) {
+  send_hook_request(connection_, HookRequest::adopt, {.environment = std::move(environment)});
+}
+
+void GuardedHooks::pass_signal(int signal) {
+  send_hook_request(connection_, HookRequest::signal, {.signal = signal, .environment = {}});
+}
+
+std::optional<GuardedHooks::News> GuardedHooks::next() {
+  if (is_gone()) return std::nullopt;
+  // A stopped guardian keeps no deadline, so it is continued.
+  siginfo_t state{};
+  if (::waitid(P_PID, static_cast<id_t>(guardian_), &state, WSTOPPED | WNOHANG) == 0 &&
+      state.si_pid == guardian_) {
+    ::kill(guardian_, SIGCONT);
+  }
+  char bytes[256];
+  ssize_t size = 0;
+  do {
+    size = ::recv(connection_.get(), bytes, sizeof(bytes), MSG_DONTWAIT);
+  } while (size < 0 && (errno == EINTR || errno == ECONNRESET));
+  if (size < 0 && errno == EAGAIN) return std::nullopt;
+  if (size <= 0) {
+    // The guardians of its hooks and its command have the connection, too, so they have ended.
+    connection_.reset();
+    return std::nullopt;
+  }
+  const auto end = decode_command_end({bytes + 1, static_cast<std::size_t>(size - 1)});
+  return News{static_cast<election::Report>(bytes[0]), end.value_or(CommandEnd{})};
+}
+
+bool take_over_demotion(const std::string& identity) {
+  const UniqueFd guardian = connect_as_heir(identity);
+  if (!guardian.valid()) return false;
+  pollfd ended{guardian.get(), POLLIN, 0};
+  while (::poll(&ended, 1, -1) < 0 && errno == EINTR) continue;
+  return true;
+}
+
+}  // namespace conclave::runner

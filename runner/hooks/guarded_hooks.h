@@ -1,0 +1,77 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <sys/types.h>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/base/result.h"
+#include "conclave/runner/guardian/guardian.h"
+#include "conclave/runner/guardian/message.h"
+#include "conclave/runner/hooks/hook_machine.h"
+
+namespace conclave::runner {
+
+struct HookSetting {
+  // Shell lines; an empty one succeeds at once.
+  std::string on_leader{};
+  std::string on_follower{};
+  std::string on_demote{};
+  std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
+  GuardOptions guard{};                // of the command; `leave_running` is about the hooks, too
+  HookRules rules{};
+  // The same for each process of one candidate on this machine: see take_over_demotion().
+  std::string identity{};
+};
+
+// The hooks and the command of a candidate. A process of their own, the hook guardian, runs them by
+// a HookMachine, so a due demotion takes place although this process is killed, stopped or busy.
+// Once this process is gone, the guardian repeats a failing demotion until it succeeds, until the
+// candidate's next process takes it over, or until SIGTERM.
+//
+// Not thread-safe.
+class GuardedHooks {
+ public:
+  using Environment = std::vector<std::pair<std::string, std::string>>;
+  struct News {
+    election::Report report;
+    CommandEnd command;  // how the command of this term has ended, if it has
+  };
+
+  // Forks the guardian. Must be called while the process has one thread. `command_line`: as for
+  // GuardedCommand. Errc::io if the kernel refuses.
+  static Result<GuardedHooks> prepare(const HookSetting& setting, std::span<char> command_line);
+
+  // `environment` is for the hooks and the command that follow from the order. False: the guardian
+  // is gone, or the environment is too large.
+  bool order(const election::Order& order, Instant valid_until, Environment environment);
+  void extend(Instant valid_until);
+  void adopt_demotion(Environment environment);
+  // To the command, if it runs.
+  void pass_signal(int signal);
+
+  // Becomes readable when next() may have a result.
+  int fd() const { return connection_.get(); }
+  std::optional<News> next();
+  // The guardian was killed, and what it ran has ended. Known after next().
+  bool is_gone() const { return !connection_.valid(); }
+
+ private:
+  GuardedHooks(UniqueFd connection, pid_t guardian)
+      : connection_(std::move(connection)), guardian_(guardian) {}
+
+  UniqueFd connection_;
+  pid_t guardian_;
+  Instant told_until_{};
+};
+
+// Whether the guardian of an earlier process with that identity, and of this user, was still
+// repeating a demotion. If so, it has ended now and the caller must adopt the demotion: otherwise
+// it could hit the caller's term. Blocks until the attempt that is under way has ended.
+bool take_over_demotion(const std::string& identity);
+
+}  // namespace conclave::runner

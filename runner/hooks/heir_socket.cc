@@ -1,0 +1,58 @@
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "conclave/runner/hooks/hook_guardian.h"
+
+namespace conclave::runner {
+namespace {
+
+// Calls bind() or connect(). The name is abstract, so it ends with its process and needs no
+// directory. Its hash is FNV-1a, which stays the same from one release to the next.
+template <class Call>
+UniqueFd heir_socket(const std::string& identity, Call call) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const unsigned char byte : identity) hash = (hash ^ byte) * 0x100000001b3;
+  const std::string name =
+      "conclave-demotion-" + std::to_string(::geteuid()) + "-" + std::to_string(hash);
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  std::ranges::copy(name, address.sun_path + 1);
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
+  UniqueFd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (call(socket.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) socket.reset();
+  return socket;
+}
+
+UniqueFd if_of_this_user(UniqueFd socket) {
+  ucred peer{};
+  socklen_t size = sizeof(peer);
+  if (::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0 ||
+      peer.uid != ::geteuid()) {
+    socket.reset();
+  }
+  return socket;
+}
+
+}  // namespace
+
+UniqueFd listen_for_heir(const std::string& identity) {
+  UniqueFd listener = heir_socket(identity, ::bind);
+  if (::listen(listener.get(), 4) != 0) listener.reset();
+  return listener;
+}
+
+UniqueFd accept_heir(const UniqueFd& listener) {
+  return if_of_this_user(UniqueFd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC)));
+}
+
+UniqueFd connect_as_heir(const std::string& identity) {
+  return if_of_this_user(heir_socket(identity, ::connect));
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/runner/hooks/guarded_hooks.h"
+
+namespace conclave::runner {
+
+// A packet to the hook guardian is a HookRequest, a StopReason and a ToGuardian, whose kind means
+// nothing. A packet from it is an election::Report and a CommandEnd.
+enum class HookRequest : std::uint8_t { lead, stop, follow, wait, extend, adopt, signal };
+
+[[noreturn]] void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
+                                    std::span<char> command_line);
+
+// The local socket at which a guardian without a candidate waits for the next one. Invalid if that
+// cannot be made, or nobody of this user listens.
+UniqueFd listen_for_heir(const std::string& identity);
+UniqueFd accept_heir(const UniqueFd& listener);
+UniqueFd connect_as_heir(const std::string& identity);
+
+}  // namespace conclave::runner

@@ -1,0 +1,176 @@
+#include "conclave/runner/hooks/hook_machine.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace conclave::runner {
+
+void HookMachine::lead(Instant now, Instant valid_until) {
+  term_ = Term::due;
+  haste_ = Haste::patient;
+  // A lost turn is valid until the earliest Instant; subtracting a margin from that would overflow.
+  valid_until_ = std::max(valid_until, Instant{});
+  following_due_ = follows_newest_ = false;
+  forget_failures();
+  advance(now);
+}
+
+void HookMachine::extend(Instant now, Instant valid_until) {
+  valid_until_ = std::max(valid_until_, valid_until);
+  advance(now);
+}
+
+void HookMachine::stop(Instant now, election::StopReason reason) {
+  using election::StopReason;
+  begin_stop(reason == StopReason::lost          ? Haste::lost
+             : reason == StopReason::out_of_time ? Haste::urgent
+             : reason == StopReason::quit        ? Haste::patient
+                                                 : Haste::orderly);
+  advance(now);
+}
+
+void HookMachine::follow(Instant now, bool is_due) {
+  following_due_ = is_due;
+  follows_newest_ = false;
+  if (term_ == Term::none) forget_failures();
+  advance(now);
+}
+
+void HookMachine::adopt_demotion(Instant now) {
+  term_ = Term::stopping;
+  haste_ = Haste::lost;
+  demotion_due_ = true;
+  advance(now);
+}
+
+void HookMachine::abandon(Instant now) {
+  following_due_ = follows_newest_ = false;
+  if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
+  begin_stop(Haste::orderly);
+  advance(now);
+}
+
+void HookMachine::on_end(Instant now, HookJob job, bool succeeded) {
+  if (job == HookJob::command) {
+    command_.reset();
+    if (acts()) report(succeeded ? election::Report::work_ended : election::Report::out_of_time);
+    if (!succeeded) begin_stop(Haste::urgent);
+  } else {
+    // A hook that was cut short may exit with 0 all the same.
+    const bool was_left_alone = hook_ && hook_->force == HookAction::Kind::start;
+    hook_.reset();
+    on_hook_end(now, job, succeeded && was_left_alone);
+  }
+  advance(now);
+}
+
+void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
+  using election::Report;
+  if (job == HookJob::promote) {
+    if (term_ != Term::promoting) return;
+    if (!succeeded) {
+      report(Report::promotion_failed);
+      return begin_stop(Haste::orderly);
+    }
+    if (now >= valid_until_ - margins_.terminate) return;
+    term_ = Term::leading;
+    if (rules_.has_command) command_ = start(HookJob::command, Instant::max());
+    return report(Report::promoted);
+  }
+  if (job == HookJob::follow && !follows_newest_) return;
+  (job == HookJob::follow ? following_due_ : demotion_due_) = !succeeded;
+  if (succeeded) {
+    forget_failures();
+    if (job == HookJob::follow) report(Report::followed);
+    return;
+  }
+  has_failed_ = true;
+  retry_at_ = now + pauses_.next();
+  if (job == HookJob::follow && !std::exchange(told_failure_, true)) {
+    report(Report::following_failed);
+  }
+}
+
+void HookMachine::begin_stop(Haste haste) {
+  if (term_ == Term::none) return;
+  term_ = Term::stopping;
+  haste_ = std::max(haste_, haste);
+}
+
+void HookMachine::advance(Instant now) {
+  wake_at_ = Instant::max();
+  if (term_ != Term::none && has_come(now, valid_until_ - margins_.terminate)) {
+    if (acts()) report(election::Report::out_of_time);
+    begin_stop(Haste::urgent);
+  }
+  if (term_ == Term::stopping) wind_down(now);
+  if (!hook_ && term_ == Term::due) {
+    term_ = Term::promoting;
+    demotion_due_ = true;
+    hook_ = start(HookJob::promote, now + rules_.timeout);
+  }
+  if (!hook_ && term_ == Term::none && following_due_ && has_come(now, retry_at_)) {
+    follows_newest_ = true;
+    hook_ = start(HookJob::follow, now + rules_.timeout);
+  }
+  if (hook_ && has_come(now, hook_->limit)) force(*hook_, HookAction::Kind::terminate);
+}
+
+void HookMachine::wind_down(Instant now) {
+  using Kind = HookAction::Kind;
+  const bool hurries = haste_ >= Haste::urgent;
+  const Instant kill_at = valid_until_ - margins_.kill;
+  if (command_) {
+    const Kind gently = haste_ == Haste::patient ? Kind::ask : Kind::terminate;
+    force(*command_, haste_ == Haste::lost || has_come(now, kill_at) ? Kind::kill : gently);
+  }
+  if (hook_ && hook_->job == HookJob::promote)
+    force(*hook_, hurries ? Kind::kill : Kind::terminate);
+  // The candidate gives its key up when it hears of the failure, so the command must be gone.
+  if (demotion_due_ && has_failed_ && !command_ && !std::exchange(told_failure_, true)) {
+    report(election::Report::demotion_failed);
+  }
+  if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {
+    Running demotion = start(HookJob::demote, now + rules_.demotion_timeout);
+    demotion.has_deadline = now < kill_at;
+    hook_ = demotion;
+  }
+  if (hook_ && hook_->has_deadline && haste_ != Haste::lost && has_come(now, kill_at)) {
+    force(*hook_, Kind::kill);
+  }
+  if (demotion_due_ || command_) return;
+  term_ = Term::none;
+  report(election::Report::demoted);
+}
+
+HookMachine::Running HookMachine::start(HookJob job, Instant limit) {
+  actions_.push_back({.kind = HookAction::Kind::start, .job = job});
+  return {.job = job, .limit = limit};
+}
+
+void HookMachine::force(Running& running, HookAction::Kind kind) {
+  if (kind <= running.force) return;
+  running.force = kind;
+  actions_.push_back({.kind = kind, .job = running.job});
+}
+
+void HookMachine::report(election::Report what) {
+  actions_.push_back({.kind = HookAction::Kind::report, .report = what});
+}
+
+void HookMachine::forget_failures() {
+  retry_at_ = {};
+  pauses_.reset();
+  has_failed_ = told_failure_ = false;
+}
+
+bool HookMachine::has_come(Instant now, Instant when) {
+  if (now < when) wake_at_ = std::min(wake_at_, when);
+  return now >= when;
+}
+
+std::vector<HookAction> HookMachine::take_actions() {
+  return std::exchange(actions_, {});
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,105 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "conclave/base/backoff.h"
+#include "conclave/base/clock.h"
+#include "conclave/election/standing/role.h"
+#include "conclave/runner/guardian/deadline.h"
+
+namespace conclave::runner {
+
+// What runs for a candidate: three hooks, one at a time, and the leader's command.
+enum class HookJob : std::uint8_t { promote, follow, demote, command };
+
+struct HookRules {
+  Duration ttl{};
+  Duration timeout{};           // of a promotion, and of an attempt to follow
+  Duration demotion_timeout{};  // of one attempt
+  bool has_command = false;
+};
+
+struct HookAction {
+  // `ask`: SIGTERM only. `terminate`: SIGTERM, and SIGKILL after KillSchedule::kGrace.
+  enum class Kind : std::uint8_t { start, ask, terminate, kill, report };
+  Kind kind = Kind::start;
+  HookJob job = HookJob::promote;
+  election::Report report = election::Report::promoted;
+
+  friend bool operator==(const HookAction&, const HookAction&) = default;
+};
+
+// Decides when hooks and command start and are ended, as the service of standing/role.h. Pure: time
+// is an argument.
+//
+// A demotion is due from the start of a promotion until a demotion has succeeded. It starts when a
+// command under a lock would get SIGTERM, at the latest, and is killed when that would be
+// (guardian/deadline.h). One that starts later than that has only its time-out.
+class HookMachine {
+ public:
+  explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
+
+  void lead(Instant now, Instant valid_until);
+  void extend(Instant now, Instant valid_until);
+  void stop(Instant now, election::StopReason reason);
+  // `is_due`: there is a new leader to follow; otherwise there is none.
+  void follow(Instant now, bool is_due);
+  // Another process has left a demotion undone. Ends with Report::demoted, as a term does.
+  void adopt_demotion(Instant now);
+  // The candidate's process is gone.
+  void abandon(Instant now);
+  // Once for each start. A command has `succeeded` unless its own guardian saw the deadline first.
+  void on_end(Instant now, HookJob job, bool succeeded);
+  void on_timer(Instant now) { advance(now); }
+
+  std::vector<HookAction> take_actions();
+  Instant timer() const { return wake_at_; }
+  bool is_demotion_due() const { return demotion_due_; }
+  bool runs_nothing() const { return !hook_ && !command_; }
+
+ private:
+  enum class Term : std::uint8_t { none, due, promoting, leading, stopping };
+  enum class Haste : std::uint8_t { patient, orderly, urgent, lost };
+  struct Running {
+    HookJob job;
+    Instant limit = Instant::max();
+    bool has_deadline = false;
+    HookAction::Kind force = HookAction::Kind::start;  // the hardest that it has met
+  };
+
+  void advance(Instant now);
+  void wind_down(Instant now);
+  void begin_stop(Haste haste);
+  void on_hook_end(Instant now, HookJob job, bool succeeded);
+  Running start(HookJob job, Instant limit);
+  void force(Running& running, HookAction::Kind kind);
+  void report(election::Report what);
+  void forget_failures();
+  // Whether `when` has come; if not, the machine wakes then.
+  bool has_come(Instant now, Instant when);
+  bool acts() const { return term_ != Term::none && term_ != Term::stopping; }
+
+  HookRules rules_;
+  KillMargins margins_;
+  std::vector<HookAction> actions_;
+  Instant wake_at_ = Instant::max();
+
+  Term term_ = Term::none;
+  Haste haste_ = Haste::patient;
+  Instant valid_until_{};
+  std::optional<Running> hook_;
+  std::optional<Running> command_;
+  bool demotion_due_ = false;
+  bool following_due_ = false;
+  bool follows_newest_ = false;  // the hook that runs is about the present leader
+
+  Instant retry_at_{};
+  Backoff pauses_{std::chrono::milliseconds(200), std::chrono::seconds(5)};
+  bool has_failed_ = false;
+  bool told_failure_ = false;  // once is enough, and a stopped candidate reads nothing
+};
+
+}  // namespace conclave::runner
