@@ -78,6 +78,21 @@ const char* stop_reason_text(election::StopReason reason) {
   return "the leadership is lost";
 }
 
+runner::GuardedHooks::Environment hook_variables(const Arguments& arguments,
+                                                 const election::Order& order) {
+  runner::GuardedHooks::Environment environment = {
+      {"CONCLAVE_ELECTION_NAME", arguments.operands.at(0)},
+      {"CONCLAVE_VALUE", arguments.operands.at(1)}};
+  if (order.key.empty()) return environment;
+  const std::string fence = std::to_string(order.fence.revision);
+  environment.emplace_back("CONCLAVE_FENCE", fence);
+  environment.emplace_back("CONCLAVE_LEADER", order.value);
+  if (order.kind != election::Order::Kind::lead) return environment;
+  environment.emplace_back("ETCD_LOCK_KEY", order.key);
+  environment.emplace_back("ETCD_LOCK_REV", fence);
+  return environment;
+}
+
 class Candidacy {
  public:
   Candidacy(const Arguments& arguments, CandidacyProcesses& processes, Client& client,
@@ -96,7 +111,7 @@ class Candidacy {
     if (inherits_demotion) {
       tell("an earlier process has left a demotion undone; standing once it has succeeded");
       inherits_ = owes_demotion_ = true;
-      processes_.hooks.adopt_demotion(environment_of({}));
+      processes_.hooks.adopt_demotion(hook_variables(arguments_, {}));
     }
     config.healthy = is_fit_ = is_healthy_ && has_rank_ && !inherits_;
     core_ = std::make_shared<election::CandidateCore>(client_, std::move(config), sessions,
@@ -143,7 +158,10 @@ class Candidacy {
       });
     };
     listener.trouble = [this, inbox = inbox_](const Error& error) {
-      inbox->post([this, error] { tell(printable(with_rights(error).message) + "; trying on"); });
+      // These end the candidacy, and are told then.
+      if (error.code == Errc::timed_out || error.code == Errc::would_block) return;
+      inbox->post(
+          [this, error] { tell(printable(with_rights(error).message) + "; trying again"); });
     };
     listener.finished = [this, inbox = inbox_](const election::Finished& finished) {
       inbox->post([this, finished] { finished_ = finished; });
@@ -188,19 +206,6 @@ class Candidacy {
     post([is_fit](auto& core) { core.set_healthy(is_fit); });
   }
 
-  runner::GuardedHooks::Environment environment_of(const election::Order& order) const {
-    runner::GuardedHooks::Environment environment = {{"CONCLAVE_ELECTION_NAME", name_},
-                                                     {"CONCLAVE_VALUE", arguments_.operands.at(1)}};
-    if (order.key.empty()) return environment;
-    const std::string fence = std::to_string(order.fence.revision);
-    environment.emplace_back("CONCLAVE_FENCE", fence);
-    environment.emplace_back("CONCLAVE_LEADER", order.value);
-    if (order.kind != election::Order::Kind::lead) return environment;
-    environment.emplace_back("ETCD_LOCK_KEY", order.key);
-    environment.emplace_back("ETCD_LOCK_REV", fence);
-    return environment;
-  }
-
   void on_order(const election::Order& order, const std::shared_ptr<session::Claim>& turn) {
     using Kind = election::Order::Kind;
     if (order.kind == Kind::lead) {
@@ -210,8 +215,8 @@ class Candidacy {
       told_waiting_ = told_stop_ = false;
     }
     const bool is_sent = processes_.hooks.order(order, turn ? turn->valid_until() : Instant{},
-                                                environment_of(order));
-    if (order.kind == Kind::stop && !std::exchange(told_stop_, true)) {
+                                                hook_variables(arguments_, order));
+    if (order.kind == Kind::stop && !has_work_ended_ && !std::exchange(told_stop_, true)) {
       tell("giving up " + what_ + ": " + stop_reason_text(order.reason));
     }
     if (order.kind == Kind::follow) {
@@ -270,7 +275,7 @@ class Candidacy {
     post([](auto& core) { core.quit(); });
     if (processes_.spare) {
       processes_.hooks = *std::exchange(processes_.spare, std::nullopt);
-      if (owes_demotion_) processes_.hooks.adopt_demotion(environment_of(term_));
+      if (owes_demotion_) processes_.hooks.adopt_demotion(hook_variables(arguments_, term_));
       return;
     }
     is_unguarded_ = true;
@@ -389,8 +394,14 @@ int run_candidacy(const Invocation& invocation) {
   const Outcome outcome = [&]() -> Outcome {
     auto client = Client::connect(std::move(*options));
     if (!client) return {.status = fail(client.error())};
+    StopOnSignal waiting(signals);
     const bool inherits =
-        !setting->on_demote.empty() && runner::take_over_demotion(setting->identity);
+        !setting->on_demote.empty() &&
+        runner::take_over_demotion(setting->identity, StopEvent(waiting.token()).fd());
+    if (const auto signal = waiting.finish()) {
+      if (inherits) processes->hooks.adopt_demotion(hook_variables(arguments, {}));
+      return {.signal = *signal};
+    }
     return Candidacy(arguments, *processes, *client, **printer)
         .run(*std::move(config), *sessions, inherits, signals);
   }();

@@ -102,12 +102,12 @@ std::optional<GuardedHooks::News> GuardedHooks::next() {
   return News{static_cast<election::Report>(bytes[0]), end.value_or(CommandEnd{})};
 }
 
-bool take_over_demotion(const std::string& identity) {
+bool take_over_demotion(const std::string& identity, int cancel_fd) {
   const UniqueFd guardian = connect_as_heir(identity);
   if (!guardian.valid()) return false;
-  pollfd ended{guardian.get(), POLLIN, 0};
-  while (::poll(&ended, 1, -1) < 0 && errno == EINTR) continue;
-  return true;
+  pollfd sources[2] = {{guardian.get(), POLLIN, 0}, {cancel_fd, POLLIN, 0}};
+  while (::poll(sources, 2, -1) < 0 && errno == EINTR) continue;
+  return sources[0].revents != 0;
 }
 
 }  // namespace conclave::runner

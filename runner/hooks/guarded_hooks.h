@@ -71,7 +71,8 @@ class GuardedHooks {
 
 // Whether the guardian of an earlier process with that identity, and of this user, was still
 // repeating a demotion. If so, it has ended now and the caller must adopt the demotion: otherwise
-// it could hit the caller's term. Blocks until the attempt that is under way has ended.
-bool take_over_demotion(const std::string& identity);
+// it could hit the caller's term. Blocks until the attempt that is under way has ended, or
+// `cancel_fd` is readable; that leaves the demotion where it is.
+bool take_over_demotion(const std::string& identity, int cancel_fd);
 
 }  // namespace conclave::runner

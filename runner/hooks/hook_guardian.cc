@@ -31,7 +31,8 @@ constexpr std::chrono::milliseconds kLongestHookWait(200);
 // Empty: it has succeeded.
 std::string hook_failure(const CommandEnd& end) {
   if (!end.started) return "cannot be run";
-  if (end.cause != EndCause::none && end.cause != EndCause::leftovers) return "was cut short";
+  const bool was_ended = end.cause != EndCause::none && end.cause != EndCause::leftovers;
+  if (was_ended || end.signal != 0) return "was cut short";
   if (WIFSIGNALED(end.wait_status)) {
     return "has ended by signal " + std::to_string(WTERMSIG(end.wait_status));
   }
@@ -139,6 +140,7 @@ class HookGuardian {
 
   void start_hook(HookJob job) {
     job_ = job;
+    has_tried_ = is_dismissed_;
     const std::string& line = job == HookJob::promote  ? setting_.on_leader
                               : job == HookJob::follow ? setting_.on_follower
                                                        : setting_.on_demote;
@@ -170,7 +172,6 @@ class HookGuardian {
     } else {
       told_.clear();
     }
-    has_tried_ = has_tried_ || job_ == HookJob::demote;
     machine_.on_end(BootClock::now(), job_, failure.empty());
   }
 
@@ -192,16 +193,13 @@ class HookGuardian {
     // A service manager signals all processes at once; the keeper knows what to do then.
     signalfd_siginfo info{};
     const bool is_signalled = ::read(signals_.get(), &info, sizeof(info)) == sizeof(info);
-    if (connection_.valid()) {
-      has_tried_ = false;
-      return false;
-    }
+    if (connection_.valid()) return false;
     is_dismissed_ = is_dismissed_ || is_signalled;
     if (!heir_.valid() && listener_.valid()) heir_ = accept_heir(listener_);
     char byte = 0;
     if (heir_.valid() && ::recv(heir_.get(), &byte, 1, MSG_DONTWAIT) == 0) heir_.reset();
     if (!machine_.runs_nothing()) return false;
-    return !machine_.is_demotion_due() || heir_.valid() || (is_dismissed_ && has_tried_);
+    return !machine_.is_demotion_due() || heir_.valid() || has_tried_;
   }
 
   void wait() const {
@@ -233,6 +231,7 @@ class HookGuardian {
   UniqueFd listener_;
   UniqueFd heir_;
   bool is_dismissed_ = false;
+  // An attempt has begun since SIGTERM, which may have hit the one before it, too.
   bool has_tried_ = false;
 };
 

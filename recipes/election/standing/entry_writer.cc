@@ -31,6 +31,10 @@ std::optional<machine::SendTxn> EntryWriter::keep(Instant now, std::string entry
     txn.compares.push_back(modified_at(entry_key_, entry_revision_));
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     txn.failure.emplace_back(Get{.key = entry_key_});
+    // etcd 3.4 does not look into nested transactions for missing rights. These keys never exist.
+    for (const Announcement* what : {&as_leader_, &as_follower_}) {
+      if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
+    }
     if (!is_shown()) add_announcements(txn);
   }
   sent_entry_ = std::move(entry);

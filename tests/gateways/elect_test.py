@@ -1,0 +1,306 @@
+"""`conclave elect` with hooks, checks and the registry, on real processes."""
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+from typing import cast
+
+from rig import BIN, PEERS, Process, Rig
+
+# A hook fails while the file VALUE.HOOK.fails exists, and hangs while VALUE.HOOK.hangs does.
+HOOK = """echo "$CONCLAVE_VALUE $1 begins" >> events
+while [ -e "$CONCLAVE_VALUE.$1.hangs" ]; do sleep 0.05; done
+[ -e "$CONCLAVE_VALUE.$1.fails" ] && exit 1
+echo "$CONCLAVE_VALUE $1 $CONCLAVE_LEADER $CONCLAVE_FENCE" >> events
+"""
+A, B, C = "a:1", "b:1", "c:1"
+
+
+def children(pid: int) -> list[int]:
+    return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+
+
+class Candidates(Rig):
+    store = BIN / "conclaved"
+    ttl = 10
+
+    def setUp(self) -> None:
+        super().setUp()
+        [self.member] = self.start_store(self.store).values()
+        (self.folder / "hook").write_text(HOOK)
+        self.touch("events")
+        self.addCleanup(self.end_guardians)
+
+    def end_guardians(self) -> None:
+        """They would repeat their demotions in a folder that is gone."""
+        for path in [*self.folder.glob("*.hangs"), *self.folder.glob("*.fails")]:
+            path.unlink()
+
+        def works_here(process: pathlib.Path) -> bool:
+            try:
+                return (process / "cwd").readlink() == self.folder and "guardian" in (process / "comm").read_text()
+            except OSError:
+                return False
+        self.until("no guardian", lambda: not any(map(works_here, pathlib.Path("/proc").glob("[0-9]*"))))
+
+    def touch(self, name: str) -> None:
+        (self.folder / name).touch()
+
+    def remove(self, name: str) -> None:
+        (self.folder / name).unlink()
+
+    def ask(self, *words: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([BIN / "conclave", "--endpoints", self.endpoints, *words], cwd=self.folder,
+                              capture_output=True, text=True, timeout=60, check=False)
+
+    def stand(self, value: str, *flags: object) -> Process:
+        process = self.conclave("elect", "db", value, "--stay", "--ttl", self.ttl, "--register", "db",
+                                "--on-leader", "sh hook lead", "--on-follower", "sh hook follow",
+                                "--on-demote", "sh hook demote", *flags)
+        self.until(f"{value} stands", lambda: value in self.ask("elect", "db", "--list").stdout)
+        return process
+
+    def events(self, beginning: str = "") -> list[str]:
+        return [line for line in (self.folder / "events").read_text().splitlines() if line.startswith(beginning)]
+
+    def sees(self, beginning: str, times: int = 1) -> None:
+        self.until(f"{beginning} ({times})", lambda: len(self.events(beginning)) >= times)
+
+    def serves(self, service: str, *values: str) -> None:
+        self.until(f"{service} is {values}",
+                   lambda: tuple(sorted(self.ask("discover", service, "-w", "addr").stdout.split())) == values)
+
+    def pair(self, *flags: object) -> tuple[Process, Process]:
+        first = self.stand(A, *flags)
+        self.serves("db", A)
+        second = self.stand(B, *flags)
+        self.serves("db-replica", B)
+        return first, second
+
+    def assert_one_at_a_time(self) -> None:
+        leader = None
+        for value, hook, rest in (line.split(" ", 2) for line in self.events()):
+            if (hook, rest) == ("lead", "begins"):
+                self.assertIsNone(leader, self.events())
+                leader = value
+            elif hook == "demote" and rest != "begins" and value == leader:
+                leader = None
+
+
+class OnConclaved(Candidates):
+    def test_two_hand_overs_at_once(self) -> None:
+        self.pair()
+        self.stand(C)
+        self.serves("db-replica", B, C)
+        self.touch(f"{A}.demote.hangs")
+        first = self.conclave("elect", "db", "--hand-over", C)
+        self.sees(f"{A} demote begins")
+        self.serves("db")
+        second = self.conclave("elect", "db", "--hand-over", B)
+        self.remove(f"{A}.demote.hangs")
+        self.assertEqual(first.wait(), 0, self.recent())
+        leader = B if second.wait() == 0 else C
+        self.serves("db", leader)
+        self.serves("db-replica", *sorted({A, B, C} - {leader}))
+        self.sees(f"{A} follow {leader}")
+        fences = [int(line.split()[3]) for line in self.events() if " lead " in line and "begins" not in line]
+        self.assertEqual(fences, sorted(set(fences)))
+        self.assert_one_at_a_time()
+
+    def test_failing_hooks(self) -> None:
+        self.pair()
+        self.touch(f"{A}.demote.fails")
+        self.assertEqual(self.ask("elect", "db", "--hand-over", B).returncode, 1)
+        self.sees(f"{A} demote begins", 2)
+        self.assertEqual(self.events(f"{B} lead"), [])
+        self.remove(f"{A}.demote.fails")
+        self.serves("db", A)
+        self.touch(f"{B}.lead.fails")
+        self.assertEqual(self.ask("elect", "db", "--hand-over", B).returncode, 1)
+        self.sees(f"{B} demote {B}")
+        self.serves("db", A)
+        self.assert_one_at_a_time()
+
+    def test_a_flapping_check(self) -> None:
+        for value in (A, B):
+            self.stand(value, "--check", f"! test -e {value}.ill", "--check-interval", "100ms", "--fall", 1)
+            self.serves("db", A)
+        for ill, other in ((A, B), (B, A), (A, B)):
+            self.touch(f"{ill}.ill")
+            self.serves("db", other)
+            self.serves("db-replica")
+            self.remove(f"{ill}.ill")
+            self.serves("db-replica", ill)
+        self.assert_one_at_a_time()
+
+    def test_priorities_that_change(self) -> None:
+        for value, number in ((A, "1"), (B, "3"), (C, "2")):
+            (self.folder / value).write_text(number + "\r\n")
+        leader = self.stand(A, "--priority-from", f"cat {A}")
+        self.serves("db", A)
+        for value in (B, C):
+            self.stand(value, "--priority-from", f"cat {value}", "--check-interval", "100ms")
+        (self.folder / C).write_text("5000000000")
+        self.until("the number", lambda: "priority 5000000000" in self.ask("elect", "db", "--list").stdout)
+        leader.terminate()
+        self.assertEqual(leader.wait(), 0)
+        self.serves("db", C)
+        (self.folder / B).write_text("many")
+        self.until("no number", lambda: "priority last" in self.ask("elect", "db", "--list").stdout)
+        self.assertEqual(self.events(f"{B} lead"), [])
+
+    def test_a_command_runs_in_each_term(self) -> None:
+        self.pair("--", "sh", "-c", 'echo "$CONCLAVE_VALUE command runs" >> events; exec sleep 600')
+        self.do("elect", "db", "--hand-over", B)
+        self.do("elect", "db", "--hand-over", A)
+        self.sees(f"{A} command runs", 2)
+        ended = self.ask("elect", "other", C, "--stay", "--on-demote", "echo demoted", "--", "sh", "-c", "exit 7")
+        self.assertEqual((ended.returncode, ended.stdout), (7, "demoted\n"))
+
+    def test_hooks_that_hang_or_leave_children(self) -> None:
+        ended = self.ask("elect", "db", A, "--hook-timeout", "1s", "--on-leader", "sleep 600", "--on-demote",
+                         "sleep 600 & echo demoted")
+        self.assertEqual((ended.returncode, ended.stdout), (1, "demoted\n"))
+        self.assertIn("left processes behind", ended.stderr)
+
+    def test_a_demotion_outlasts_its_process_and_passes_to_the_next(self) -> None:
+        leader = self.stand(A)
+        self.serves("db", A)
+        self.touch(f"{A}.demote.fails")
+        leader.terminate()
+        self.assertEqual(leader.wait(), 1)
+        self.stand(A)
+        self.sees(f"{A} demote begins", len(self.events(f"{A} demote begins")) + 2)
+        self.assertEqual(len(self.events(f"{A} lead begins")), 1)
+        self.remove(f"{A}.demote.fails")
+        self.serves("db", A)
+        self.assert_one_at_a_time()
+
+    def test_a_service_manager_that_signals_what_is_left_skips_no_demotion(self) -> None:
+        leader = self.stand(A)
+        self.serves("db", A)
+        guardian = children(leader.pid)[-1]
+        self.touch(f"{A}.demote.hangs")
+        leader.kill()
+        self.sees(f"{A} demote begins")
+        for process in (guardian, *children(guardian)):
+            os.kill(process, signal.SIGTERM)
+        self.sees(f"{A} demote begins", 2)
+        self.remove(f"{A}.demote.hangs")
+        self.sees(f"{A} demote {A}")
+
+    def test_a_killed_guardian_and_a_broken_turn(self) -> None:
+        first, _ = self.pair()
+        os.kill(children(first.pid)[-1], signal.SIGKILL)
+        self.assertEqual(first.wait(), 1)
+        self.serves("db", B)
+        self.assert_one_at_a_time()
+        self.do("elect", "db", "--break", self.events(f"{B} lead {B}")[0].split()[3])
+        self.sees(f"{B} demote {B}")
+        self.sees(f"{B} lead {B}", 2)
+
+    def test_rights(self) -> None:
+        for line in ("user add root:secret", "role add root", "user grant-role root root", "user add ann:secret",
+                     "role add db", "user grant-role ann db", "role grant-permission db readwrite db/ --prefix",
+                     "auth enable"):
+            self.do(*line.split())
+        ann = ("--user", "ann:secret", "elect", "db", A)
+        self.do(*ann, "--", "true")
+        refused = self.ask(*ann, "--on-leader", "sh hook lead")
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("'+elect/db/'", refused.stderr)
+        self.do("--user", "root:secret", "role", "grant-permission", "db", "readwrite", "+elect/db/", "--prefix")
+        self.assertIn("'+svc/db-replica/'", self.ask(*ann, "--register", "db", "--on-leader", "sh hook lead").stderr)
+        self.assertEqual(self.events(), [])
+        self.do(*ann, "--on-leader", "sh hook lead", "--", "true")
+
+    def test_bad_input(self) -> None:
+        for words in ((A, "--on-leader", " "), (A, "--on-demote", ""), ("a", "--register", "db"), (A, "--register", ""),
+                      (A, "--priority-from", "true", "--priority", "1"), (A, "--hook-timeout", "0"), (A, "--fall", "2"),
+                      (A, "--check", "ftp://127.0.0.1"), ("--list", "--stay")):
+            refused = self.ask("elect", "db", *words)
+            self.assertEqual((refused.returncode, refused.stderr.count("\n")), (123, 1), (words, refused.stderr))
+            self.assertIn(words[1], refused.stderr)
+        self.assertEqual(self.ask("get", "", "--prefix").stdout, "")
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
+
+
+class FaultsOnConclaved(Candidates):
+    """Each waits for leases to end."""
+    ttl = 5
+
+    def test_a_killed_leader_is_demoted(self) -> None:
+        self.pair()[0].kill()
+        self.serves("db", B)
+        self.assert_one_at_a_time()
+
+    def test_a_stopped_leader_is_demoted_and_follows(self) -> None:
+        first, _ = self.pair()
+        first.send_signal(signal.SIGSTOP)
+        self.serves("db", B)
+        self.assert_one_at_a_time()
+        first.send_signal(signal.SIGCONT)
+        self.serves("db-replica", A)
+
+    def test_a_demotion_that_hangs_without_the_store_is_ended_and_repeated(self) -> None:
+        self.stand(A)
+        self.serves("db", A)
+        self.touch(f"{A}.demote.hangs")
+        self.member.send_signal(signal.SIGSTOP)
+        self.sees(f"{A} demote begins", 2)
+        self.member.send_signal(signal.SIGCONT)
+        self.remove(f"{A}.demote.hangs")
+        self.sees(f"{A} lead {A}", 2)
+        self.serves("db", A)
+        self.assert_one_at_a_time()
+
+    def test_a_wiped_store(self) -> None:
+        self.pair()
+        self.member.kill()
+        self.member.wait()
+        [data] = self.folder.glob("m[0-9]*")
+        shutil.rmtree(data)
+        self.start(*cast(list[str], self.member.args))
+        self.sees(f"{A} demote {A}")
+        self.until("a leader", lambda: self.ask("discover", "db", "-w", "addr").stdout)
+        self.until("a follower", lambda: self.ask("discover", "db-replica", "-w", "addr").stdout)
+
+    def interrupt(self, step: str, victim: str, how: signal.Signals) -> None:
+        """A hand-over from A to B, while the hook `step` runs."""
+        processes = dict(zip((A, B), self.pair()), store=self.member)
+        self.stand(C)
+        self.touch(step.replace(" ", ".") + ".hangs")
+        operator = self.conclave("elect", "db", "--hand-over", B)
+        self.sees(f"{step} begins")
+        processes[victim].send_signal(how)
+        if victim == "store":
+            self.sees(f"{step[:3]} demote begins", 2 if step.startswith(A) else 1)
+            self.member.send_signal(signal.SIGCONT)
+        self.remove(step.replace(" ", ".") + ".hangs")
+        living = {A, B, C} - {victim}
+
+        def has_settled() -> bool:
+            leaders = self.ask("discover", "db", "-w", "addr").stdout.split()
+            followers = self.ask("discover", "db-replica", "-w", "addr").stdout.split()
+            self.assertLessEqual(len(leaders), 1)
+            return len(leaders) == 1 and sorted(leaders + followers) == sorted(living)
+        self.until("one leader, and all others follow", has_settled)
+        self.until("the operator's answer", lambda: operator.poll() is not None)
+        self.assert_one_at_a_time()
+
+    def test_faults_at_each_step_of_a_hand_over(self) -> None:
+        for step in (f"{A} demote", f"{B} lead"):
+            for victim, how in ((A, signal.SIGKILL), (A, signal.SIGSTOP), (B, signal.SIGKILL), (B, signal.SIGSTOP),
+                                ("store", signal.SIGSTOP)):
+                with self.subTest(step=step, victim=victim, how=how):
+                    self.doCleanups()
+                    self.setUp()
+                    self.interrupt(step, victim, how)
+
+
+class FaultsOnEtcd(FaultsOnConclaved):
+    store = PEERS / "etcd"

@@ -1,0 +1,145 @@
+#include "conclave/runner/hooks/hook_machine.h"
+
+#include <chrono>
+#include <string>
+
+#include <gtest/gtest.h>
+
+namespace conclave::runner {
+namespace {
+
+using election::StopReason;
+using namespace std::chrono_literals;
+
+// With a TTL of 10 s and a turn that is valid until 9 s, demotions start at 7 s and end at 8 s.
+class HookMachineTest : public testing::Test {
+ protected:
+  static Instant at(Duration time) { return Instant{} + 1h + time; }
+
+  std::string did() {
+    constexpr const char* kKinds[] = {"start ", "ask ", "terminate ", "kill "};
+    constexpr const char* kJobs[] = {"promote", "follow", "demote", "command"};
+    constexpr const char* kReports[] = {"promoted",   "promotion_failed", "out_of_time",
+                                        "work_ended", "demotion_failed",  "demoted",
+                                        "followed",   "following_failed"};
+    std::string text;
+    for (const HookAction& action : machine_.take_actions()) {
+      if (!text.empty()) text += ", ";
+      if (action.kind == HookAction::Kind::report) {
+        text += kReports[static_cast<int>(action.report)];
+      } else {
+        text.append(kKinds[static_cast<int>(action.kind)]);
+        text.append(kJobs[static_cast<int>(action.job)]);
+      }
+    }
+    return text;
+  }
+  std::string end(Duration time, HookJob job, bool succeeded = true) {
+    machine_.on_end(at(time), job, succeeded);
+    return did();
+  }
+  std::string stop(Duration time, StopReason reason) {
+    machine_.stop(at(time), reason);
+    return did();
+  }
+  std::string wake(Duration expected) {
+    EXPECT_EQ(machine_.timer(), at(expected));
+    machine_.on_timer(at(expected));
+    return did();
+  }
+  void begin(bool has_command = false) {
+    machine_ = HookMachine({10s, 60s, 10s, has_command});
+    machine_.lead(at(0s), at(9s));
+    EXPECT_EQ(did(), "start promote");
+  }
+  void promote(bool has_command = false) {
+    begin(has_command);
+    EXPECT_EQ(end(0s, HookJob::promote), has_command ? "start command, promoted" : "promoted");
+  }
+
+  HookMachine machine_{{10s, 60s, 10s, false}};
+};
+
+TEST_F(HookMachineTest, DemotionStartsInTimeEndsAtTheDeadlineAndIsRepeated) {
+  promote();
+  machine_.extend(at(1s), at(10s));
+  EXPECT_EQ(wake(8s), "out_of_time, start demote");
+  EXPECT_EQ(wake(9s), "kill demote");
+  EXPECT_EQ(end(9s, HookJob::demote), "demotion_failed");
+  EXPECT_EQ(wake(9200ms), "start demote");
+  EXPECT_EQ(wake(19200ms), "terminate demote");
+  EXPECT_EQ(end(20s, HookJob::demote, false), "");
+  EXPECT_EQ(wake(20400ms), "start demote");
+  EXPECT_EQ(end(21s, HookJob::demote), "demoted");
+  EXPECT_EQ(machine_.timer(), Instant::max());
+}
+
+TEST_F(HookMachineTest, FailedPromotionIsDemoted) {
+  begin();
+  EXPECT_EQ(end(1s, HookJob::promote, false), "promotion_failed, start demote");
+  EXPECT_EQ(stop(1s, StopReason::promotion_failed), "");
+  EXPECT_EQ(end(2s, HookJob::demote), "demoted");
+}
+
+TEST_F(HookMachineTest, HangingPromotionMakesRoomForTheDemotion) {
+  begin();
+  EXPECT_EQ(wake(7s), "out_of_time, kill promote");
+  EXPECT_EQ(end(7s, HookJob::promote), "start demote");
+}
+
+TEST_F(HookMachineTest, PromotionThatEndsTooLateStartsNoCommand) {
+  begin(true);
+  EXPECT_EQ(end(7s, HookJob::promote), "out_of_time, start demote");
+}
+
+TEST_F(HookMachineTest, TurnThatIsLostAlreadyRunsNothing) {
+  machine_.lead(at(0s), Instant::min());
+  EXPECT_EQ(did(), "out_of_time, demoted");
+}
+
+TEST_F(HookMachineTest, CommandEndsBeforeTheDemotion) {
+  promote(true);
+  EXPECT_EQ(stop(1s, StopReason::hand_over), "terminate command");
+  EXPECT_EQ(end(2s, HookJob::command), "start demote");
+}
+
+TEST_F(HookMachineTest, SlowCommandDelaysNoDemotionAndKeepsTheTurn) {
+  promote(true);
+  EXPECT_EQ(stop(1s, StopReason::quit), "ask command");
+  EXPECT_EQ(wake(7s), "terminate command, start demote");
+  EXPECT_EQ(end(7100ms, HookJob::demote, false), "");
+  EXPECT_EQ(end(7200ms, HookJob::command), "demotion_failed");
+}
+
+TEST_F(HookMachineTest, DemotionAfterALossHasNoDeadline) {
+  promote(true);
+  EXPECT_EQ(stop(1s, StopReason::lost), "kill command, start demote");
+  machine_.on_timer(at(10s));
+  EXPECT_EQ(end(10s, HookJob::command), "");
+  EXPECT_EQ(end(10s, HookJob::demote), "demoted");
+}
+
+TEST_F(HookMachineTest, AbandonedLeaderIsDemoted) {
+  promote();
+  machine_.abandon(at(1s));
+  EXPECT_EQ(did(), "start demote");
+  EXPECT_TRUE(machine_.is_demotion_due());
+}
+
+TEST_F(HookMachineTest, OnlyTheNewestLeaderIsFollowedAndAfterTheDemotion) {
+  machine_.adopt_demotion(at(0s));
+  machine_.follow(at(0s), true);
+  EXPECT_EQ(did(), "start demote");
+  EXPECT_EQ(end(1s, HookJob::demote), "demoted, start follow");
+  machine_.follow(at(1s), true);
+  machine_.follow(at(1s), true);
+  EXPECT_EQ(end(2s, HookJob::follow), "start follow");
+  EXPECT_EQ(end(3s, HookJob::follow, false), "following_failed");
+  EXPECT_EQ(wake(3200ms), "start follow");
+  machine_.lead(at(4s), at(13s));
+  EXPECT_EQ(did(), "");
+  EXPECT_EQ(end(5s, HookJob::follow, false), "start promote");
+}
+
+}  // namespace
+}  // namespace conclave::runner
