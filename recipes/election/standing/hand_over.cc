@@ -78,6 +78,10 @@ void HandOverMachine::ask(Instant now, const Picture& picture) {
     return fail(Errc::would_block, "another hand-over is under way" +
                                        (other != nullptr ? ", to " + who_is(*other) : ""));
   }
+  if (&*successor != &head && config_.own_key.empty() && picture.given &&
+      picture.given->by_operator && picture.acting_leader() == nullptr) {
+    return fail(Errc::would_block, "another hand-over is under way, to " + who_is(head));
+  }
   successor_key_ = successor->kv.key;
   if (&*successor == &head) {
     if (picture.acting_leader() != nullptr || !config_.own_key.empty()) {
@@ -116,6 +120,7 @@ void HandOverMachine::judge(Instant now, const Picture& picture) {
   if (!picture.is_head(former.key)) {
     const std::string what =
         successor_had_turn_ ? " was given the turn and has not kept it: its promotion has failed"
+                              ", or its term has ended at once"
                             : " does not lead: it or the leader has left the queue meanwhile";
     const std::string next =
         picture.queue.empty() ? "nobody leads" : "the turn is with " + who_is(picture.queue[0]);
