@@ -14,6 +14,7 @@
 #include "conclave/lock/lock_list.h"
 #include "conclave/lock/lock_token.h"
 #include "conclave/lock/multi_mutex.h"
+#include "conclave/lock/mutex.h"
 
 namespace conclave::cli {
 namespace {
@@ -86,9 +87,20 @@ std::string locks_text(const std::vector<std::string>& names) {
   return text;
 }
 
-std::string obstacle_of_locks(Client& client, const std::vector<std::string>& names) {
+// Other readers are not in a reader's way, but a writer who waits for them is.
+std::string obstacle_of_reader(Client& client, const std::string& name, const std::string& what) {
+  const auto queue = Mutex::list(client, name);
+  if (!queue) return {};
+  const auto writer = std::ranges::find(queue->contenders, false, &Contender::shared);
+  if (writer == queue->contenders.end()) return {};
+  if (writer->holds) return what + " is " + holder_text(*writer);
+  return what + " is held by readers, and a writer waits: " + contender_text(*writer);
+}
+
+std::string obstacle_of_locks(Client& client, const std::vector<std::string>& names, bool shared) {
+  const auto obstacle = shared ? obstacle_of_reader : obstacle_in_queue;
   for (const std::string& name : names) {
-    std::string text = obstacle_in_queue(client, name, "the lock " + name_text(name));
+    std::string text = obstacle(client, name, "the lock " + name_text(name));
     if (!text.empty()) return text;
   }
   return {};
@@ -141,7 +153,10 @@ int use_token(const Arguments& arguments, const std::string& action, const std::
   } else {
     done = DetachedLock::release(*client, name, token, timeout);
   }
-  return done ? 0 : fail(with_needed_rights(arguments, of_store(done.error())));
+  if (done) return 0;
+  Error error = with_needed_rights(arguments, of_store(done.error()));
+  if (error.message.ends_with("--prefix")) error.message += ", also for the token's other locks";
+  return fail(error);
 }
 
 Outcome take_detached(const Arguments& arguments, Client& client, const Signals& signals,
@@ -166,8 +181,9 @@ Outcome take_detached(const Arguments& arguments, Client& client, const Signals&
   const auto signal = waiting.finish();
   if (!won) {
     if (signal) return {.signal = *signal};
-    return {.status = wait_failed(arguments, what, won.error(),
-                                  [&] { return obstacle_of_locks(client, names); })};
+    return {.status = wait_failed(arguments, what, won.error(), [&] {
+              return obstacle_of_locks(client, names, options.shared);
+            })};
   }
   const DetachedLock& lock = won->turn;
   Json json = Json::object().add("name", name).add("token", lock.token);
@@ -221,7 +237,10 @@ int run_attached(const Invocation& invocation, const std::vector<std::string>& n
                                            : mutex.acquire(queue_options(name, terms)),
                                        names);
            },
-       .obstacle = [&](Client& client) { return obstacle_of_locks(client, names); },
+       .obstacle =
+           [&](Client& client) {
+             return obstacle_of_locks(client, names, arguments.is_set("shared"));
+           },
        .holding =
            [&](const MultiLock& lock) {
              Holding holding = fenced_holding(lock, what, "CONCLAVE_LOCK_NAME", name);

@@ -1,5 +1,8 @@
 #include "conclave/lock/detached_lock.h"
 
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -8,8 +11,10 @@
 #include "conclave/lock/token_call.h"
 #include "conclave/session/await.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/turn.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave {
 namespace {
@@ -19,19 +24,26 @@ using locks::TokenRequest;
 constexpr Duration kDetachTimeout = std::chrono::seconds(10);
 constexpr std::chrono::hours kLongestDetachedTtl(8760);
 
+// The id follows from the key's nonce, so that a token finds its lease also without that key.
+LeaseId detached_lease_of(const Guard& held) {
+  const std::string& key = held.key();
+  std::uint64_t nonce = 0;
+  std::from_chars(key.data() + key.rfind('-') + 1, key.data() + key.size(), nonce, 16);
+  return static_cast<LeaseId>((nonce >> 1) | 1);
+}
+
 // After a success the claim is dropped, not released. It stays with its session for as long as its
 // keys are there, and then removes what a late request may create.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Result<Instant> valid_until =
       session::await<Result<Instant>>(turn->executor(), [turn, ttl](Handler<Instant> done) {
-        locks::start_token_call(
-            turn->store(),
-            {.verb = TokenRequest::Verb::detach,
-             .held = turn->guard(),
-             .deadline = turn->executor().now() + kDetachTimeout,
-             .new_lease = static_cast<LeaseId>((turn->session().draw_nonce() >> 1) | 1),
-             .ttl = ttl},
-            std::move(done));
+        locks::start_token_call(turn->store(),
+                                {.verb = TokenRequest::Verb::detach,
+                                 .held = turn->guard(),
+                                 .deadline = turn->executor().now() + kDetachTimeout,
+                                 .new_lease = detached_lease_of(turn->guard()),
+                                 .ttl = ttl},
+                                std::move(done));
       });
   if (valid_until) return DetachedLock{locks::token_of(turn->guard()), turn->guard(), *valid_until};
   const Result<void> released = session::release(turn, std::chrono::seconds(2));
@@ -68,6 +80,29 @@ Result<Instant> call_with_token(Store& store, TokenRequest::Verb verb, const std
   return locks::token_call(store, {.verb = verb, .held = *std::move(held)}, timeout);
 }
 
+// A lock that was taken in one step with `name`, and is still held by the token; "": none.
+Result<std::string> surviving_name(Store& store, const std::string& name, const Guard& held,
+                                   Instant deadline) {
+  const Result<LeaseInfo> lease = session::await<Result<LeaseInfo>>(
+      store.executor(),
+      [&store, id = detached_lease_of(held), deadline](Store::Done<LeaseInfo> done) {
+        store.lease_info(id, /*with_keys=*/true, deadline, std::move(done));
+      });
+  if (!lease) return lease.error();
+  if (lease->keys.empty()) return std::string();
+  const std::string& key = lease->keys.front();
+  const Result<GetResult> read =
+      session::read(store, session::read_key(key), deadline - store.executor().now());
+  if (!read) return read.error();
+  if (read->kvs.empty() || read->kvs.front().create_revision != held.fence().revision) {
+    return std::string();
+  }
+  // A mistyped name must free nothing.
+  const HolderInfo info = HolderInfo::decode(read->kvs.front().value).value_or(HolderInfo());
+  if (std::ranges::find(info.names, name) == info.names.end()) return std::string();
+  return key.substr(0, key.rfind('/'));
+}
+
 }  // namespace
 
 Result<DetachedLock> DetachedLock::acquire(Session& session, const std::string& name,
@@ -88,8 +123,20 @@ Result<Instant> DetachedLock::renew(Store& store, const std::string& name, const
 
 Result<void> DetachedLock::release(Store& store, const std::string& name, const std::string& token,
                                    std::chrono::milliseconds timeout) {
+  const Instant deadline = locks::deadline_after(store.executor().now(), timeout);
   const auto done = call_with_token(store, TokenRequest::Verb::release, name, token, timeout);
-  return done ? Result<void>() : done.error();
+  if (done) return {};
+  if (done.error().code != Errc::not_held) return done.error();
+  // If `name` is the lock that was taken away, the others would stay for the whole TTL.
+  const Result<std::string> other =
+      surviving_name(store, name, locks::guard_of_token(name, token).value(), deadline);
+  if (!other && machine::is_transient(other.error().code)) {
+    return Error{Errc::unavailable, other.error().message};
+  }
+  if (!other || other->empty()) return done.error();
+  const auto rest = call_with_token(store, TokenRequest::Verb::release, *other, token,
+                                    deadline - store.executor().now());
+  return rest ? done.error() : rest.error();
 }
 
 Result<void> DetachedLock::downgrade(Store& store, const std::string& name,

@@ -48,6 +48,28 @@ TEST_F(QueueTest, ATokenHoldsSeveralLocksUntilItIsUsed) {
   EXPECT_EQ(run({"lock", name_, "--also", "", "--", "true"}).status, 123);
 }
 
+TEST_F(QueueTest, ATokenReleasesWhatABreakHasLeftOfItsLocks) {
+  const std::string other = name_ + "-b";
+  const std::string token =
+      in_json({"lock", name_, "--also", other, "--detach", "--ttl", "30m"})["token"];
+  const std::size_t dash = token.find('-');
+  ASSERT_EQ(run({"lock", name_, "--break", token.substr(0, dash)}).status, 0);
+  const Words take{"lock", other, "--timeout", "0", "--", "true"};
+  EXPECT_EQ(run({"unlock", name_ + "-typo", token}).status, 121);
+  EXPECT_EQ(run({"unlock", name_, "9" + token}).status, 121);
+  EXPECT_EQ(run(take).status, 120);
+  EXPECT_EQ(run({"unlock", name_, token}).status, 121);
+  EXPECT_EQ(run(take).status, 0);
+}
+
+TEST_F(QueueTest, AReaderIsToldOfTheWriterInItsWay) {
+  const std::string other = name_ + "-b";
+  ASSERT_EQ(run({"lock", name_, "--shared", "--detach", "--ttl", "30m"}).status, 0);
+  ASSERT_EQ(run({"lock", other, "--detach", "--ttl", "30m"}).status, 0);
+  EXPECT_THAT(run({"lock", name_, "--also", other, "--shared", "--timeout", "0"}).output,
+              HasSubstr("the lock " + other + " is held by"));
+}
+
 TEST_F(QueueTest, ATakenLockHasItsHolderNamedAndAStatusOfChoice) {
   Process& holder = lock({"--label", "rollout"}, {});
   ASSERT_TRUE(wait_until([&] { return has_contender("(rollout)"); }));
