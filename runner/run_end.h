@@ -7,7 +7,7 @@
 
 namespace conclave::runner {
 
-// What follows from the way in which a run has ended. Pure; README.md has the table of cases.
+// What follows from the way in which a run has ended. Pure; docs/semaphore.md has a table of cases.
 
 // The exit statuses that stand for what has happened to the command.
 inline constexpr int kGuardianKilledStatus = 1;
