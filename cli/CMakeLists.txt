@@ -32,6 +32,8 @@ cli_folder(once once.cc once_text.cc once_verbs.cc)
 cli_folder(semaphore checkpoint.cc command_permit.cc permit_wait.cc semaphore.cc semaphore_operator.cc
   semaphore_text.cc semaphore_verbs.cc semaphore_watch.cc settling.cc)
 
+cli_folder(rollout plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc rollout_text.cc rollout_verbs.cc)
+
 cli_folder(registry check_flags.cc discover.cc register.cc registry_text.cc registry_verbs.cc)
 
 cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc rendered_file.cc
@@ -39,7 +41,7 @@ cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc r
 
 conclave_room(cli
   SOURCES ${sources} exit_status.cc signals.cc
-  DEPENDS base api client session lock election once registry semaphore runner node mirror render dns xds http catalog fleetlock
+  DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
   LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)

@@ -1,10 +1,11 @@
 # A batch of their own, so that a change elsewhere does not compile Beast.
 conclave_batch(health conclave_runner_health health/grpc_probe.cc health/health_check.cc health/http_probe.cc
   health/probe.cc health/probe_connection.cc)
+conclave_batch(rollout_host conclave_runner_rollout rollout_files.cc rollout_run.cc)
 conclave_room(runner
   SOURCES guardian/command_start.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc guardian/terminal.cc
-          pin_directory.cc pin_machine.cc pinned_permit.cc pinned_run.cc run_end.cc ${health}
-  DEPENDS base api store machine session lock semaphore registry tls
+          pin_directory.cc pin_machine.cc pinned_permit.cc pinned_run.cc run_end.cc ${health} ${rollout_host}
+  DEPENDS base api store machine session lock semaphore rollout registry tls
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_lightly(conclave_runner)

@@ -175,6 +175,10 @@ Result<void> PinDirectory::remove(const PinnedRun& run) const {
   return sync_directory(path_);
 }
 
+Result<void> write_pinned_file(const fs::path& path, std::string_view bytes) {
+  return replace_durably(path, bytes);
+}
+
 Result<std::optional<std::string>> read_pinned_checkpoint(const fs::path& path) {
   Result<std::string> bytes = read_file(path);
   if (Result<void> held = check_not_over(path); !held) return held.error();

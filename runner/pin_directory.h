@@ -32,6 +32,7 @@ class PinDirectory {
   // Made of the host's name, /etc/machine-id and the directory's number: so neither a copy of the
   // disk, nor a host that shares the directory, is this machine.
   const std::string& machine() const { return machine_; }
+  const std::filesystem::path& path() const { return path_; }
   static std::string draw_token();
 
   // This machine's run with the name and id of `wanted`, and with one of its endpoints or, failing
@@ -51,6 +52,9 @@ class PinDirectory {
   UniqueFd lock_;
   std::string machine_;
 };
+
+// Replaces any file of the directory as a whole, and syncs it.
+Result<void> write_pinned_file(const std::filesystem::path& path, std::string_view bytes);
 
 // The checkpoint at a checkpoint_path(); nullopt: there is none. Errors: not_held: the run is over.
 Result<std::optional<std::string>> read_pinned_checkpoint(const std::filesystem::path& path);

@@ -9,6 +9,7 @@
 #include "conclave/cli/semaphore/command_permit.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/runner/pin_directory.h"
+#include "conclave/runner/rollout_files.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/session/store_calls.h"
 
@@ -61,9 +62,31 @@ int put_pinned(const Arguments& arguments, const RunAccess& run, std::string byt
   return 0;
 }
 
+Result<std::string> bytes_to_put(const Arguments& arguments) {
+  if (arguments.operands.empty()) return all_of_standard_input();
+  return arguments.operands.front();
+}
+
+// The host of a rollout keeps its checkpoint on its own disk alone.
+int get_of_rollout(const std::string& file) {
+  if (Result<void> held = runner::check_rollout_under_way(file); !held) return fail(held.error());
+  const auto bytes = runner::read_pinned_checkpoint(file);
+  return bytes ? print(bytes->value_or("")) : fail(bytes.error());
+}
+
+int put_of_rollout(const Arguments& arguments, const std::string& file) {
+  const Result<std::string> bytes = bytes_to_put(arguments);
+  if (!bytes) return fail(bytes.error());
+  Result<void> done = semaphore::check_checkpoint(*bytes);
+  if (done) done = runner::check_rollout_under_way(file);
+  if (done) done = runner::write_pinned_checkpoint(file, *bytes);
+  return done ? 0 : fail(done.error());
+}
+
 }  // namespace
 
 int run_checkpoint_get(const Invocation& invocation) {
+  if (runner::is_rollout_checkpoint(pinned_file())) return get_of_rollout(pinned_file());
   const auto run = run_of_environment();
   if (!run) return fail(run.error());
   if (const std::string file = pinned_file(); !file.empty()) {
@@ -80,11 +103,10 @@ int run_checkpoint_get(const Invocation& invocation) {
 
 int run_checkpoint_put(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
+  if (runner::is_rollout_checkpoint(pinned_file())) return put_of_rollout(arguments, pinned_file());
   const auto run = run_of_environment();
   if (!run) return fail(run.error());
-  Result<std::string> bytes = arguments.operands.empty()
-                                  ? all_of_standard_input()
-                                  : Result<std::string>(arguments.operands.front());
+  Result<std::string> bytes = bytes_to_put(arguments);
   if (!bytes) return fail(bytes.error());
   if (!pinned_file().empty()) return put_pinned(arguments, *run, *std::move(bytes));
   auto client = connect(arguments);

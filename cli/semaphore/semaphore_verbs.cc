@@ -120,6 +120,9 @@ constexpr std::string_view kCheckpointDetails =
     "121. If the store does not answer, it is 122. With --pinned neither command needs the\n"
     "store.\n"
     "\n"
+    "It serves the COMMAND of conclave rollout run, too. There it is kept on the host's disk,\n"
+    "and only for one version.\n"
+    "\n"
     "Without VALUE, put reads standard input.";
 
 constexpr VerbRow kSemaphoreRows[] = {

@@ -4,6 +4,7 @@
 
 #include "conclave/once/entries.h"
 #include "conclave/registry/entries.h"
+#include "conclave/rollout/entries.h"
 #include "conclave/semaphore/entries.h"
 
 namespace conclave::cli {
@@ -14,6 +15,7 @@ namespace {
 std::string keys_of(std::string_view verb, const std::string& name) {
   if (verb == "lock" || verb == "unlock" || verb == "elect") return name + "/";
   if (verb == "semaphore") return semaphore::Keys(name).root;
+  if (verb.starts_with("rollout ")) return rollout::Keys(name).root;
   if (verb == "once") return once::Keys(name).root;
   if (verb == "register" || verb == "discover" || verb == "override") {
     return registry::service_prefix(name);

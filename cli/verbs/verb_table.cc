@@ -30,6 +30,8 @@ static std::vector<VerbRow> rows_of_all_tables() {
 
   job = "Upgrades and other work on a few machines at a time";
 
+  CONCLAVE_TABLE(rollout_verbs);
+
   CONCLAVE_TABLE(semaphore_verbs);
 
   CONCLAVE_TABLE(checkpoint_verbs);

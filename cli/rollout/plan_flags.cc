@@ -1,0 +1,94 @@
+#include "conclave/cli/rollout/plan_flags.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/text/text.h"
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/format/text.h"
+#include "conclave/rollout/windows.h"
+
+namespace conclave::cli {
+namespace {
+
+// An empty value is more likely a variable that is not set than the wish to do without a window.
+Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std::string& flag) {
+  const std::string text = as_meant(InputKind::word, arguments.text(flag), "").value();
+  if (text == "none") return std::vector<std::string>();
+  std::vector<std::string> items =
+      flag == "window" ? rollout::Windows::split(text) : arguments.list(flag);
+  if (items.empty()) {
+    return Error{Errc::invalid_argument, "--" + flag + " is empty; to do without, say none"};
+  }
+  for (std::string& item : items) item = as_meant(InputKind::word, item, "").value();
+  return items;
+}
+
+Result<void> take_plan_lists(const Arguments& arguments, RolloutPlan& plan) {
+  for (const auto& [flag, list] :
+       {std::pair("window", &plan.windows), std::pair("blackout", &plan.blackouts),
+        std::pair("canary", &plan.canaries)}) {
+    if (!arguments.has(flag)) continue;
+    Result<std::vector<std::string>> items = plan_list(arguments, flag);
+    if (!items) return items.error();
+    *list = *std::move(items);
+  }
+  if (!arguments.has("waves")) return {};
+  const Result<std::vector<std::string>> waves = plan_list(arguments, "waves");
+  if (!waves) return waves.error();
+  plan.waves.clear();
+  plan.waves.reserve(waves->size());
+  for (const std::string& text : *waves) {
+    const Result<Share> wave = Share::parse("a wave", text);
+    if (!wave) return wave.error();
+    plan.waves.push_back(*wave);
+  }
+  return {};
+}
+
+Result<void> take_plan_limits(const Arguments& arguments, RolloutPlan& plan) {
+  if (arguments.has("fleet")) plan.fleet = arguments.number("fleet");
+  if (arguments.has("failure-budget")) plan.failure_budget = arguments.number("failure-budget");
+  if (arguments.has("limit")) {
+    const Result<Share> limit = Share::parse("limit", arguments.text("limit"));
+    if (!limit) return limit.error();
+    plan.limit = *limit;
+  }
+  if (arguments.text("zone-limit") == "none") {
+    plan.zone_limit.reset();
+  } else if (arguments.has("zone-limit")) {
+    const Result<Share> limit = Share::parse("zone-limit", arguments.text("zone-limit"));
+    if (!limit) return limit.error();
+    plan.zone_limit = *limit;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<RolloutPlan> with_plan_flags(const Arguments& arguments, RolloutPlan plan) {
+  if (arguments.has("version")) {
+    Result<std::string> version = as_meant(InputKind::name, arguments.text("version"), "--version");
+    if (!version) return version.error();
+    if (version->empty()) {
+      return Error{Errc::invalid_argument, "--version is empty; leave it out for a standing plan"};
+    }
+    plan.version = *std::move(version);
+  }
+  if (arguments.has("soak")) plan.soak = arguments.duration("soak");
+  if (arguments.has("deadline")) plan.deadline = arguments.duration("deadline");
+  if (arguments.has("on-overdue")) {
+    const std::string choice(trimmed(arguments.text("on-overdue")));
+    if (choice != "hold" && choice != "release") {
+      return Error{Errc::invalid_argument,
+                   "--on-overdue is hold or release, not " + go_quoted(choice)};
+    }
+    plan.release_overdue = choice == "release";
+  }
+  if (Result<void> taken = take_plan_limits(arguments, plan); !taken) return taken.error();
+  if (Result<void> taken = take_plan_lists(arguments, plan); !taken) return taken.error();
+  return plan;
+}
+
+}  // namespace conclave::cli

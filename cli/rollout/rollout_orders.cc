@@ -1,0 +1,87 @@
+#include <algorithm>
+#include <array>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/rollout/plan_flags.h"
+#include "conclave/cli/rollout/rollout_text.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/rollout/rollout.h"
+
+namespace conclave::cli {
+namespace {
+
+using OrderedKind = RolloutOrder::Kind;
+
+// In the order of RolloutOrder::Kind.
+constexpr std::array<std::string_view, 12> kOrderVerbs{"start",   "set",     "pause",  "resume",
+                                                       "forgive", "hold",    "unhold", "skip",
+                                                       "retry",   "release", "abort",  "delete"};
+constexpr int kMostTriesToSet = 20;
+
+Result<RolloutOrder> order_of(const Arguments& arguments) {
+  const Verb& verb = *arguments.verb;
+  const std::string_view word = verb.name.substr(verb.name.find(' ') + 1);
+  RolloutOrder order{
+      .kind = static_cast<OrderedKind>(std::ranges::find(kOrderVerbs, word) - kOrderVerbs.begin())};
+  if (arguments.operands.size() > 1) {
+    Result<std::string> host = as_meant(InputKind::name, arguments.operands[1], "the host");
+    if (!host) return host.error();
+    order.host = *std::move(host);
+  }
+  if (std::ranges::count(verb.flags, "reason", &Flag::name) > 0) {
+    order.reason = as_meant(InputKind::word, arguments.text("reason"), "").value();
+  }
+  if (order.kind == OrderedKind::erase) order.force = arguments.is_set("force");
+  if (order.kind > OrderedKind::set) return order;
+  const auto is_given = [&arguments](const Flag& flag) { return arguments.has(flag.name); };
+  if (order.kind == OrderedKind::set && std::ranges::none_of(verb.flags, is_given)) {
+    return Error{Errc::invalid_argument, "nothing to set; see conclave rollout set --help"};
+  }
+  Result<RolloutPlan> plan = with_plan_flags(arguments, {});
+  if (!plan) return plan.error();
+  order.plan = *std::move(plan);
+  return order;
+}
+
+// Changes only the terms that are named, also while another operator changes others.
+Result<void> set_named_terms(const Arguments& arguments, const Rollout& rollout) {
+  Result<void> done;
+  for (int tries = 0; tries < kMostTriesToSet; ++tries) {
+    const Result<RolloutState> state = rollout.status();
+    if (!state) return state.error();
+    done = rollout.order({.kind = OrderedKind::set,
+                          .plan = with_plan_flags(arguments, state->plan).value(),
+                          .if_revision = state->revision});
+    if (done || done.error().code != Errc::mismatch) break;
+  }
+  return done;
+}
+
+}  // namespace
+
+int run_rollout_order(const Invocation& invocation) {
+  const Arguments& arguments = invocation.arguments;
+  if (auto printer = printer_of(arguments); !printer) return fail(printer.error());
+  const Result<RolloutOrder> order = order_of(arguments);
+  if (!order) return fail(order.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const Rollout rollout(*client, arguments.operands.front());
+  const Result<void> done =
+      order->kind == OrderedKind::set ? set_named_terms(arguments, rollout) : rollout.order(*order);
+  if (!done) return fail(with_needed_rights(arguments, done.error()));
+  if (order->kind == OrderedKind::erase) return 0;
+  // Stops are independent, so the operator is shown those that remain. The order stands anyway.
+  const Result<RolloutState> state = rollout.status();
+  if (!state) return 0;
+  if (arguments.text("write-out") == "json") return print(rollout_json(*state).line());
+  RolloutState brief = *state;
+  std::erase_if(brief.hosts, [&](const RolloutHost& host) { return host.id != order->host; });
+  return print(rollout_text(brief));
+}
+
+}  // namespace conclave::cli

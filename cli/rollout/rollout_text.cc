@@ -1,0 +1,195 @@
+#include "conclave/cli/rollout/rollout_text.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "conclave/cli/format/text.h"
+#include "conclave/rollout/windows.h"
+
+namespace conclave::cli {
+namespace {
+
+constexpr std::int64_t kProgressBarWidth = 40;
+
+std::string rollout_title(const std::string& name, const std::string& version) {
+  return version.empty() ? name : name + " " + version;
+}
+
+std::vector<std::string> wave_texts(const RolloutPlan& plan) {
+  std::vector<std::string> texts(plan.waves.size());
+  std::ranges::transform(plan.waves, texts.begin(), &Share::text);
+  return texts;
+}
+
+std::string progress_bar(const RolloutState& state) {
+  const std::int64_t all =
+      std::max(state.plan.fleet, state.done + state.skipped + state.failed + state.running);
+  std::string bar;
+  std::int64_t sum = 0;
+  for (const auto& [count, mark] : {std::pair(state.done + state.skipped, '#'),
+                                    std::pair(state.failed, '!'), std::pair(state.running, '>')}) {
+    sum += count;
+    bar.resize(static_cast<std::size_t>(sum * kProgressBarWidth / all), mark);
+  }
+  bar.resize(kProgressBarWidth, '.');
+  return "[" + bar + "] " + std::to_string((state.done + state.skipped) * 100 / all) + "%";
+}
+
+std::string plan_terms(const RolloutState& state) {
+  const RolloutPlan& plan = state.plan;
+  std::string text = "limit " + SemaphoreLimit{plan.limit, plan.zone_limit, plan.fleet}.text();
+  text += "; failures " + std::to_string(state.failures) + " of " +
+          std::to_string(std::max<std::int64_t>(plan.failure_budget, 1));
+  if (plan.deadline.count() != 0) text += "; deadline " + go_duration(plan.deadline);
+  if (plan.release_overdue) text += ", then released";
+  return text;
+}
+
+std::string wave_terms(const RolloutState& state) {
+  const RolloutPlan& plan = state.plan;
+  std::string text =
+      "wave " + std::to_string(state.wave) + " of " + std::to_string(plan.wave_sizes().size());
+  if (!plan.waves.empty()) text += " (" + joined(wave_texts(plan), ",") + ")";
+  if (!plan.canaries.empty()) text += "; canaries " + joined(plan.canaries, ",");
+  if (plan.soak.count() != 0) text += "; soak " + go_duration(plan.soak);
+  return text;
+}
+
+std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
+                              const rollout::Windows& clock) {
+  std::string text(name_of(host.state));
+  text.resize(9, ' ');
+  text += host.id;
+  if (!host.zone.empty()) text += " in " + host.zone;
+  if (host.holds_permit && host.version != plan.version) text += ", with " + host.version;
+  if (host.since_ms != 0) text += ", since " + clock.text(host.since_ms);
+  if (host.holds_permit && host.state != RolloutHost::State::running) text += ", holds its permit";
+  if (host.held) text += ", held";
+  if (!host.note.empty()) text += ": " + host.note;
+  return text;
+}
+
+Json rollout_plan_json(const RolloutPlan& plan) {
+  return Json::object()
+      .add("fleet", plan.fleet)
+      .add("limit", plan.limit.text())
+      .add("zone_limit", plan.zone_limit ? Json(plan.zone_limit->text()) : Json())
+      .add("waves", Json::array(wave_texts(plan)))
+      .add("canaries", Json::array(plan.canaries))
+      .add("soak_ms", plan.soak.count())
+      .add("failure_budget", plan.failure_budget)
+      .add("deadline_ms", plan.deadline.count())
+      .add("on_overdue", plan.release_overdue ? "release" : "hold")
+      .add("windows", Json::array(plan.windows))
+      .add("blackouts", Json::array(plan.blackouts));
+}
+
+Json rollout_host_json(const RolloutHost& host) {
+  return Json::object()
+      .add("id", host.id)
+      .add("zone", host.zone)
+      .add("state", name_of(host.state))
+      .add("holds_permit", host.holds_permit)
+      .add("held", host.held)
+      .add("version", host.version)
+      .add("note", host.note)
+      .add("since_ms", host.since_ms)
+      .add("deadline_ms", host.deadline_ms);
+}
+
+Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
+  return Json::object()
+      .add("reason", name_of(obstacle.reason))
+      .add("text", obstacle.text)
+      .add("until_ms", obstacle.until_ms);
+}
+
+}  // namespace
+
+std::string rollout_line(const RolloutState& state) {
+  std::string text = rollout_title(state.name, state.plan.version) + ": ";
+  if (state.plan.is_standing()) {
+    text += "standing";
+  } else {
+    text += std::to_string(state.done);
+    if (state.plan.fleet > 0) text += " of " + std::to_string(state.plan.fleet);
+    text += " done";
+  }
+  for (const auto& [count, word] :
+       {std::pair(state.running, " running"), std::pair(state.waiting, " waiting"),
+        std::pair(state.failed, " failed"), std::pair(state.skipped, " skipped")}) {
+    if (count != 0) text.append(", ").append(std::to_string(count)).append(word);
+  }
+  if (state.paused) text += "; paused";
+  if (state.outcome == RolloutState::Outcome::some_failed) {
+    text += "; ended with failures";
+  } else if (state.outcome != RolloutState::Outcome::under_way) {
+    text.append("; ").append(name_of(state.outcome));
+  }
+  return printable(text) + "\n";
+}
+
+std::string rollout_text(const RolloutState& state) {
+  const RolloutPlan& plan = state.plan;
+  Result<rollout::Windows> clock = rollout::Windows::parse(plan.windows, {});
+  if (!clock) clock = rollout::Windows::parse({}, {});
+  std::string text = rollout_line(state);
+  const auto add = [&text](std::string line) {
+    text.append("  ").append(printable(std::move(line))).append("\n");
+  };
+  if (!plan.is_standing() && plan.fleet > 0) add(progress_bar(state));
+  if (state.wave != 0) add(wave_terms(state));
+  add(plan_terms(state));
+  for (const std::string& window : plan.windows) add("window " + window);
+  for (const std::string& blackout : plan.blackouts) add("blackout " + blackout);
+  if (state.outcome != RolloutState::Outcome::succeeded) {
+    for (const RolloutRefusal& why : state.obstacles) add("nobody is admitted: " + why.text);
+  }
+  if (state.estimated_end_ms != 0) add("may end " + clock->text(state.estimated_end_ms));
+  for (const RolloutHost& host : state.hosts) {
+    if (host.state == RolloutHost::State::done && !host.held) continue;
+    add(rollout_host_line(host, plan, *clock));
+  }
+  return text;
+}
+
+Json rollout_json(const RolloutState& state) {
+  return Json::object()
+      .add("name", state.name)
+      .add("version", state.plan.version)
+      .add("outcome", name_of(state.outcome))
+      .add("paused", state.paused)
+      .add("wave", state.wave)
+      .add("done", state.done)
+      .add("running", state.running)
+      .add("waiting", state.waiting)
+      .add("failed", state.failed)
+      .add("skipped", state.skipped)
+      .add("failures", state.failures)
+      .add("started_ms", state.started_ms)
+      .add("estimated_end_ms", state.estimated_end_ms)
+      .add("revision", state.revision)
+      .add("plan", rollout_plan_json(state.plan))
+      .add("obstacles", Json::array(state.obstacles, rollout_obstacle_json))
+      .add("hosts", Json::array(state.hosts, rollout_host_json));
+}
+
+std::string rollout_event_line(const std::string& name, const RolloutEvent& event) {
+  std::string text = rollout_title(name, event.version) + ": " + event.kind;
+  if (!event.host.empty()) text += " " + event.host;
+  if (!event.reason.empty()) text += ": " + event.reason;
+  return printable(text) + "\n";
+}
+
+Json rollout_event_json(const std::string& name, const RolloutEvent& event) {
+  return Json::object()
+      .add("name", name)
+      .add("event", event.kind)
+      .add("host", event.host)
+      .add("version", event.version)
+      .add("reason", event.reason)
+      .add("revision", event.revision);
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/cli/format/json_value.h"
+#include "conclave/rollout/rollout_state.h"
+
+namespace conclave::cli {
+
+// Texts about a rollout, for people and, as JSON, for programs. Times are milliseconds since 1970.
+
+// "upgrades 2026-12: 17 of 20 done, 2 running"
+std::string rollout_line(const RolloutState& state);
+// That line, a progress bar, the plan, the obstacles, and each host that is not done. Nothing in it
+// changes with the time alone.
+std::string rollout_text(const RolloutState& state);
+Json rollout_json(const RolloutState& state);
+
+// "upgrades 2026-12: failure web-3: exit status 1"
+std::string rollout_event_line(const std::string& name, const RolloutEvent& event);
+Json rollout_event_json(const std::string& name, const RolloutEvent& event);
+
+}  // namespace conclave::cli

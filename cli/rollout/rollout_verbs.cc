@@ -1,0 +1,258 @@
+#include <string_view>
+
+#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/verbs/verb_table.h"
+
+namespace conclave::cli {
+
+int run_rollout_order(const Invocation& invocation);
+int run_rollout_run(const Invocation& invocation);
+int run_rollout_status(const Invocation& invocation);
+int run_rollout_wait(const Invocation& invocation);
+int run_rollout_watch(const Invocation& invocation);
+
+namespace {
+
+constexpr Flag kRolloutPlanFlags[] = {
+    {.name = "version",
+     .kind = FlagKind::text,
+     .help = "what the hosts install, each once (without it: the plan is standing)"},
+    {.name = "fleet",
+     .kind = FlagKind::number,
+     .help = "number of hosts, for percentages and for the end"},
+    {.name = "limit",
+     .kind = FlagKind::text,
+     .help = "how many at once: 6, or 10% of --fleet (at first: 1)"},
+    {.name = "zone-limit", .kind = FlagKind::text, .help = "the same within each zone, or none"},
+    {.name = "waves",
+     .kind = FlagKind::text,
+     .help = "how many may have begun in all, wave by wave: 1,25%,100%",
+     .is_list = true},
+    {.name = "canary",
+     .kind = FlagKind::text,
+     .help = "hosts that must succeed before any other begins",
+     .is_list = true},
+    {.name = "soak",
+     .kind = FlagKind::duration,
+     .help = "time between the end of a wave and the next one"},
+    {.name = "failure-budget",
+     .kind = FlagKind::number,
+     .help = "the failure that stops the rollout: 2 is the second (at first: 1)"},
+    {.name = "deadline",
+     .kind = FlagKind::duration,
+     .help = "a host that holds its permit for longer has failed; 0: never"},
+    {.name = "on-overdue",
+     .kind = FlagKind::text,
+     .help = "hold or release the permit after --deadline (at first: hold)"},
+    {.name = "window",
+     .kind = FlagKind::text,
+     .help = "when hosts may begin: '[DAYS] HH:MM-HH:MM [ZONE]'; may be repeated",
+     .is_list = true},
+    {.name = "blackout",
+     .kind = FlagKind::text,
+     .help = "days without a window: '2026-12-24[..2027-01-02] [ZONE]'",
+     .is_list = true},
+};
+
+constexpr Flag kRolloutRunFlags[] = {
+    {.name = "id",
+     .kind = FlagKind::text,
+     .help = "name of this host (without it: the machine's host name)"},
+    {.name = "zone", .kind = FlagKind::text, .help = "where it stands, such as its rack"},
+    {.name = "until",
+     .kind = FlagKind::text,
+     .help = "the host is done once this shell line succeeds; it is tried every 2 s"},
+    {.name = "settle",
+     .kind = FlagKind::duration,
+     .help = "instead of --until: the host is done after this time"},
+    {.name = "reboot", .help = "COMMAND reboots: keep the permit until the machine has booted"},
+    {.name = "resume", .help = "only go on with a permit that this machine has; else exit with 0"},
+    {.name = "timeout",
+     .kind = FlagKind::duration,
+     .help = "how long to wait for a permit; 0: not at all (without it: for ever)"},
+    kConflictFlag,
+    kQuietFlag,
+    {.name = "state-dir",
+     .kind = FlagKind::text,
+     .help = "where permit and checkpoint are kept; it must survive a reboot"},
+    {.name = "boot-id-file",
+     .kind = FlagKind::text,
+     .fallback = "/proc/sys/kernel/random/boot_id",
+     .help = "a file whose text changes with each boot"},
+    {.name = "ttl",
+     .kind = FlagKind::duration,
+     .fallback = "10",
+     .help = "time for which a host that dies while it waits delays the others"},
+    kMaxRuntimeFlag,
+    kLeaveRunningFlag,
+};
+
+constexpr Flag kRolloutStatusFlags[] = {
+    {.name = "watch", .help = "show it again whenever something changes"},
+};
+
+constexpr Flag kRolloutWaitFlags[] = {
+    {.name = "timeout",
+     .kind = FlagKind::duration,
+     .help = "exit with 120 after this time (without it: wait for ever)"},
+};
+
+constexpr Flag kRolloutWatchFlags[] = {
+    {.name = "exec",
+     .kind = FlagKind::text,
+     .help = "shell line to run for each event, one after the other"},
+    {.name = "exec-timeout",
+     .kind = FlagKind::duration,
+     .fallback = "1m",
+     .help = "time after which that line is ended"},
+};
+
+constexpr Flag kRolloutReasonFlags[] = {
+    {.name = "reason", .kind = FlagKind::text, .help = "why; shown by status"},
+};
+
+constexpr Flag kRolloutDeleteFlags[] = {
+    {.name = "force", .help = "also while hosts hold permits; their COMMANDs are killed"},
+};
+
+constexpr std::string_view kRolloutStartDetails =
+    "Stores the plan by which conclave rollout run admits hosts. Another --version begins\n"
+    "anew, without results and failures; permits, holds and a pause stay. The same line again\n"
+    "changes nothing, but lifts an abort.\n"
+    "\n"
+    "A wave opens when the hosts before it have ended and --soak has passed. Any failure in\n"
+    "the first wave stops the rollout.\n"
+    "\n"
+    "DAYS are those on which a window opens: Mon-Thu, Sat,Sun, second Tue, last Fri, daily.\n"
+    "ZONE is a name such as Europe/Berlin, or local for each host's own; without it, UTC.";
+
+constexpr std::string_view kRolloutSetDetails =
+    "Changes the terms that are named, and no others. A list replaces the stored one; none\n"
+    "removes it. Version and canaries cannot be changed. Hosts at work keep their permits and\n"
+    "their deadlines.";
+
+constexpr std::string_view kRolloutRunDetails =
+    "For every host, from a timer and at boot, always the same line. Waits until the plan\n"
+    "admits this host, runs COMMAND, waits for --until, and records the result. A host that\n"
+    "is done or skipped exits with 0 and runs nothing; one that has failed, or whose rollout\n"
+    "is aborted or missing, exits with 1. While the line runs, a second one exits with 120.\n"
+    "\n"
+    "Exit status 75 of COMMAND means \"not now\": the permit is given back, and nothing has\n"
+    "failed. After a signal or a crash the permit stays, and the same line goes on. No outage\n"
+    "of the store interrupts COMMAND; it is killed only if its permit is taken away.\n"
+    "\n"
+    "With --reboot the permit stays, whatever else COMMAND returns, until the machine has\n"
+    "booted and --until succeeds. After the boot COMMAND runs again only if it has left a\n"
+    "checkpoint (see conclave checkpoint put --help).\n"
+    "\n"
+    "Without --state-dir, the permit is kept in /var/lib/conclave-pinned or, for other users\n"
+    "than root, in ~/.local/state/conclave-pinned.\n"
+    "\n"
+    "COMMAND and --until find CONCLAVE_ROLLOUT_VERSION, CONCLAVE_ROLLOUT_NAME and\n"
+    "CONCLAVE_ROLLOUT_HOST in their environment.";
+
+constexpr std::string_view kRolloutWaitDetails =
+    "Prints the status at the end. Exits with 0 if the whole fleet is done or skipped; with 1\n"
+    "if hosts have failed, or the rollout is stopped, aborted, deleted or replaced by another\n"
+    "version. It waits through pauses and outages.";
+
+constexpr std::string_view kRolloutWatchDetails =
+    "Prints a line for each event from now on. Those of a host are start, success, failure\n"
+    "and postponed; those of the rollout are plan, stop and the operator's verbs. gap says\n"
+    "that events are missing.\n"
+    "\n"
+    "The line of --exec finds CONCLAVE_ROLLOUT_EVENT, _HOST, _VERSION, _REASON and _NAME in\n"
+    "its environment, and the printed line as CONCLAVE_ROLLOUT_TEXT.";
+
+constexpr VerbRow rollout_order_row(std::string_view name, bool of_host, std::string_view summary,
+                                    std::string_view example, std::span<const Flag> flags = {},
+                                    std::string_view details = {}) {
+  return {{.name = name,
+           .operands = of_host ? "NAME HOST" : "NAME",
+           .operands_min = of_host ? 2U : 1U,
+           .operands_max = of_host ? 2U : 1U,
+           .summary = summary,
+           .details = details,
+           .example = example,
+           .flags = flags},
+          run_rollout_order};
+}
+
+constexpr VerbRow kRolloutRows[] = {
+    rollout_order_row("rollout start", false, "plan an upgrade of a fleet, or its reboots",
+                      "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
+                      "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
+                      "    --window 'Mon-Thu 02:00-05:00 Europe/Berlin'",
+                      kRolloutPlanFlags, kRolloutStartDetails),
+    {{.name = "rollout run",
+      .operands = "NAME",
+      .operands_min = 1,
+      .operands_max = 1,
+      .takes_command = true,
+      .holds_turn = true,
+      .summary = "upgrade this host when the plan admits it",
+      .details = kRolloutRunDetails,
+      .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh",
+      .flags = kRolloutRunFlags},
+     run_rollout_run},
+    {{.name = "rollout status",
+      .operands = "[NAME]",
+      .operands_min = 0,
+      .operands_max = 1,
+      .summary = "show progress, hosts and obstacles; without NAME, all rollouts",
+      .example = "  conclave rollout status upgrades --watch",
+      .flags = kRolloutStatusFlags},
+     run_rollout_status},
+    {{.name = "rollout wait",
+      .operands = "NAME",
+      .operands_min = 1,
+      .operands_max = 1,
+      .summary = "wait for the end, and exit with the outcome",
+      .details = kRolloutWaitDetails,
+      .example = "  conclave rollout wait upgrades --timeout 12h",
+      .flags = kRolloutWaitFlags},
+     run_rollout_wait},
+    {{.name = "rollout watch",
+      .operands = "NAME",
+      .operands_min = 1,
+      .operands_max = 1,
+      .summary = "tell of each start, success, failure and stop",
+      .details = kRolloutWatchDetails,
+      .example = "  conclave rollout watch upgrades --exec ./notify.sh",
+      .flags = kRolloutWatchFlags},
+     run_rollout_watch},
+    rollout_order_row("rollout set", false, "change limits, waves or windows while it runs",
+                      "  conclave rollout set upgrades --limit 6 --window none", kRolloutPlanFlags,
+                      kRolloutSetDetails),
+    rollout_order_row("rollout pause", false, "admit nobody until resume",
+                      "  conclave rollout pause upgrades --reason 'sales week'",
+                      kRolloutReasonFlags),
+    rollout_order_row("rollout resume", false, "end a pause, but not a stop by failures",
+                      "  conclave rollout resume upgrades"),
+    rollout_order_row("rollout forgive", false,
+                      "clear the failures and their stop, but not a pause",
+                      "  conclave rollout forgive upgrades"),
+    rollout_order_row("rollout hold", true, "do not admit a host, in any version, until unhold",
+                      "  conclave rollout hold upgrades db-1", kRolloutReasonFlags),
+    rollout_order_row("rollout unhold", true, "end the hold of a host",
+                      "  conclave rollout unhold upgrades db-1"),
+    rollout_order_row("rollout skip", true, "let a host do without this version; takes its permit",
+                      "  conclave rollout skip upgrades db-1", kRolloutReasonFlags),
+    rollout_order_row("rollout retry", true, "let a host that has failed or was skipped run again",
+                      "  conclave rollout retry upgrades web-3"),
+    rollout_order_row("rollout release", true,
+                      "take the permit from a host, which then waits for retry",
+                      "  conclave rollout release upgrades web-3", kRolloutReasonFlags),
+    rollout_order_row("rollout abort", false, "admit nobody any more, and send waiting hosts away",
+                      "  conclave rollout abort upgrades", kRolloutReasonFlags),
+    rollout_order_row("rollout delete", false, "remove a rollout with its results",
+                      "  conclave rollout delete upgrades", kRolloutDeleteFlags),
+};
+
+}  // namespace
+
+std::span<const VerbRow> rollout_verbs() {
+  return kRolloutRows;
+}
+
+}  // namespace conclave::cli

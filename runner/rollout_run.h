@@ -1,0 +1,66 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "conclave/rollout/rollout.h"
+#include "conclave/runner/run_end.h"
+
+namespace conclave::runner {
+
+// The exit status by which a command says "not now" (EX_TEMPFAIL).
+inline constexpr int kNotNowStatus = 75;
+// A machine that is still up this long after its command has failed was not going down.
+inline constexpr std::chrono::milliseconds kLongestShutdown = std::chrono::minutes(5);
+
+// What a machine knows of itself.
+struct Boot {
+  std::string id{};
+  std::int64_t uptime_ms = 0;
+};
+
+// How far a host has come with a permit of a rollout, and the rules by which it goes on. Pure. The
+// host saves it after each change, so that any later process can take the next step.
+struct RolloutRun {
+  enum class Phase : std::uint8_t {
+    working,    // the command has to run, or to go on
+    rebooting,  // it has ended, and the machine has not booted since
+    checking,   // it has succeeded; the host has to prove healthy
+    ending,     // the store may not have `result` yet
+    ended,      // it has; kept for a store that is restored from a backup
+  };
+  std::string permit{};   // RolloutPermit::saved
+  std::string version{};  // empty: the plan is standing
+  std::string machine{};
+  bool needs_reboot = false;  // until the machine has booted
+  Phase phase = Phase::working;
+  Boot boot{};  // of the command's latest start or end; without an id it has not begun
+  // While rebooting: what counts if the machine does not go down.
+  RolloutResult result{};
+
+  // A new process has found the run.
+  void take_up(const Boot& now, bool has_checkpoint);
+  void begin_command(const Boot& now);
+  // An interrupted command leaves the run `working`, and an interrupted check `checking`.
+  void end_command(const CommandEnd& end, const Boot& now);
+  void end_check(Settled settled);
+  // Ends the run without a success or a failure.
+  void give_back(std::string why);
+  // The store has the result.
+  void recorded();
+
+  // Whether the checkpoint of this run serves the next permit, which is for `next_version`.
+  bool leaves_checkpoint_for(const std::string& next_version) const;
+
+  std::string encode() const;
+  // nullopt: the text is damaged.
+  static std::optional<RolloutRun> decode(std::string_view text);
+  friend bool operator==(const RolloutRun& one, const RolloutRun& other) {
+    return one.encode() == other.encode();
+  }
+};
+
+}  // namespace conclave::runner
