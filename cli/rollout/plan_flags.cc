@@ -40,7 +40,7 @@ Result<void> take_plan_lists(const Arguments& arguments, RolloutPlan& plan) {
   plan.waves.clear();
   plan.waves.reserve(waves->size());
   for (const std::string& text : *waves) {
-    const Result<Share> wave = Share::parse("a wave", text);
+    const Result<Share> wave = Share::parse("the wave " + go_quoted(text), text);
     if (!wave) return wave.error();
     plan.waves.push_back(*wave);
   }

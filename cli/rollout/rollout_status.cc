@@ -141,6 +141,7 @@ int run_rollout_wait(const Invocation& invocation) {
   if (!client) return fail(client.error());
   const Instant deadline =
       arguments.has("timeout") ? BootClock::now() + arguments.duration("timeout") : Instant::max();
+  const Rollout rollout(*client, arguments.operands.front());
   std::optional<std::string> version;
   const auto judge = [&](const RolloutState& state) -> std::optional<int> {
     if (version && *version != state.plan.version) {
@@ -148,6 +149,9 @@ int run_rollout_wait(const Invocation& invocation) {
     }
     version = state.plan.version;
     if (state.outcome == RolloutState::Outcome::under_way) {
+      // If the last hosts have vanished, nobody else is left to free their permits.
+      if (state.plan.release_overdue && state.running > 0)
+        static_cast<void>(rollout.count_overdue());
       if (!state.plan.is_standing() && state.plan.fleet > 0) return std::nullopt;
       return fail({Errc::refused, state.name + " has no end: that takes --version and --fleet"});
     }
@@ -155,7 +159,7 @@ int run_rollout_wait(const Invocation& invocation) {
     return state.outcome == RolloutState::Outcome::succeeded ? status
                                                              : static_cast<int>(ExitStatus::failed);
   };
-  return follow_rollout(arguments, {*client, arguments.operands.front()}, deadline, judge);
+  return follow_rollout(arguments, rollout, deadline, judge);
 }
 
 int run_rollout_watch(const Invocation& invocation) {

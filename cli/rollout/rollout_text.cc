@@ -1,6 +1,7 @@
 #include "conclave/cli/rollout/rollout_text.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,13 @@ constexpr std::int64_t kProgressBarWidth = 40;
 
 std::string rollout_title(const std::string& name, const std::string& version) {
   return version.empty() ? name : name + " " + version;
+}
+
+// As the flags take it: "30m", "1h".
+std::string plan_time_text(std::chrono::milliseconds time) {
+  if (time.count() % 3'600'000 == 0) return std::to_string(time.count() / 3'600'000) + "h";
+  if (time.count() % 60'000 == 0) return std::to_string(time.count() / 60'000) + "m";
+  return go_duration(time);
 }
 
 std::vector<std::string> wave_texts(const RolloutPlan& plan) {
@@ -41,7 +49,7 @@ std::string plan_terms(const RolloutState& state) {
   std::string text = "limit " + SemaphoreLimit{plan.limit, plan.zone_limit, plan.fleet}.text();
   text += "; failures " + std::to_string(state.failures) + " of " +
           std::to_string(std::max<std::int64_t>(plan.failure_budget, 1));
-  if (plan.deadline.count() != 0) text += "; deadline " + go_duration(plan.deadline);
+  if (plan.deadline.count() != 0) text += "; deadline " + plan_time_text(plan.deadline);
   if (plan.release_overdue) text += ", then released";
   return text;
 }
@@ -52,7 +60,7 @@ std::string wave_terms(const RolloutState& state) {
       "wave " + std::to_string(state.wave) + " of " + std::to_string(plan.wave_sizes().size());
   if (!plan.waves.empty()) text += " (" + joined(wave_texts(plan), ",") + ")";
   if (!plan.canaries.empty()) text += "; canaries " + joined(plan.canaries, ",");
-  if (plan.soak.count() != 0) text += "; soak " + go_duration(plan.soak);
+  if (plan.soak.count() != 0) text += "; soak " + plan_time_text(plan.soak);
   return text;
 }
 
