@@ -29,6 +29,7 @@ case "$what" in
   test)
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy prometheus:bin/prometheus)
     packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
+    packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format)
     ;;
   fuzz)
