@@ -1,0 +1,340 @@
+"""`conclave rollout` with pretend hosts, which have a directory and a boot id each."""
+import datetime
+import json
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+from typing import Any
+
+from rig import BIN, PEERS, Process, Rig
+
+CONCLAVE = BIN / "conclave"
+UNITS = pathlib.Path(__file__).resolve().parents[2] / "packaging/systemd"
+NOTE = 'echo "$CONCLAVE_ROLLOUT_HOST $CONCLAVE_ROLLOUT_VERSION" >> ran'
+NOTE_CHECKPOINT = f'echo "[$({CONCLAVE} checkpoint get)]" >> ran'
+BLOCK = f"{NOTE}; until [ -e go ]; do sleep 0.1; done"
+
+
+class Fleet(Rig):
+    store = BIN / "conclaved"
+
+    def setUp(self) -> None:
+        super().setUp()
+        [self.member] = self.start_store(self.store).values()
+
+    def order(self, verb: str, *words: object, status: int = 0) -> str:
+        """What it prints."""
+        done = subprocess.run([str(word) for word in (CONCLAVE, "--endpoints", self.endpoints, "rollout", verb, "up",
+                                                      *words)], capture_output=True, text=True, timeout=120)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def state(self) -> Any:
+        return json.loads(self.order("status", "-w", "json"))
+
+    def hosts(self) -> dict[str, str]:
+        return {host["id"]: host["state"] for host in self.state()["hosts"]}
+
+    def obstacles(self) -> list[str]:
+        return [obstacle["reason"] for obstacle in self.state()["obstacles"]]
+
+    def boot(self, host: str) -> None:
+        with open(self.folder / f"{host}.boot", "a") as file:
+            file.write("x")
+
+    def host(self, host: str, line: str = NOTE, *flags: object) -> Process:
+        if not (self.folder / f"{host}.boot").exists():
+            self.boot(host)
+        return self.conclave("rollout", "run", "up", "--id", host, "--state-dir", host, "--boot-id-file",
+                             f"{host}.boot", *flags, "--", "sh", "-c", line)
+
+    def ends(self, process: Process, status: int = 0) -> None:
+        self.assertEqual(process.wait(120), status, self.recent())
+
+    def lines(self, file: str = "ran") -> list[str]:
+        path = self.folder / file
+        return path.read_text().splitlines() if path.exists() else []
+
+
+class OnConclaved(Fleet):
+    def stop_store(self) -> None:
+        self.member.kill()
+        self.member.wait()
+
+    def restart_store(self) -> None:
+        assert isinstance(self.member.args, list)
+        self.member = self.start(*self.member.args)
+        self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
+
+    def test_waves_limits_and_two_versions(self) -> None:
+        names = [f"h{number}" for number in range(8)]
+        line = f"echo + >> at_once; {NOTE}; sleep 0.1; echo - >> at_once"
+        for version in ("v1", "v2"):
+            self.order("start", "--version", version, "--fleet", 8, "--limit", "25%", "--waves", "1,50%,100%",
+                       "--canary", "h5", "--soak", "100ms")
+            for process in [self.host(name, line) for name in names]:
+                self.ends(process)
+            self.assertIn("8 of 8 done; succeeded", self.order("wait"))
+            self.ends(self.host("h0"))
+            ran = [each for each in self.lines() if each.endswith(version)]
+            self.assertEqual((ran[0], sorted(ran)), (f"h5 {version}", [f"{name} {version}" for name in names]))
+        marks = "".join(self.lines("at_once"))
+        self.assertLessEqual(max(2 * marks[:end].count("+") - end for end in range(len(marks))), 2)
+
+    def test_a_bad_release_stops_at_the_canary_and_stops_are_independent(self) -> None:
+        self.order("start", "--version", "v1", "--fleet", 3, "--waves", "1,100%", "--failure-budget", 3)
+        self.conclave("rollout", "watch", "up", "--exec", 'echo $CONCLAVE_ROLLOUT_EVENT $CONCLAVE_ROLLOUT_HOST >> told')
+        self.until("a watch", lambda: "watching up" in self.recent())
+        self.ends(self.host("a", "exit 75"), 75)
+        self.ends(self.host("a", "exit 3"), 3)
+        self.assertIn("exit status 3", self.order("wait", status=1))
+        self.order("pause")
+        self.assertIn("nobody is admitted: stopped", self.order("resume"))
+        self.ends(self.host("b", NOTE, "--timeout", 0), 120)
+        self.order("pause")
+        self.order("forgive")
+        self.assertEqual(self.obstacles(), ["paused"])
+        self.order("resume")
+        self.ends(self.host("a"), 1)
+        self.order("retry", "a")
+        self.ends(self.host("a"))
+        self.order("hold", "b", "--reason", "busy")
+        self.ends(self.host("b", NOTE, "--timeout", 0, "-E", 7), 7)
+        self.order("unhold", "b")
+        self.order("skip", "b")
+        self.ends(self.host("b"))
+        self.order("wait", "--timeout", 0, status=120)
+        self.order("abort")
+        self.ends(self.host("c"), 1)
+        self.order("delete")
+        self.ends(self.host("a"), 1)
+        self.assertEqual(self.lines(), ["a v1"])
+        self.until("all events", lambda: "delete" in self.lines("told"))
+        self.assertEqual(",".join(self.lines("told")),
+                         "start a,postponed a,start a,failure a,stop,pause,resume,pause,forgive,resume,retry a,"
+                         "start a,success a,hold b,unhold b,skip b,abort,delete")
+
+    def test_a_reboot_keeps_the_permit_until_the_host_is_healthy(self) -> None:
+        self.order("start")
+        flags = ("--reboot", "--until", "touch checked; test -e healthy")
+        self.ends(self.host("a", f"{NOTE}; exit 1", *flags), 1)
+        self.ends(self.host("a", NOTE, *flags))
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "running"}, ["a "]))
+        self.assertFalse((self.folder / "checked").exists())
+        self.ends(self.host("a", NOTE, "--state-dir", "twin"), 1)
+        self.boot("a")
+        booted = self.host("a", NOTE, *flags)
+        self.until("a check", (self.folder / "checked").exists)
+        self.ends(self.host("b", NOTE, "--timeout", 0), 120)
+        (self.folder / "healthy").touch()
+        self.ends(booted)
+        self.ends(self.host("a", NOTE, "--resume"))
+        self.assertEqual((self.hosts(), self.lines(), self.state()["failures"]), ({}, ["a "], 0))
+
+    def test_a_checkpoint_belongs_to_the_version_that_was_admitted(self) -> None:
+        line = f"{NOTE_CHECKPOINT}; {CONCLAVE} checkpoint put $CONCLAVE_ROLLOUT_VERSION"
+        self.order("start", "--version", "v1", "--failure-budget", 9)
+        self.ends(self.host("a", line, "--reboot"))
+        self.order("start", "--version", "v2", "--failure-budget", 9)
+        self.ends(self.host("b", NOTE, "--timeout", 0), 120)
+        self.boot("a")
+        self.ends(self.host("a", line, "--reboot"))
+        self.assertEqual(self.state()["done"], 0)
+        self.ends(self.host("a", f"{line}; false"), 1)
+        self.order("retry", "a")
+        self.ends(self.host("a", f"{line}; false"), 1)
+        self.order("start", "--version", "v3")
+        self.ends(self.host("a", line))
+        self.assertEqual(self.lines(), ["[]", "[v1]", "[]", "[v2]", "[]"])
+
+    def test_a_vanished_host_keeps_its_permit_unless_the_plan_releases_it(self) -> None:
+        self.order("start", "--version", "v1", "--deadline", "2s", "--failure-budget", 9)
+        gone = self.host("a", BLOCK)
+        self.until("its start", self.lines)
+        gone.kill()
+        self.until("its deadline", lambda: self.hosts() == {"a": "overdue"})
+        self.ends(self.host("b", NOTE, "--timeout", 0), 120)
+        self.order("set", "--on-overdue", "release", "--deadline", "1h")
+        self.ends(self.host("b"))
+        self.ends(self.host("a"), 1)
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "failed", "b": "done"}, ["a v1", "b v1"]))
+
+    def test_a_signal_keeps_the_permit_and_an_operator_takes_it(self) -> None:
+        self.order("start", "--version", "v1")
+        first = self.host("a", BLOCK)
+        self.until("its start", self.lines)
+        first.terminate()
+        self.ends(first, -15)
+        self.order("pause")
+        second = self.host("a", BLOCK)
+        self.until("that it goes on", lambda: len(self.lines()) == 2)
+        self.ends(self.host("a"), 120)
+        self.order("delete", status=1)
+        self.order("release", "a")
+        self.ends(second, 121)
+        self.assertEqual(self.hosts(), {"a": "failed"})
+
+    def test_a_command_that_cannot_start_keeps_the_permit_until_a_retry(self) -> None:
+        self.order("start", "--version", "v1")
+        self.ends(self.conclave("rollout", "run", "up", "--id", "a", "--state-dir", "a", "--", "./missing"), 127)
+        self.assertEqual(self.obstacles(), ["stopped", "full"])
+        self.ends(self.host("a"), 1)
+        self.order("retry", "a")
+        self.ends(self.host("a"))
+        self.assertEqual(self.lines(), ["a v1"])
+
+    def test_no_outage_interrupts_a_host_and_its_result_outlasts_it(self) -> None:
+        self.order("start", "--version", "v1")
+        host = self.host("a", f"{BLOCK}; {CONCLAVE} checkpoint put late; {NOTE_CHECKPOINT}", "--ttl", 1)
+        self.until("its start", self.lines)
+        self.stop_store()
+        self.until("the outage", lambda: "waiting for the store" in self.recent())
+        (self.folder / "go").touch()
+        self.until("its result", lambda: "phase=ending" in next(self.folder.glob("a/*.run")).read_text())
+        host.kill()
+        self.restart_store()
+        self.ends(self.host("a"))
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1", "[late]"]))
+
+    def test_a_restored_store_learns_who_is_done(self) -> None:
+        self.order("start", "--version", "v1")
+        self.stop_store()
+        [data] = self.folder.glob("m[0-9]*")
+        shutil.copytree(data, self.folder / "backup")
+        self.restart_store()
+        self.ends(self.host("a"))
+        self.stop_store()
+        shutil.rmtree(data)
+        (self.folder / "backup").rename(data)
+        self.restart_store()
+        self.assertEqual(self.hosts(), {})
+        self.ends(self.host("a"))
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1"]))
+
+    def test_a_host_waits_for_the_window(self) -> None:
+        hour = datetime.datetime.now(datetime.timezone.utc).hour
+        windows = [f"Mon,Wed {(hour + 3) % 24:02}:00-{(hour + 4) % 24:02}:00", f"{(hour + 5) % 24:02}:00-"
+                   f"{(hour + 6) % 24:02}:00 UTC"]
+        self.order("start", "--version", "v1", "--limit", 3, "--window", windows[0], "--window", windows[1])
+        self.assertEqual(self.state()["plan"]["windows"], windows)
+        host = self.host("a")
+        self.until("its wait", lambda: "waiting: the window opens" in self.recent())
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "waiting"}, []))
+        self.order("set", "--window", "none")
+        self.ends(host)
+        self.assertEqual((self.state()["plan"]["limit"], self.lines()), ("3", ["a v1"]))
+
+    def test_the_window_is_checked_again_before_the_command(self) -> None:
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", "true", "--reboot"))
+        # As if the host had died between its admission and its first write.
+        next(self.folder.glob("a/*.run")).unlink()
+        hour = datetime.datetime.now(datetime.timezone.utc).hour
+        self.order("set", "--window", f"{(hour + 3) % 24:02}:00-{(hour + 4) % 24:02}:00")
+        self.ends(self.host("a", NOTE, "--timeout", 0), 120)
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "due"}, []))
+
+    def test_a_wiped_store_gets_the_permit_back(self) -> None:
+        self.order("start", "--version", "v1")
+        host = self.host("a", BLOCK)
+        self.until("its start", self.lines)
+        self.stop_store()
+        shutil.rmtree(next(self.folder.glob("m[0-9]*")))
+        self.restart_store()
+        self.until("the permit", lambda: "has it again" in self.recent())
+        self.assertEqual(self.obstacles(), ["paused", "full"])
+        (self.folder / "go").touch()
+        self.ends(host)
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1"]))
+
+    def test_wait_ends_if_the_last_host_vanishes(self) -> None:
+        self.order("start", "--version", "v1", "--fleet", 1, "--failure-budget", 2, "--deadline", "1s",
+                   "--on-overdue", "release")
+        self.host("a", "true", "--reboot").wait()
+        self.assertIn("1 failed; ended with failures", self.order("wait", status=1))
+
+    def test_bad_input_gets_one_error_that_names_it_and_nothing_changes(self) -> None:
+        self.order("start", "--version", "v1", "--fleet", 10)
+        before = self.state()
+        for flag, value, named in (
+                ("--waves", "5,2", "2 follows 5"), ("--waves", "1,half", "half"), ("--limit", "0", "limit"),
+                ("--window", "02:00-03:00 Mars/Olympus", "Mars/Olympus"), ("--window", "", "--window"),
+                ("--window", "sixth Tue 02:00-03:00", "sixth"), ("--blackout", "2026-02-30", "2026-02-30"),
+                ("--on-overdue", "drop", "drop"), ("--on-overdue", "release", "deadline"),
+                ("--version", "", "--version"), ("--version", "v2\r", "--version")):
+            for verb in (("start", "--version", "v2"), ("set",)):
+                error = self.order(*verb, flag, value, status=123)
+                self.assertIn(named, error)
+                self.assertEqual(error.count("\n"), 1, error)
+        self.order("set", status=123)
+        self.order("set", "--version", "v2", status=1)
+        self.order("run", status=123)
+        self.assertEqual(self.state(), before)
+        self.ends(self.host("a"))
+        [file] = self.folder.glob("a/*.run")
+        file.write_bytes(file.read_bytes()[:-9])
+        self.ends(self.host("a"), 1)
+        self.assertIn("is damaged", self.recent())
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
+
+
+class Units(Fleet):
+    def test_systemd_takes_the_units(self) -> None:
+        if not shutil.which("systemd-analyze"):
+            self.skipTest("there is no systemd-analyze")
+        files = [self.folder / unit.name for unit in UNITS.iterdir() if unit.suffix != ".default"]
+        for file in files:
+            file.write_text((UNITS / file.name).read_text().replace("=conclave rollout", f"={CONCLAVE} rollout"))
+        done = subprocess.run(["systemd-analyze", "verify", *files], capture_output=True, text=True)
+        self.assertEqual((len(files), done.returncode), (3, 0), done.stderr)
+        self.assertNotIn("conclave-reboot", done.stderr)
+
+    def unit(self, name: str, key: str = "ExecStart") -> Process:
+        """Runs a line of a unit. Its PATH has stand-ins alone, so nothing can reach the real systemctl."""
+        settings = dict(word.split("=", 1) for word in shlex.split((UNITS / "conclave-reboot.default").read_text(), True))
+        text = (UNITS / f"{name}.service").read_text().replace("\\\n", " ").replace("/run/", f"{self.folder}/")
+        [line] = re.findall(rf"^{key}=(.*)", text, re.MULTILINE)
+        line = line.replace("$OPTIONS", "--id a --state-dir a --boot-id-file a.boot")
+        words = [settings[word[2:-1]] if word.startswith("${") else word for word in shlex.split(line)]
+        return self.start("/usr/bin/env", f"PATH={self.folder}/bin", f"CONCLAVE_ENDPOINTS={self.endpoints}", *words)
+
+    def test_a_pretend_reboot(self) -> None:
+        stand_ins = self.folder / "bin"
+        stand_ins.mkdir()
+        (stand_ins / "conclave").symlink_to(CONCLAVE)
+        (stand_ins / "grep").symlink_to(str(shutil.which("grep")))
+        (stand_ins / "systemctl").write_text("""#!/bin/sh
+            case $1 in
+              is-active) echo inactive; [ ! -e updating ] || echo activating ;;
+              *) echo "$1" >> ran; [ "$1" = reboot ] || [ -e healthy ] ;;
+            esac""")
+        (stand_ins / "dnf").write_text("#!/bin/sh\n[ ! -e kernel ] || echo 'Reboot is required to use it.'\nexit 1")
+        for name in ("systemctl", "dnf"):
+            (stand_ins / name).chmod(0o755)
+        for cause in ("reboot-required", "kernel"):
+            self.ends(self.unit("conclave-reboot", "ExecCondition"), 1)
+            (self.folder / cause).touch()
+            self.ends(self.unit("conclave-reboot", "ExecCondition"))
+            (self.folder / cause).unlink()
+        self.do("rollout", "start", "reboots")
+        self.boot("a")
+        self.ends(self.unit("conclave-reboot-done"))
+        (self.folder / "updating").touch()
+        self.ends(self.unit("conclave-reboot"), 75)
+        (self.folder / "updating").unlink()
+        self.assertEqual(self.lines(), [])
+        self.ends(self.unit("conclave-reboot"))
+        self.boot("a")
+        done = self.unit("conclave-reboot-done")
+        self.until("a check", lambda: "is-system-running" in self.lines())
+        other = ("rollout", "run", "reboots", "--id", "b", "--state-dir", "b", "--timeout", 0, "--", "true")
+        self.ends(self.conclave(*other), 120)
+        (self.folder / "healthy").touch()
+        self.ends(done)
+        self.ends(self.conclave(*other))
+        self.assertEqual(self.lines().count("reboot"), 1)

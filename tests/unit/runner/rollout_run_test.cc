@@ -1,0 +1,103 @@
+#include "conclave/runner/rollout_run.h"
+
+#include <cerrno>
+#include <csignal>
+
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+
+namespace conclave::runner {
+namespace {
+
+using HostPhase = RolloutRun::Phase;
+using HostResult = RolloutResult::Kind;
+
+CommandEnd host_exit(int status, int signal = 0) {
+  return {.started = true, .wait_status = W_EXITCODE(status, 0), .signal = signal};
+}
+
+RolloutRun run_after(const CommandEnd& end, bool reboots) {
+  RolloutRun run{.permit = "a=1\n", .version = "v1", .machine = "m", .needs_reboot = reboots};
+  run.begin_command({"first", 0});
+  run.end_command(end, {"first", 1000});
+  return run;
+}
+
+TEST(RolloutRun, OnlyTheCommandsOwnEndFreesThePermit) {
+  EXPECT_EQ(run_after(host_exit(0), false).phase, HostPhase::checking);
+  EXPECT_EQ(run_after(host_exit(3), false).result.kind, HostResult::failure);
+  EXPECT_EQ(run_after(host_exit(128 + SIGKILL), false).result.kind, HostResult::broken);
+  for (const int status : {0, 1, kNotNowStatus}) {
+    EXPECT_EQ(run_after(host_exit(status, SIGTERM), false).phase, HostPhase::working);
+  }
+  for (const bool reboots : {false, true}) {
+    EXPECT_EQ(run_after(host_exit(kNotNowStatus), reboots).result.kind, HostResult::postponed);
+    const RolloutRun missing = run_after({.error_number = ENOENT}, reboots);
+    EXPECT_EQ(missing.phase, HostPhase::ending);
+    EXPECT_EQ(missing.result.kind, HostResult::broken);
+  }
+}
+
+TEST(RolloutRun, WhateverTheCommandReturnsItWaitsForTheBoot) {
+  for (const CommandEnd& end :
+       {host_exit(0), host_exit(1), host_exit(128 + SIGKILL), host_exit(kNotNowStatus, SIGTERM)}) {
+    for (const bool has_checkpoint : {false, true}) {
+      RolloutRun run = run_after(end, true);
+      run.take_up({"first", 2000}, has_checkpoint);
+      EXPECT_EQ(run.phase, HostPhase::rebooting);
+      run.take_up({"second", 0}, has_checkpoint);
+      EXPECT_EQ(run.phase, has_checkpoint ? HostPhase::working : HostPhase::checking);
+      if (has_checkpoint) run.end_command(host_exit(0), {"second", 5});
+      EXPECT_EQ(run.phase, HostPhase::checking);
+      run.end_check(Settled::interrupted);
+      EXPECT_EQ(run.phase, HostPhase::checking);
+      run.end_check(Settled::yes);
+      EXPECT_EQ(run.result, RolloutResult{});
+    }
+  }
+}
+
+TEST(RolloutRun, AMachineThatGoesDownUnderItsCommandHasRebooted) {
+  for (const bool reboots : {false, true}) {
+    RolloutRun run{.needs_reboot = reboots};
+    run.begin_command({"first", 0});
+    run.take_up({"second", 0}, false);
+    EXPECT_EQ(run.phase, reboots ? HostPhase::checking : HostPhase::working);
+  }
+}
+
+TEST(RolloutRun, AFailureWithoutARebootCountsAndALaterBootDoesNotUndoIt) {
+  const Boot later{"first", 1000 + kLongestShutdown.count()};
+  RolloutRun good = run_after(host_exit(0), true);
+  good.take_up(later, false);
+  EXPECT_EQ(good.phase, HostPhase::rebooting);
+  RolloutRun bad = run_after(host_exit(1), true);
+  bad.take_up(later, false);
+  bad.take_up({"second", 0}, false);
+  EXPECT_EQ(bad.phase, HostPhase::ending);
+  EXPECT_EQ(bad.result.kind, HostResult::broken);
+  bad.recorded();
+  bad.take_up({"third", 0}, false);
+  EXPECT_EQ(bad.phase, HostPhase::working);
+  EXPECT_TRUE(bad.needs_reboot);
+}
+
+TEST(RolloutRun, ACheckpointServesOnlyAnotherTryOfItsVersion) {
+  RolloutRun run = run_after(host_exit(1), false);
+  EXPECT_TRUE(run.leaves_checkpoint_for("v1"));
+  EXPECT_FALSE(run.leaves_checkpoint_for("v2"));
+  run.version.clear();
+  EXPECT_FALSE(run.leaves_checkpoint_for(""));
+  EXPECT_FALSE(run_after(host_exit(0), false).leaves_checkpoint_for("v1"));
+}
+
+TEST(RolloutRun, NoPartOfItsTextPassesForTheWhole) {
+  const std::string text = run_after(host_exit(1), true).encode();
+  EXPECT_EQ(RolloutRun::decode(text).value().encode(), text);
+  for (std::size_t size = 0; size < text.size(); ++size) {
+    EXPECT_FALSE(RolloutRun::decode(text.substr(0, size))) << size;
+  }
+}
+
+}  // namespace
+}  // namespace conclave::runner
