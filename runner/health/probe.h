@@ -29,7 +29,7 @@ struct ProbeTarget {
   std::string path{};  // http: with its query; grpc: the service, empty for the whole server
   // Names in lower case. "host" replaces the URL's, but not for TLS: see `server_name`.
   std::vector<std::pair<std::string, std::string>> headers{};
-  Statuses statuses{{200, 399}};  // redirections are not followed
+  Statuses statuses = Statuses(1, {200, 399});  // redirections are not followed
 
   // For TLS. The files are read for each check, so they may be renewed.
   std::string server_name{};  // that the certificate must have; empty: `host`
