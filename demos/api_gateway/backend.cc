@@ -3,9 +3,11 @@
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include <signal.h>
 
+#include "conclave/api_gateway/grpc.h"
 #include "conclave/api_gateway/http.h"
 #include "conclave/api_gateway/roles.h"
 #include "conclave/base/clock.h"
@@ -46,6 +48,8 @@ int run_backend(const std::string& name, const std::string& endpoints) {
   sigaddset(&asked_to_end, SIGTERM);
   ::pthread_sigmask(SIG_BLOCK, &asked_to_end, nullptr);
 
+  const Result<GrpcServer> grpc_server = GrpcServer::listen();
+  if (!grpc_server) return give_up(grpc_server.error());
   Result<HttpServer> server = HttpServer::listen();
   if (!server) return give_up(server.error());
   const std::jthread serving([&] {
@@ -64,18 +68,27 @@ int run_backend(const std::string& name, const std::string& endpoints) {
   // If this process dies, it is gone from the registry after the TTL.
   Result<Registry> registry = Registry::open(*client, {.session = {.ttl = 2s}});
   if (!registry) return end(give_up(registry.error()));
-  Result<Registration> registration =
-      registry->announce({.service = kService, .id = name, .address = server->address()});
-  if (!registration) return end(give_up(registration.error()));
-  if (const auto known = registration->wait(); !known) return end(give_up(known.error()));
-  play::report("serves", server->address());
+  std::vector<Registration> registrations;
+  registrations.reserve(2);
+  for (const auto& [service, address] :
+       {std::pair(kService, server->address()), std::pair(kGrpcService, grpc_server->address)}) {
+    Result<Registration> one =
+        registry->announce({.service = service, .id = name, .address = address});
+    if (!one) return end(give_up(one.error()));
+    if (const auto known = one->wait(); !known) return end(give_up(known.error()));
+    registrations.push_back(*std::move(one));
+  }
+  play::report("serves", server->address(), grpc_server->address);
 
   int signal = 0;
   ::sigwait(&asked_to_end, &signal);
   play::report("drains");
-  static_cast<void>(registration->set_status(InstanceStatus::draining));
+  for (Registration& one : registrations) {
+    static_cast<void>(one.set_status(InstanceStatus::draining));
+  }
   // Waits until the store has the new status, but for 5 s at most: the store may be unreachable.
-  static_cast<void>(registration->wait({}, BootClock::now() + 5s));
+  const conclave::Instant deadline = BootClock::now() + 5s;
+  for (Registration& one : registrations) static_cast<void>(one.wait({}, deadline));
   std::this_thread::sleep_for(kDrain);
   return end(0);
 }

@@ -18,6 +18,7 @@ using play::Tone;
 
 constexpr int kBackends = 12;
 constexpr int kReplacedAtOnce = 3;
+constexpr std::size_t kCallsRemembered = 40;  // enough to go round all backends twice
 
 }  // namespace
 
@@ -33,12 +34,12 @@ bool Director::play() {
 }
 
 bool Director::begin() {
-  screen().heading("1. A store of three members, twelve backends, two nginx before them");
+  screen().heading("1. A store of three members, twelve backends, two nginx, a gRPC client");
   if (!start_servers(3)) return false;
   // `conclave render` reads this variable. setenv() is safe, since this process has one thread.
   ::setenv("CONCLAVE_ENDPOINTS", endpoint().c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
   if (!start_backends(kBackends) || !start_gateway(1) || !start_gateway(2)) return false;
-  if (!wait_for_gateways()) return false;
+  if (!start_grpc_client() || !wait_for_gateways()) return false;
   return checked(stage().start_role("load", {"load", addresses_[0], addresses_[1]})) &&
          wait_for_requests(500);
 }
@@ -66,6 +67,7 @@ bool Director::kill_backends() {
     const std::string name = *expected_.begin();
     const StoryTime killed = now();
     const auto alive_at = time_ms();
+    ++calls_at_risk_;
     stage().child(name).kill();
     traffic_.killed(backends_.at(name), alive_at, time_ms());
     screen().event(killed, name, "is killed");
@@ -74,6 +76,7 @@ bool Director::kill_backends() {
     if (!wait_for_gateways()) return false;
     deaths_noticed_after_.push_back(now() - killed);
   }
+  calls_at_risk_ = 0;
   return wait_for_requests(200);
 }
 
@@ -93,14 +96,18 @@ bool Director::sum_up() {
   for (const StoryTime time : deaths_noticed_after_) {
     screen().text("Both gateways had moved on " + seconds(time) + " after a death.");
   }
-  if (traffic_.lost().empty()) {
+  screen().text(std::to_string(calls_answered_) + " gRPC calls were answered, and " +
+                std::to_string(calls_interrupted_) + " met a backend as it was killed.");
+  if (traffic_.lost().empty() && calls_lost_ == 0) {
     screen().text("No other request failed.", Tone::good);
     return true;
   }
   constexpr std::size_t kShown = 5;
   const std::size_t count = traffic_.lost().size();
   for (std::size_t i = 0; i < std::min(count, kShown); ++i) screen().text(traffic_.lost()[i]);
-  screen().text("LOST: " + std::to_string(count) + " other requests have failed.", Tone::bad);
+  screen().text("LOST: " + std::to_string(count) + " other requests and " +
+                    std::to_string(calls_lost_) + " other gRPC calls have failed.",
+                Tone::bad);
   return false;
 }
 
@@ -109,6 +116,7 @@ void Director::hear(const std::string& who, const std::string& line) {
     if (const auto request = decode(line)) traffic_.see(*request);
     return;
   }
+  if (who == "grpc") return hear_call(line);
   std::istringstream words(line);
   if (line.starts_with(kSendsTo)) {
     words.ignore(sizeof(kSendsTo) - 1);
@@ -120,10 +128,26 @@ void Director::hear(const std::string& who, const std::string& line) {
   std::string verb;
   words >> verb;
   if (verb == "serves") {
-    words >> backends_[who];
+    std::string grpc_address;
+    words >> backends_[who] >> grpc_address;
+    grpc_backends_[grpc_address] = who;
     return;
   }
   screen().event(now(), who, line, verb == "error" ? Tone::bad : Tone::plain);
+}
+
+void Director::hear_call(const std::string& line) {
+  if (line.starts_with("answered ")) {
+    ++calls_answered_;
+    last_called_.push_back(grpc_backends_[line.substr(line.find(' ') + 1)]);
+    if (last_called_.size() > kCallsRemembered) last_called_.pop_front();
+  } else if (calls_at_risk_ > 0) {
+    --calls_at_risk_;
+    ++calls_interrupted_;
+  } else {
+    ++calls_lost_;
+    screen().event(now(), "grpc", line, Tone::bad);
+  }
 }
 
 bool Director::on_end(const std::string& who) {
@@ -172,6 +196,22 @@ bool Director::start_gateway(int number) {
   return checked(stage().start("gateway-" + std::to_string(number), gateway->keep_rendering()));
 }
 
+bool Director::start_grpc_client() {
+  const conclave::Result<int> port = play::free_port();
+  if (!port) return fail(port.error().message);
+  const std::string command = play::own_directory() + "/conclave";
+  const std::string bridge = "127.0.0.1:" + std::to_string(*port);
+  const std::string bootstrap = stage().directory() / "grpc.json";
+  if (!run("bootstrap", {"/bin/sh", "-c", R"("$0" xds --listen "$1" --bootstrap grpc > "$2")",
+                         command, bridge, bootstrap})) {
+    return fail("there is no bootstrap file for the gRPC client");
+  }
+  ::setenv("GRPC_XDS_BOOTSTRAP", bootstrap.c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
+  return checked(stage().start("xds", {command, "xds", "--listen", bridge})) &&
+         wait_for("conclave xds listens", [&] { return play::accepts_connections(bridge); }) &&
+         checked(stage().start_role("grpc", {"grpc-client"}));
+}
+
 bool Director::wait_for_gateways() {
   const bool came = wait_for("both gateways know the backends", [this] {
     return sends_to_.size() == 2 && std::ranges::all_of(sends_to_, [this](const auto& gateway) {
@@ -182,6 +222,11 @@ bool Director::wait_for_gateways() {
   screen().event(now(), "gateways",
                  "both send to " + std::to_string(expected_.size()) + " backends, " +
                      *expected_.begin() + " to " + *expected_.rbegin());
+  const auto follows = [this] {
+    return Names(last_called_.begin(), last_called_.end()) == expected_;
+  };
+  if (!wait_for("the gRPC client calls the same backends", follows)) return false;
+  screen().event(now(), "grpc", "calls the same, by xDS and with no reload");
   return true;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <map>
 #include <set>
 #include <string>
@@ -34,7 +35,10 @@ class Director : public play::Director {
 
   bool start_backends(int count);
   bool start_gateway(int number);
-  // Waits until both gateways send to all backends that should get requests, and to no others.
+  bool start_grpc_client();
+  void hear_call(const std::string& line);
+  // Waits until both gateways and the gRPC client send to all backends that should get requests,
+  // and to no others.
   bool wait_for_gateways();
   bool wait_for_requests(int more);
 
@@ -48,6 +52,13 @@ class Director : public play::Director {
   std::vector<std::string> addresses_;
   Traffic traffic_;
   std::vector<play::StoryTime> deaths_noticed_after_;
+
+  std::map<std::string, std::string> grpc_backends_;  // names, by address
+  std::deque<std::string> last_called_;               // names
+  int calls_answered_ = 0;
+  int calls_interrupted_ = 0;
+  int calls_lost_ = 0;
+  int calls_at_risk_ = 0;  // one for each backend that has just been killed
 };
 
 }  // namespace api_gateway

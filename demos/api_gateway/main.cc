@@ -14,8 +14,9 @@ constexpr char kUsage[] =
     "usage: api_gateway [--server PATH] [--nginx PATH]\n"
     "\n"
     "Starts a store of three members, twelve backends of a service and two nginx before them on\n"
-    "this machine. While requests flow, backends are replaced and killed, and so is the leader\n"
-    "of the store. At the end it says what became of each request.\n"
+    "this machine, and a gRPC client that finds them by xDS. While requests flow, backends are\n"
+    "replaced and killed, and so is the leader of the store. At the end it says what became of\n"
+    "each request.\n"
     "Takes about half a minute and leaves nothing behind.\n"
     "\n"
     "  --server PATH  the store: conclaved or etcd (default: conclaved beside this program)\n"
@@ -52,6 +53,7 @@ int main(int argc, char** argv) {
     return api_gateway::run_backend(words[1], words[2]);
   }
   if (words.size() == 3 && words[0] == "load") return api_gateway::run_load(words[1], words[2]);
+  if (words.size() == 1 && words[0] == "grpc-client") return api_gateway::run_grpc_client();
 
   const auto server = take(words, "--server");
   const auto nginx = take(words, "--nginx");
