@@ -7,6 +7,7 @@
 #include <system_error>
 
 #include <fcntl.h>
+#include <linux/limits.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int kLinksMax = 40;  // the kernel follows no more links either
+constexpr char kPosixList[] = "system.posix_acl_access";
 
 Error cannot_write(const fs::path& path, const std::string& why) {
   return {Errc::io, "cannot write " + path.string() + ": " + why};
@@ -43,9 +45,22 @@ Result<void> fill(int file, const fs::path& path, std::string_view bytes) {
   return {};
 }
 
+// Whether no user and no group is shut out, as the file's own group is by the mode 604.
+bool is_readable_by_all(const fs::path& path, mode_t mode) {
+  if ((mode & S_IRGRP) == 0 || (mode & S_IROTH) == 0) return false;
+  // With an access list, the group's bits of the mode are only an upper limit.
+  std::string list(XATTR_SIZE_MAX, '\0');
+  const ssize_t size = ::getxattr(path.c_str(), kPosixList, list.data(), list.size());
+  if (size < 0) return errno == ENODATA || errno == ENOTSUP;
+  // A version of 4 bytes, then entries of 8, whose third byte has the rights.
+  for (std::size_t at = 4 + 2; at < static_cast<std::size_t>(size); at += 8) {
+    if ((list[at] & S_IROTH) == 0) return false;
+  }
+  return true;
+}
+
 // Gives a file the attributes of `old` that decide, besides its mode, who may read it.
 Result<void> copy_access_lists(int file, const fs::path& old) {
-  constexpr char kPosixList[] = "system.posix_acl_access";
   // The directory may have given the new file a list that the old one does not have.
   if (::fremovexattr(file, kPosixList) != 0 && errno != ENODATA && errno != ENOTSUP) {
     return cannot_write(old, errno);
@@ -76,13 +91,14 @@ Result<void> take_after(int file, const fs::path& path, const struct stat& old) 
   const bool same = fresh.st_uid == old.st_uid && fresh.st_gid == old.st_gid;
   mode_t mode = old.st_mode & 0777;
   if (!same && ::fchown(file, old.st_uid, old.st_gid) != 0) {
-    // A different owner or group would change who can read the file, so refuse unless the file is
-    // world-readable.
-    if ((mode & S_IROTH) == 0) {
+    // A different owner or group would change who can read the file, unless everybody can.
+    if (!is_readable_by_all(path, mode)) {
       return cannot_write(path, "it belongs to user " + std::to_string(old.st_uid) + " and group " +
                                     std::to_string(old.st_gid) +
                                     ", which only root can give to a new one");
     }
+    // The members of the old group count as others from now on.
+    if ((mode & S_IWGRP) == 0) mode &= ~static_cast<mode_t>(S_IWOTH);
     mode &= ~static_cast<mode_t>(S_IWGRP);
   }
   if (Result<void> good = copy_access_lists(file, path); !good) return good;
