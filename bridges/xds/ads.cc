@@ -12,6 +12,8 @@ namespace {
 
 // Less than the 15 s after which a gRPC client takes a resource for absent.
 constexpr Duration kStartingTime = std::chrono::seconds(10);
+// A client that is up to date has repeated its request with the last nonce by then.
+constexpr Duration kAcknowledgingTime = std::chrono::seconds(2);
 // More assignments go into further responses: gRPC's clients take 4 MiB at most.
 constexpr std::size_t kResponseBytesEnough = std::size_t{1} << 20;
 // What a subscribed name takes in the sets and maps, apart from its characters.
@@ -106,6 +108,14 @@ void Ads::on_timer(Instant now) {
     if (has_started) {
       stream.earlier_assignments.clear();
       stream.earlier_clusters = 0;
+      due_.insert(id);
+    }
+    // gRPC for Java does not acknowledge a type of which it wants nothing at the moment.
+    for (const Type type : kTypes) {
+      auto& deferred = stream.of(type).deferred;
+      if (!deferred || now < stream.waits_since + kAcknowledgingTime) continue;
+      subscribe(id, stream, type, std::move(*deferred));
+      deferred.reset();
       due_.insert(id);
     }
     const bool waits = !stream.has_asked || stream.unread_bytes > 0;

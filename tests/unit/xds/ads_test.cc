@@ -29,6 +29,17 @@ TEST_F(AdsTest, ARejectionIsNotedAndNotAnswered) {
   EXPECT_EQ(ads_.take_notes().at(0), "the client at peer has rejected its assignments: a b");
 }
 
+TEST_F(AdsTest, ARequestWithAnOldNonceIsAnsweredInTheEnd) {
+  ask({.names = {"web"}});
+  EXPECT_TRUE(responds());
+  ads_.on_written(1);
+  ask({.names = {"db"}, .nonce = "0"});
+  ads_.on_timer(now_ + 1s);
+  EXPECT_FALSE(responds());
+  ads_.on_timer(now_ + 2s);
+  EXPECT_TRUE(responds());
+}
+
 TEST_F(AdsTest, AClientThatNeverReadsIsEnded) {
   ask({.names = {"web"}});
   EXPECT_TRUE(responds());
