@@ -52,6 +52,7 @@ constexpr Floor kFloors[] = {
     {"W28", "watches", ours_at_most, 1},
     {"W29/", kTail, ours_at_most, 100'000},
     {"W29/", "times the CPU", ours_at_most, 1.5},
+    {"W29/", "watches", ours_at_most, 1},
 };
 
 }  // namespace

@@ -39,7 +39,13 @@ class CatalogRun {
       }
       if (auto put = rig_.call<etcdserverpb::TxnResponse>(kTxnPath, txn); !put) return put.error();
     }
-    return await("conclave_registry_instances", count * kCatalogInstancesOfService);
+    // Not by /metrics, which is ahead of the answers: a query would wait with an old index.
+    const auto is_shown = [&] {
+      return is_interrupted() ||
+             test::http_get(port_, path_of(count - 1) + "0").body.starts_with("[{");
+    };
+    if (test::wait_until(is_shown, kCatalogLimit)) return {};
+    return failure("W28: the bridge does not show all services\n" + bridge_.output());
   }
 
   // Changes service 0 again and again. The other subscribers are spread over the other services.
@@ -82,7 +88,11 @@ class CatalogRun {
     if (std::ranges::any_of(all, [](const auto& one) { return one.has_news(); })) {
       return failure("W28: a subscriber was answered without a change of its service");
     }
-    watchers_ = watchers_of_store();
+    const auto is_told = [this] {
+      watchers_ = watchers_of_store();
+      return watchers_ >= 1;
+    };
+    if (!test::wait_until(is_told)) return failure("W28: the server does not tell its watchers");
     return costs;
   }
 
@@ -141,7 +151,6 @@ Result<std::vector<Row>> run_catalog(Rig& rig) {
   if (Result<void> filled = run.fill(services); !filled) return filled.error();
   const Result<CatalogCosts> many = run.measure();
   if (!many) return many.error();
-  if (run.watchers() < 1) return failure("W28: the server does not tell its watchers");
   return std::vector<Row>{
       {"W28",
        std::to_string(services * kCatalogInstancesOfService) + " instances, " +

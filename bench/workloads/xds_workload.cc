@@ -11,6 +11,8 @@
 #include "conclave/registry/entries.h"
 #include "conclave/xds/messages.h"
 
+#include "tests/support/http_connection.h"
+
 namespace conclave::bench {
 namespace {
 
@@ -114,10 +116,17 @@ Result<Row> measure_xds(Rig& rig, std::int64_t services) {
   if (of_others != count - concerned) return failure("W29: other subscribers get responses");
   if (Result<void> put = put_instances(rig, 0, 1, 100); !put) return put.error();
   const double cpu_us = (process_cpu_seconds(bridge.pid()) - cpu_before) * 1e6;
+  double watches = 0;
+  const auto is_told = [&] {
+    watches = test::metric_at(rig.server().port(), "etcd_debugging_mvcc_watcher_total");
+    return watches >= 1;
+  };
+  if (!test::wait_until(is_told)) return failure("W29: the server does not tell its watchers");
   return Row{"W29/" + std::to_string(services),
              std::to_string(services) + " services, " + std::to_string(count) + " subscribers",
              {{kMedian, "µs", latencies.percentile_us(0.5), Better::lower},
               {kTail, "µs", latencies.percentile_us(0.99), Better::lower},
+              {"watches", "", watches, Better::lower},
               {"bridge CPU", "µs/change", cpu_us / static_cast<double>(changes), Better::lower}}};
 }
 
