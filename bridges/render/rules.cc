@@ -18,7 +18,13 @@ OldLine line_in(const std::string& old, const Hole& hole) {
     return lines.find("\n" + text) != std::string::npos;
   };
   if (old.empty() || !has(hole.before)) return OldLine::none;
-  return has(hole.line + "\n") || has(hole.line + "\r") ? OldLine::with_hole : OldLine::with_value;
+  if (has(hole.line + "\n") || has(hole.line + "\r")) return OldLine::with_hole;
+  // Later values of the line may have changed. No value begins with what separates it from them.
+  const std::size_t at = hole.before.size();
+  const std::size_t next = hole.line.find_first_not_of(" \t\"',;", at);
+  const bool is_separated = next != std::string::npos && next > at;
+  return is_separated && has(hole.line.substr(0, next + 1)) ? OldLine::with_hole
+                                                            : OldLine::with_value;
 }
 
 }  // namespace
@@ -78,11 +84,13 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
   if (filled.lacked.empty() || old == filled.text || CONCLAVE_PLANTED(write_holes)) return {};
   const std::string text = old.value_or("");
   const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
+  const bool loses_all = is_recorded && !record.had.empty() && filled.had.empty();
   for (const auto& [name, hole] : filled.lacked) {
     if (is_recorded && record.lacked.contains(name)) continue;
     const OldLine line =
         !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, hole);
-    if (line == OldLine::with_hole || (line == OldLine::none && allows_missing)) continue;
+    if (line == OldLine::with_hole) continue;
+    if (line == OldLine::none && (allows_missing || !loses_all)) continue;
     std::string why = "value." + name + " in line " + std::to_string(hole.template_line);
     why += " of the template has no key";
     if (line == OldLine::with_value) why += ", and the file has a value there";
@@ -96,6 +104,7 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
 Result<void> check_lists(const Filled& filled, const std::optional<std::string>& old,
                          const Record& record) {
   if (!old || old->empty() || *old == filled.text) return {};
+  if (record.digests.empty() && record.lists.empty()) return {};
   const auto has_items = [](const auto& list) { return list.second; };
   const bool loses_items = record.lists.empty()
                                ? std::ranges::none_of(filled.lists, has_items)

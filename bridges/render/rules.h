@@ -39,14 +39,15 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min);
 // For each value that the new text lacks, the first line that applies:
 //
 //   the old file                                          the file
-//   is absent or empty                                    stays *
+//   is absent or empty                                    is written
 //   lacked it too, says the record                        is written
 //   had it, says the record                               stays
-//   has the very line with the hole                       is written
+//   has the line with the hole                            is written
 //   has a line that begins like it                        stays
-//   has no such line                                      stays *
+//   had values, says the record, and the text has none    stays *
+//   is any other                                          is written: the value may be optional
 //
-// The last three are for a file that has no record, or was made from another template.
+// The last four are for a file that has no record, or was made from another template.
 // * is written with `allows_missing`. Errors: refused, with the reason.
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record, bool allows_missing = false);
@@ -55,9 +56,10 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
 //
 //   the old file                                          the file
 //   is absent or empty                                    is written
+//   has no record, as a package's own configuration       is written, and a copy is saved
 //   had this list, says the record                        is written: its items have gone
 //   had items in a list that is no longer asked for       stays
-//   has no record of lists, and all of them are empty     stays
+//   had no named list, and all of them are empty          stays
 //   is any other                                          is written: a service is yet to come
 //
 // Errors: refused, with the reason.

@@ -29,7 +29,7 @@ constexpr Flag kRenderFlags[] = {
      .fallback = "0",
      .help = "least number of instances that a service keeps in FILE, or of keys"},
     {.name = "allow-missing",
-     .help = "write FILE although a service or value.NAME that it never had is missing"},
+     .help = "write FILE although it loses its instances or keys to a name that has none"},
     {.name = "owner", .kind = FlagKind::text, .help = "USER, USER:GROUP or :GROUP for a new FILE"},
     {.name = "mode", .kind = FlagKind::text, .help = "permissions for a new FILE, as 640"},
     {.name = "check",
@@ -92,8 +92,9 @@ constexpr std::string_view kRenderDetails =
     "a string of JSON, with its quotes. The items of a list have first and last, as in\n"
     "{{^last}},{{/last}}. {{#weighted}} asks whether a service's weights differ.\n"
     "With --prefix there are {{#keys}} {{name}} {{value}} {{/keys}} and {{value.NAME}}.\n"
-    "{{set.NAME}} is a value of --set. Any other name is an error. FILE stays if a value.NAME has\n"
-    "no key, or if it would lose its instances or keys to a name that has none, as by a typo.\n"
+    "{{set.NAME}} is a value of --set. Any other name is an error. FILE stays if a value.NAME "
+    "that\n"
+    "it had has no key, or if it would lose its instances or keys to a name that has none.\n"
     "A section asks whether a name exists:\n"
     "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
     "\n"

@@ -14,6 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/base/bytes.h"
+#include "conclave/base/digest.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/cli/verbs/repeated_command.h"
@@ -86,6 +88,30 @@ Result<void> overwrite(const std::string& path, std::string_view text) {
   return {};
 }
 
+bool is_private_folder(const std::filesystem::path& path) {
+  struct stat there {};
+  return ::lstat(path.c_str(), &there) == 0 && S_ISDIR(there.st_mode) &&
+         there.st_uid == ::geteuid() && (there.st_mode & 077) == 0;
+}
+
+// The same folder for each run, so that the next one finds the record. The inode tells apart the
+// files that containers with a common /tmp have at one path.
+Result<std::filesystem::path> spare_folder_for(const std::filesystem::path& mount_point) {
+  struct stat file {};
+  if (::stat(mount_point.c_str(), &file) != 0) return cannot_write(mount_point);
+  std::error_code unknown;
+  const Digest digest = digest_of(std::to_string(file.st_ino) + mount_point.string());
+  std::string folder = std::filesystem::temp_directory_path(unknown) /
+                       ("conclave-render-" + std::to_string(::geteuid()) + "-" + hex(digest));
+  if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return cannot_write(folder);
+  if (!is_private_folder(folder)) {
+    // Another user has taken the name.
+    folder += "-XXXXXX";
+    if (::mkdtemp(folder.data()) == nullptr) return cannot_write(folder);
+  }
+  return std::filesystem::path(folder);
+}
+
 constexpr char kRecordEnding[] = ".conclave";
 
 }  // namespace
@@ -128,18 +154,10 @@ Result<void> RenderedFile::check_writable() {
   if (!place_.in_place && !is_mount_point(place_.path)) return check_replaceable(place_.path);
   if (::access(place_.path.c_str(), W_OK) != 0) return cannot_write(path_);
   if (place_.in_place || check_replaceable(place_.path)) return {};
-  std::error_code unknown;
-  std::string folder = std::filesystem::temp_directory_path(unknown) / "conclave-render-XXXXXX";
-  if (::mkdtemp(folder.data()) == nullptr) return cannot_write(folder);
-  spare_ = folder;
+  const Result<std::filesystem::path> folder = spare_folder_for(place_.path);
+  if (!folder) return folder.error();
+  spare_ = *folder;
   return {};
-}
-
-RenderedFile::~RenderedFile() {
-  if (spare_.empty()) return;
-  std::error_code has_copies;
-  std::filesystem::remove(beside(kRecordEnding), has_copies);
-  std::filesystem::remove(spare_, has_copies);
 }
 
 std::filesystem::path RenderedFile::beside(const std::string& ending) const {
@@ -176,6 +194,12 @@ Result<std::optional<std::string>> RenderedFile::read() {
   if (!place) return place.error();
   place_ = *place;
   if (place_.in_place) return written_;
+  // Old files in /tmp are cleared away on many machines.
+  if (!spare_.empty() && !is_private_folder(spare_)) {
+    const Result<std::filesystem::path> folder = spare_folder_for(place_.path);
+    if (!folder) return folder.error();
+    spare_ = *folder;
+  }
   Result<std::string> text = read_file(place_.path);
   if (text) return std::optional(std::move(*text));
   if (text.error().code == Errc::not_found) return std::optional<std::string>();

@@ -23,7 +23,7 @@ namespace conclave::cli {
 // so it is overwritten. A FIFO or a device is written to directly.
 //
 // The record and the copies are hidden files beside it, so that no `include *` takes them. If a
-// mount point lies in a folder that cannot be written to, they are in a temporary one.
+// mount point lies in a folder that cannot be written to, they are in one below $TMPDIR.
 class RenderedFile final : public render::Place {
  public:
   // Call this while the process has only one thread: it forks a process for each shell line.
@@ -34,7 +34,6 @@ class RenderedFile final : public render::Place {
   explicit RenderedFile(std::string path) : path_(std::move(path)) {}
   RenderedFile(const RenderedFile&) = delete;
   RenderedFile& operator=(const RenderedFile&) = delete;
-  ~RenderedFile() override;
 
   // Ends the shell lines, and the wait for the reader of a FIFO.
   void stop_by(std::stop_token stop) { stop_ = std::move(stop); }

@@ -261,19 +261,25 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
     bool is_written;
   };
   for (const Case& one : std::vector<Case>{
-           {std::nullopt, {.had = {"pass"}}, false},
-           {"", {.had = {"pass"}}, false},
+           {std::nullopt, {.had = {"pass"}}, true},
+           {"", {.had = {"pass"}}, true},
            {other, {.digests = {digest_of(other)}, .lacked = {"pass"}}, true},
            {"anything", {.had = {"pass"}}, false},
            {"user v\npass ;\n", {}, true},
            {"user u\npass secret;\n", {}, false},
-           {"anything", {}, false},
+           {"anything", {}, true},
        }) {
     EXPECT_EQ(check_values(made, one.old, Record::decode(one.record.encode())).has_value(),
               one.is_written)
         << one.old.value_or("no file");
   }
-  EXPECT_TRUE(check_values(made, std::nullopt, {}, /*allows_missing=*/true));
+  const Filled shared = filled("pass={{value.pass}} user={{value.user}}", {.keys = &keys}).value();
+  EXPECT_TRUE(check_values(shared, "pass= user=v", {}));
+  EXPECT_FALSE(check_values(shared, "pass=secret user=v", {}));
+  const Filled hollow = filled("pass {{value.pass}}", {.keys = &keys}).value();
+  const Record own{.digests = {digest_of("user u")}, .had = {"user"}};
+  EXPECT_FALSE(check_values(hollow, "user u", own));
+  EXPECT_TRUE(check_values(hollow, "user u", own, /*allows_missing=*/true));
   EXPECT_FALSE(check_values(made, "user u\npass secret;\n", {}, /*allows_missing=*/true));
   const Filled asked =
       filled("{{#value.pass}}{{value.pass}}{{/value.pass}}", {.keys = &keys}).value();
@@ -293,7 +299,8 @@ TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
 TEST(RenderRules, ATypoEmptiesNoFile) {
   const Record web = Record::decode(Record{.lists = {{"web", true}}}.encode());
   EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", web));
-  EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", {}));
+  EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", {.digests = {digest_of("old")}}));
+  EXPECT_TRUE(check_lists({.lists = {{"web", false}}}, "a package's own", {}));
   EXPECT_TRUE(check_lists({.lists = {{"wbe", false}}}, std::nullopt, {}));
   EXPECT_TRUE(check_lists({.lists = {{"web", false}}}, "old", web));
   EXPECT_TRUE(check_lists({.lists = {{"web", true}, {"next", false}}}, "old", web));
