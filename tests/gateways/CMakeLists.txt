@@ -7,5 +7,8 @@ endfunction()
 
 bridge_client_test(gateways_catalog processes catalog_test)
 bridge_client_test(gateways_fleetlock processes fleetlock_test)
+bridge_client_test(gateways_render processes render_test)
+bridge_client_test(gateways_selection processes selection_test)
+bridge_client_test(gateways_serving processes serving_test)
 bridge_client_test(gateways_debian processes gateways_test.Debian)
 bridge_client_test(gateways_conda long gateways_test.Conda)

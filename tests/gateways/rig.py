@@ -39,11 +39,12 @@ class Rig(unittest.TestCase):
         held.bind(("127.0.0.1", 0))
         return int(held.getsockname()[1])
 
-    def start(self, *words: object) -> Process:
+    def start(self, *words: object, output: str | None = None) -> Process:
         if not pathlib.Path(str(words[0])).exists():
             self.skipTest(f"there is no {words[0]}: see scripts/setup.sh")
+        stdout = self.enterContext(open(self.folder / output, "wb")) if output else self.log
         process = subprocess.Popen([str(word) for word in words], cwd=self.folder, stdin=subprocess.DEVNULL,
-                                   stdout=self.log, stderr=self.log)
+                                   stdout=stdout, stderr=self.log)
         self.addCleanup(process.wait)
         # A killed nginx would leave its workers.
         self.addCleanup(process.terminate if str(words[0]).endswith("nginx") else process.kill)
@@ -54,6 +55,11 @@ class Rig(unittest.TestCase):
 
     def do(self, *words: object) -> None:
         self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
+
+    def output(self, *words: object) -> str:
+        process = self.start(BIN / "conclave", "--endpoints", self.endpoints, *words, output="output")
+        self.assertEqual(process.wait(), 0, self.recent())
+        return (self.folder / "output").read_text()
 
     def recent(self) -> str:
         return (self.folder / "log").read_text(errors="replace")[-3000:]

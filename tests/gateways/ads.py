@@ -1,0 +1,32 @@
+"""Just enough of HTTP/2 and protobuf to subscribe to assignments on `conclave xds`."""
+import socket
+
+
+def field(number: int, text: bytes) -> bytes:
+    assert len(text) < 128
+    return bytes([number << 3 | 2, len(text)]) + text
+
+
+def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+def subscribe(connection: socket.socket, *services: str) -> None:
+    headers = {b":method": b"POST", b":scheme": b"http", b":authority": b"localhost",
+               b":path": b"/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources",
+               b"content-type": b"application/grpc", b"te": b"trailers"}
+    block = b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in headers.items())
+    request = b"".join(field(3, name.encode()) for name in services)
+    request += field(4, b"type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment")
+    connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0) + frame(1, 4, 1, block)
+                       + frame(0, 0, 1, b"\0" + len(request).to_bytes(4, "big") + request))
+
+
+def receives(connection: socket.socket, text: bytes) -> bool:
+    """False if the connection ends first."""
+    seen = b""
+    while text not in seen:
+        if not (more := connection.recv(65536)):
+            return False
+        seen += more
+    return True

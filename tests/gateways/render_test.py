@@ -1,0 +1,105 @@
+"""What `conclave render` does to the file that it finds."""
+import os
+import shutil
+import struct
+
+from rig import BIN, Rig
+
+
+class Render(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(BIN / "conclaved")
+        self.do("put", "app/a", "1")
+        (self.folder / "template").write_text("a={{value.a}}")
+        self.words = ("render", "template", "out", "--prefix", "app/", "--once")
+        self.out = self.folder / "out"
+
+    def access(self) -> tuple[int, int, int]:
+        found = self.out.stat()
+        return found.st_uid, found.st_gid, found.st_mode & 0o777
+
+    def test_owner_and_mode_are_for_a_new_file(self) -> None:
+        user, group = (65534, 65533) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
+        for wrong in ("--mode", "648"), ("--owner", "no such user"):
+            self.assertEqual(self.conclave(*self.words, *wrong).wait(), 123)
+        self.assertFalse(self.out.exists())
+        self.do(*self.words, "--owner", f"{user}:{group}", "--mode", "640")
+        self.assertEqual(self.access(), (user, group, 0o640))
+        self.do("put", "app/a", "2")
+        self.do(*self.words, "--owner", os.geteuid(), "--mode", "644")
+        self.assertEqual((self.out.read_text(), self.access()), ("a=2", (user, group, 0o640)))
+
+    def test_a_gateway_gets_a_file_before_its_first_backend(self) -> None:
+        self.out.write_text("of the package")
+        self.do("render", "nginx-upstreams", "out", "--service", "web", "--once")
+        self.assertIn("upstream web", self.out.read_text())
+        self.assertEqual((self.folder / ".out.saved-1").read_text(), "of the package")
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        self.do("render", "nginx-upstreams", "out", "--service", "web", "--once")
+        typo = ("render", "nginx-upstreams", "out", "--service", "wbe", "--once")
+        self.assertEqual(self.conclave(*typo).wait(), 1)
+        self.assertIn("127.0.0.7:80", self.out.read_text())
+        self.do(*typo, "--allow-missing")
+
+    def test_a_value_that_never_had_a_key_is_empty(self) -> None:
+        (self.folder / "template").write_text("a={{value.a}}\nb={{value.b}}")
+        self.do(*self.words)
+        self.assertEqual(self.out.read_text(), "a=1\nb=")
+        self.assertIn("value.b in line 2", self.recent())
+
+    def test_a_group_that_is_shut_out_stays_so(self) -> None:
+        if os.geteuid() != 0:
+            self.skipTest("only root can make another user's file")
+        self.folder.chmod(0o777)
+        program = shutil.copy(BIN / "conclave", self.folder)  # the user may have no way to BIN
+
+        def status_as_a_user() -> int:
+            return self.start("/usr/bin/setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", program,
+                              "--endpoints", self.endpoints, *self.words).wait()
+
+        self.out.write_text("old")
+        os.chown(self.out, 65534, 65533)
+        self.out.chmod(0o604)
+        self.assertEqual(status_as_a_user(), 1, self.recent())
+        # u::rw,u:33:r,g::-,m::r,o::r, whose mode is 644.
+        entries = (1, 6, -1), (2, 4, 33), (4, 0, -1), (16, 4, -1), (32, 4, -1)
+        try:
+            os.setxattr(self.out, "system.posix_acl_access",
+                        struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries))
+        except OSError:
+            self.out.chmod(0o604)  # this file system has no ACLs
+        else:
+            self.assertEqual(status_as_a_user(), 1, self.recent())
+            os.removexattr(self.out, "system.posix_acl_access")
+        self.assertEqual((self.out.read_text(), self.out.stat().st_gid), ("old", 65533))
+        self.out.chmod(0o644)
+        self.assertEqual(status_as_a_user(), 0, self.recent())
+        self.assertEqual(self.out.read_text(), "a=1")
+
+    def test_a_mount_point_in_a_read_only_directory_is_saved_once(self) -> None:
+        for name in "etc", "tmp":
+            (self.folder / name).mkdir()
+        (self.folder / "etc/out").touch()
+        self.out.write_text("by hand")
+
+        def status_in_container(*words: object) -> int:
+            mounts = "mount --bind etc etc && mount -o remount,bind,ro etc && mount --bind out etc/out"
+            return self.start("/usr/bin/env", f"TMPDIR={self.folder}/tmp", "unshare", "-rm", "sh", "-c",
+                              mounts + ' && exec "$@"', "sh", *words).wait()
+
+        if status_in_container("true") != 0:
+            self.skipTest("no mount namespace can be made")
+        words = (BIN / "conclave", "--endpoints", self.endpoints, "render", "template", "etc/out", *self.words[3:])
+        for value in "123":
+            self.do("put", "app/a", value)
+            self.assertEqual(status_in_container(*words), 0, self.recent())
+            self.assertEqual(self.out.read_text(), f"a={value}")
+        [spare] = (self.folder / "tmp").iterdir()
+        self.assertEqual([copy.read_text() for copy in spare.glob(".out.saved-*")], ["by hand"])
+
+        shutil.rmtree(spare)
+        (self.folder / "elsewhere").mkdir(0o700)
+        spare.symlink_to(self.folder / "elsewhere")
+        self.assertEqual(status_in_container(*words), 0, self.recent())
+        self.assertEqual(list((self.folder / "elsewhere").iterdir()), [])

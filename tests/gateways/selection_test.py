@@ -1,0 +1,45 @@
+"""Tags and selectors in `discover` and `render`, and `override --host`."""
+import json
+
+from rig import BIN, Rig
+
+RULE = 'rule=Host(`a`,"b") <i>'
+
+
+class Selection(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(BIN / "conclaved")
+        for service, name, address, *more in (
+                ("web", "a", "127.0.0.7:1", "--tag", "x", "--tag", RULE, "--zone", "z1", "--meta", "k=1"),
+                ("web", "b", "127.0.0.70:2", "--tag", "x", "--zone", "z2", "--version", "2"),
+                ("web", "c", "127.0.0.7:3", "--zone", "z1", "--meta", "k=2"), ("db", "d", "127.0.0.7:4")):
+            self.conclave("register", service, address, "--id", name, "--ttl", "60s", *more)
+        self.until("all instances", lambda: self.rendered() == "dabc")
+
+    def rendered(self, *flags: str, each: str = "{{id}}") -> str:
+        (self.folder / "template").write_text("{{#services}}{{#available}}" + each + "{{/available}}{{/services}}")
+        (self.folder / "out").unlink(missing_ok=True)
+        self.do("render", "template", "out", "--once", *flags)
+        return (self.folder / "out").read_text()
+
+    def test_discover_and_render_select_alike(self) -> None:
+        for flags, ids in ((("--tag", "x"), "ab"), (("--tag", "x", "--tag", RULE), "a"), (("--zone", "z1"), "ac"),
+                           (("--meta", "k=2"), "c"), (("--version", "2"), "b"), (("--tag", "x", "--zone", "z1"), "a")):
+            with self.subTest(flags):
+                self.assertEqual(self.rendered(*flags), ids)
+                found = json.loads(self.output("discover", "web", "-w", "json", *flags))["instances"]
+                self.assertEqual("".join(one["id"] for one in found), ids)
+        tags = self.rendered("--tag", RULE, each="[{{#tags}}{{json .}}{{^last}},{{/last}}{{/tags}}]")
+        self.assertCountEqual(json.loads(tags), ["x", RULE])
+        self.assertEqual(self.conclave("discover", "web", "--tag", "rule").wait(), 1)
+        self.assertEqual(self.conclave("discover", "web", "--tag", "").wait(), 123)
+
+    def test_a_host_is_drained_and_gets_its_former_overrides_back(self) -> None:
+        self.do("override", "web", "c", "--weight", "5")
+        for _ in range(2):
+            self.do("override", "--host", "127.0.0.7")
+        self.assertEqual(self.rendered(), "b")
+        self.do("override", "--host", "127.0.0.7", "--clear")
+        self.assertEqual(self.rendered(each="{{id}}={{weight}} "), "d=100 a=100 b=100 c=5 ")
+        self.assertEqual(self.conclave("override", "--host", "127.0.0.8").wait(), 1)
