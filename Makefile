@@ -43,6 +43,7 @@ demo: $(BUILD)/build.ninja
 	@scripts/setup.sh demo
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave master_slave os_upgrade api_gateway
 	@$(BUILD)/bin/master_slave
+	@$(BUILD)/bin/master_slave --redis build/peers/usr/bin
 	@$(BUILD)/bin/os_upgrade
 	@$(BUILD)/bin/api_gateway --nginx build/peers/usr/sbin/nginx
 

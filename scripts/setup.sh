@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs the Debian 12 packages that Conclave needs and the machine lacks, and names them first.
-# It starts no service: etcd, which tests and benchmarks compare with, and the demo's nginx are unpacked under
-# build/peers, not installed.
+# It starts no service: etcd, which tests and benchmarks compare with, and the demos' nginx and Redis are
+# unpacked under build/peers, not installed.
 #
 #   scripts/setup.sh build    packages for the build
-#   scripts/setup.sh demo     also nginx
+#   scripts/setup.sh demo     also nginx and Redis
 #   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
 #   scripts/setup.sh bench    packages for the build and the benchmarks, and every etcd
 #   scripts/setup.sh lint     packages for the build and `make lint`
@@ -22,12 +22,18 @@ packages=(g++ cmake ninja-build ccache pkg-config libgrpc++-dev libprotobuf-dev 
   libboost-program-options-dev libspdlog-dev nlohmann-json3-dev libkainjow-mustache-dev libldns-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
 # Packages to unpack, each with the program that is wanted of it.
 peers=(etcd-server:bin/etcd etcd-client:bin/etcdctl)
+redis=(redis-server:bin/redis-server redis-tools:bin/redis-cli)
+redis_libraries=(libatomic1 liblzf1 libsystemd0)
 wants_current_etcd=false
 case "$what" in
   build) peers=() ;;
-  demo) peers=(nginx:sbin/nginx) ;;
+  demo)
+    peers=(nginx:sbin/nginx "${redis[@]}")
+    packages+=("${redis_libraries[@]}")
+    ;;
   test)
-    peers+=(nginx:sbin/nginx haproxy:sbin/haproxy prometheus:bin/prometheus)
+    peers+=(nginx:sbin/nginx haproxy:sbin/haproxy prometheus:bin/prometheus "${redis[@]}")
+    packages+=("${redis_libraries[@]}")
     packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format)
     ;;

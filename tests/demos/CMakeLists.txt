@@ -5,6 +5,13 @@ add_test(NAME os_upgrade_demo COMMAND os_upgrade)
 add_test(NAME api_gateway_demo COMMAND api_gateway --nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
 set_tests_properties(master_slave_demo os_upgrade_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 120)
 
+add_test(NAME master_slave_redis COMMAND master_slave --redis ${CONCLAVE_PEERS_DIR})
+set_tests_properties(master_slave_redis PROPERTIES
+  LABELS processes TIMEOUT 180 SKIP_REGULAR_EXPRESSION "The act with Redis is skipped")
+add_test(NAME master_slave_without_redis COMMAND master_slave --redis ${CMAKE_CURRENT_SOURCE_DIR})
+set_tests_properties(master_slave_without_redis PROPERTIES
+  LABELS processes PASS_REGULAR_EXPRESSION "^The act with Redis is skipped: there is no .*redis-server")
+
 # A host that ignores the limits must not pass.
 add_test(NAME os_upgrade_rogue
   COMMAND sh -c "\"$0\" --rogue; test $? = 1 && echo refused" $<TARGET_FILE:os_upgrade>)
