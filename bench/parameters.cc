@@ -73,6 +73,8 @@ constexpr Parameter kParameters[] = {
     {"w25-large-value-bytes", 1'000'000, 1'000, "of 127 more keys"},
     {"w25-limit-seconds", 60, 60, "how long the costly client waits for its answers"},
     {"w25-afterwards-ms", 4'000, 200, "how long the measurement goes on after that"},
+    {"w26-hand-overs", 50, 3, "from one candidate to the next"},
+    {"w26-failures", 7, 1, "failed checks, and as many killed machines"},
     {"w28-services", 1'000, 20, "of 100 instances each"},
     {"w28-subscribers", 1'000, 50, "blocking queries; a tenth of them of the changed service"},
     {"w28-changes", 300, 10, "of one instance, with 10 services and again with all"},

@@ -47,6 +47,9 @@ constexpr Floor kFloors[] = {
     {"W25/", "growth", ours_at_most, 512},
     {"W25/", "worst read", ours_at_most, 100},
     {"W25/", "elections", ours_at_most, 0},
+    {"W26/hand-over", "worst", ours_at_most, 50},
+    {"W26/check", "worst", ours_at_most, (200 + 500) * 2 + 100},  // (interval + time-out) × fall
+    {"W26/kill", "worst", ours_at_most, 2'000 + 100},             // the TTL
     {"W28", kTail, ours_at_most, 100'000},
     {"W28", "cost growth", ours_at_most, 1.5},
     {"W28", "watches", ours_at_most, 1},
