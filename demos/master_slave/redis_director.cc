@@ -55,7 +55,7 @@ bool RedisDirector::gather() {
 }
 
 bool RedisDirector::kill_master() {
-  screen().heading("2. The master's machine dies (SIGKILL), and comes back empty");
+  screen().heading("2. The master and its conclave die (SIGKILL); it comes back empty");
   const Machine& former = master();
   screen().event(now(), "director", "kills " + former.name);
   stage().remove(former.redis());

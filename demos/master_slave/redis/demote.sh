@@ -5,6 +5,13 @@ set -eu
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/common.sh"
 
+if ! answer=$(redis ping 2>&1); then
+  # A Redis that does not run takes no writes, and starts as a replica. A frozen one may thaw.
+  case $answer in
+    *"Connection refused"*) exit 0 ;;
+    *) exit 1 ;;
+  esac
+fi
 role=$(replication role)
 if [ "$role" = master ]; then
   redis config set min-replicas-to-write 1000 >/dev/null
