@@ -19,6 +19,7 @@ constexpr char kUsage[] =
     "                 program)\n"
     "  --redis DIR    play the second act instead: `conclave elect` runs three Redis\n"
     "                 servers; DIR has redis-server and redis-cli, or it is skipped\n"
+    "                 (about 40 seconds)\n"
     "\n"
     "Exit status: 0 all went well; 1 a step did not come about, or two masters both\n"
     "got a write through, or standard output cannot be written; 2 usage.\n";

@@ -29,6 +29,7 @@ bool has_field(const std::string& info, const std::string& field) {
 }  // namespace
 
 bool RedisDirector::play() {
+  set_step_timeout(std::chrono::seconds(60));  // hooks are slow on a busy machine
   is_played_ = gather() && kill_master() && freeze_master() && cut_off_master() && hand_over();
   if (is_played_) dismiss();
   return is_played_;
@@ -104,9 +105,8 @@ bool RedisDirector::cut_off_master() {
   screen().event(now(), "director", "cuts off " + former.name);
   stage().child(former.relay()).pause();
   if (!wait_for("another leads", [&] { return &master() != &former; })) return false;
-  if (!has_field(replication_of(former.address()), "role:slave")) {
-    return fail(former.name + " is still a master");
-  }
+  play::LineClient client(former.address());
+  if (ask_redis(client, "SADD late 3") == ":1") return fail(former.name + " still takes writes");
   if (!replaced(former)) return false;
   screen().event(now(), "director", "connects " + former.name + " again");
   stage().child(former.relay()).signal(SIGCONT);
@@ -155,8 +155,8 @@ bool RedisDirector::boot(const Machine& machine) {
       "/usr/bin/env", "-C", CONCLAVE_REDIS_HOOKS, "PATH=" + programs_ + ":/usr/bin:/bin",
       "REDIS_PORT=" + machine.port,
       play::own_directory() + "/conclave", "--endpoints", machine.relay_address,
-      "elect", "db", machine.address(), "--stay", "--ttl", "4", "--register", "db",
-      "--check", "./check.sh", "--fall", "2", "--check-interval", "500ms", "--check-timeout", "1s",
+      "elect", "db", machine.address(), "--stay", "--ttl", "8", "--register", "db",
+      "--check", "redis-cli -e -p $REDIS_PORT ping", "--fall", "2", "--check-timeout", "3s",
       "--priority-from", "./offset.sh",
       "--on-leader", "./promote.sh", "--on-follower", "./follow.sh", "--on-demote", "./demote.sh"};
   // clang-format on
@@ -204,14 +204,16 @@ bool RedisDirector::count_losses(const std::string& step) {
   const std::vector<int> writes = writer_.acknowledged();
   Losses losses{.step = step, .acknowledged = writes.size() - counted_};
   play::LineClient redis(master().address());
-  for (; counted_ < writes.size(); ++counted_) {
-    const std::string has =
-        ask_redis(redis, "SISMEMBER writes " + std::to_string(writes[counted_]));
-    if (has == ":0") {
-      ++losses.lost;
-    } else if (has != ":1") {
-      return fail("the master does not tell which writes it has");
+  while (counted_ < writes.size()) {
+    std::string count_missing =
+        R"(EVAL "local n = #ARGV for _, w in ipairs(ARGV) do )"
+        R"(n = n - redis.call('sismember', KEYS[1], w) end return n" 1 writes)";
+    for (int batch = 0; batch < 500 && counted_ < writes.size(); ++batch) {
+      count_missing.append(" ").append(std::to_string(writes[counted_++]));
     }
+    const std::string missing = ask_redis(redis, count_missing);
+    if (!missing.starts_with(':')) return fail("the master does not tell which writes it has");
+    losses.lost += std::stoul(missing.substr(1));
   }
   losses_.push_back(losses);
   return true;

@@ -22,8 +22,6 @@ using conclave::BootClock;
 using conclave::Result;
 using std::chrono::milliseconds;
 
-constexpr std::chrono::seconds kStepTimeout{20};
-
 std::atomic<int> interrupt_signal = 0;
 static_assert(std::atomic<int>::is_always_lock_free, "a signal handler writes it");
 
@@ -162,7 +160,7 @@ bool Director::run(const std::string& who, const std::vector<std::string>& comma
 }
 
 bool Director::wait_for(const std::string& what, const std::function<bool()>& has_come) {
-  const StoryTime deadline = now() + kStepTimeout;
+  const StoryTime deadline = now() + step_timeout_;
   while (!has_come()) {
     if (interrupted_by() != 0 || screen_.failure() != 0) return false;
     const std::string ended = stage_.first_ended();
@@ -170,7 +168,7 @@ bool Director::wait_for(const std::string& what, const std::function<bool()>& ha
       for (const std::string& line : stage_.recent_output(ended, 5)) screen_.text(line);
       return fail(ended + " has ended by itself");
     }
-    if (now() > deadline) return fail("in vain for " + seconds(kStepTimeout) + ": " + what);
+    if (now() > deadline) return fail("in vain for " + seconds(step_timeout_) + ": " + what);
     listen(milliseconds(100));
   }
   return true;

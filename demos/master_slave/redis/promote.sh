@@ -3,7 +3,7 @@
 # by itself if it thaws after its replicas have turned to another.
 set -eu
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "$0")/common.sh"
+. "${0%/*}/common.sh"
 
 redis config set min-replicas-to-write 1 min-replicas-max-lag 3 >/dev/null
 redis replicaof no one >/dev/null
