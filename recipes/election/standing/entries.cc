@@ -132,6 +132,11 @@ Picture Picture::of(const Keys& keys, std::int64_t revision, const std::vector<K
     if (kv.key != keys.request) continue;
     picture.request = mark_about(picture, kv);
     picture.request_revision = kv.mod_revision;
+    // The former leader has died over the request, or the store was too full for the mark.
+    const std::optional<Mark> met = Mark::decode(kv.value);
+    if (!picture.given && met && met->outcome.empty() && picture.is_head(met->to)) {
+      picture.given = Mark{.key = met->to, .by_operator = met->by_operator, .round = met->round};
+    }
   }
   return picture;
 }

@@ -15,6 +15,7 @@
 namespace conclave::election {
 
 // A key that a candidate has for as long as it is in some role, such as an instance of a service.
+// That of the leader is the same for all candidates, so that it cannot name two.
 struct Announcement {
   std::string key{};  // empty: none
   std::string value{};

@@ -67,8 +67,8 @@ Txn giving_txn(const Keys& keys, const Picture& picture, const Place& successor,
   }
   if (between > kDisplacedAtOnceMax) return txn;
   txn.success.emplace_back(Delete{.key = picture.queue.front().kv.key});
-  txn.success.emplace_back(Delete{.key = keys.request});
   if (mark) {
+    txn.success.emplace_back(Delete{.key = keys.request});
     const Mark given{
         .key = successor.kv.key, .by_operator = mark->by_operator, .round = mark->round};
     txn.success.emplace_back(Put{.key = keys.given, .value = given.encode()});

@@ -28,7 +28,7 @@ Txn request_txn(const Keys& keys, const Picture& picture, const Place& successor
 
 // The head's transaction that deletes its key and all others ahead of the successor's. With very
 // many ahead it deletes only some of those, and has to be made again. `mark` tells the successor
-// that it keeps the turn; a full store takes none, but lets nobody queue again either.
+// that it keeps the turn; a full store takes none, and the request then stays in its place.
 Txn giving_txn(const Keys& keys, const Picture& picture, const Place& successor,
                std::optional<Mark> mark);
 
