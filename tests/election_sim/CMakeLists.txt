@@ -1,0 +1,16 @@
+# One program for both: with every switch off, these sources do what the shipped ones do.
+file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standing/*.cc)
+conclave_test(election_sim_test
+  SOURCES candidate_process.cc election_checker.cc election_sim_test.cc election_simulation.cc
+          ${standing}
+  LINKS recipe_process
+  LABELS sim core
+  TIMEOUT 300)
+target_compile_definitions(election_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
+if(CONCLAVE_SANITIZE)
+  set_tests_properties(election_sim_test PROPERTIES ENVIRONMENT "CONCLAVE_SIM_SEEDS=60")
+endif()
+
+add_test(NAME election_sim_long COMMAND election_sim_test --gtest_filter=*HoldsUnderFaults)
+set_tests_properties(election_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")

@@ -1,0 +1,160 @@
+#include "tests/election_sim/candidate_process.h"
+
+#include <utility>
+
+namespace conclave::sim {
+
+using namespace std::chrono_literals;
+using election::Order;
+using election::Report;
+
+CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker,
+                                   const ServiceFaults& faults, Weather weather,
+                                   election::CandidateConfig config)
+    : RecipeProcess(server, weather, false, checker.unused_sessions_lost),
+      checker_(checker),
+      faults_(faults),
+      state_(checker.add(std::move(config))) {
+  const Duration ttl = world_.between(2s, 6s);
+  const session::SessionConfig sessions{
+      .ttl = ttl, .margin = session::default_margin(ttl), .open_timeout = 5s, .close_timeout = 2s};
+  state_.config.stop_margin = ttl / 5;
+  core_ = std::make_shared<election::CandidateCore>(client_, state_.config, sessions,
+                                                    world_.random().next());
+  election::CandidateListener listener;
+  listener.order = [this](const Order& order, const auto&) { take(order); };
+  listener.waiting = [this](const std::string& key) {
+    if (state_.term && state_.term->key != key) {
+      checker_.fail(state_.config.value + " stands before its demotion has succeeded");
+    }
+  };
+  listener.finished = [this](const election::Finished& finished) {
+    if (state_.term && !finished.demotion_due) {
+      checker_.fail(state_.config.value + " ends and does not say that a demotion is due");
+    }
+    ++checker_.tally["candidates finished"];
+    executor_.post([this] { crash(); });
+  };
+  core_->start(std::move(listener));
+}
+
+void CandidateProcess::set_healthy(bool healthy) {
+  executor_.post([this, healthy] {
+    if (std::exchange(state_.config.healthy, healthy) == healthy) return;
+    const int change = ++changes_of_health_;
+    core_->set_healthy(healthy);
+    if (healthy) return;
+    executor_.run_at(executor_.now() + 600ms, [this, change] {
+      if (change != changes_of_health_ || !state_.term || state_.stop) return;
+      checker_.fail(state_.config.value + " fails its check and goes on leading");
+    });
+  });
+}
+
+void CandidateProcess::set_rank(election::Rank rank) {
+  executor_.post([this, rank] {
+    state_.config.rank = rank;
+    core_->set_rank(rank);
+  });
+}
+
+void CandidateProcess::quit() {
+  executor_.post([this] { core_->quit(); });
+}
+
+void CandidateProcess::pause(Duration length) {
+  if (executor_.paused() || executor_.crashed()) return;
+  executor_.pause();
+  state_.awake_at = Instant::max();
+  world_.after(length, [this] {
+    state_.awake_at = world_.now();
+    executor_.resume();
+  });
+}
+
+void CandidateProcess::crash() {
+  state_.gone = true;
+  executor_.crash();
+}
+
+void CandidateProcess::take(const Order& order) {
+  checker_.on_order(state_, order);
+  follow_due_.reset();
+  switch (order.kind) {
+    case Order::Kind::lead:
+      state_.term = order;
+      state_.last_fence = order.fence.revision;
+      ++state_.terms;
+      promotion_due_ = true;
+      break;
+    case Order::Kind::stop:
+      state_.stop = order.reason;
+      break;
+    case Order::Kind::follow:
+      state_.last_fence = order.fence.revision;
+      follow_due_ = order;
+      break;
+    case Order::Kind::wait:
+      break;
+  }
+  executor_.post([this] { work(); });
+}
+
+void CandidateProcess::work() {
+  if (busy_) return;
+  if (state_.term && state_.stop) return demote();
+  if (std::exchange(promotion_due_, false)) return promote();
+  if (follow_due_) follow(*follow_due_);
+}
+
+void CandidateProcess::take_time(Executor::Task then) {
+  busy_ = true;
+  const Duration length = world_.between(0ms, world_.chance(faults_.slow, 100) ? 2s : 50ms);
+  executor_.run_at(executor_.now() + length, [this, then = std::move(then)] {
+    busy_ = false;
+    then();
+    work();
+  });
+}
+
+void CandidateProcess::promote() {
+  state_.follows.clear();
+  take_time([this] {
+    if (world_.chance(faults_.promotion_fails, 100)) {
+      return core_->on_report(Report::promotion_failed);
+    }
+    state_.promoted = true;
+    checker_.on_promoted(state_);
+    core_->on_report(Report::promoted);
+  });
+}
+
+void CandidateProcess::demote() {
+  promotion_due_ = false;
+  state_.promoted = false;
+  take_time([this] {
+    state_.demotion_failed = world_.chance(faults_.demotion_fails, 100);
+    if (state_.demotion_failed) {
+      core_->on_report(Report::demotion_failed);
+      // The pause before the next attempt.
+      return take_time([] {});
+    }
+    state_.term.reset();
+    state_.stop.reset();
+    core_->on_report(Report::demoted);
+  });
+}
+
+void CandidateProcess::follow(const Order& order) {
+  take_time([this, key = order.key] {
+    if (world_.chance(faults_.following_fails, 100)) {
+      state_.follows.clear();
+      return core_->on_report(Report::following_failed);
+    }
+    state_.follows = key;
+    if (follow_due_ && follow_due_->key == key) follow_due_.reset();
+    core_->on_report(Report::followed);
+  });
+}
+
+}  // namespace conclave::sim

@@ -1,0 +1,287 @@
+#include "tests/election_sim/election_checker.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace conclave::sim {
+
+using namespace std::chrono_literals;
+using election::Mark;
+using election::Order;
+using election::Picture;
+using election::Place;
+using election::StopReason;
+
+ElectionChecker::ElectionChecker(ModelServer& server, bool smooth)
+    : server_(server), smooth_(smooth) {}
+
+ServiceState& ElectionChecker::add(election::CandidateConfig config) {
+  return services_.emplace_back(ServiceState{.config = std::move(config)});
+}
+
+void ElectionChecker::fail(const std::string& what) {
+  const Duration at = server_.world().now().time_since_epoch() - 1h;
+  violations_.push_back("at " + std::to_string(at / 1ms) + " ms: " + what);
+}
+
+std::vector<const KeyValue*> ElectionChecker::keys_below(std::string_view prefix) const {
+  std::vector<const KeyValue*> found;
+  const auto& all = server_.store().keys();
+  for (auto it = all.lower_bound(std::string(prefix));
+       it != all.end() && it->first.starts_with(prefix); ++it) {
+    found.push_back(&it->second);
+  }
+  return found;
+}
+
+const ServiceState* ElectionChecker::in_term(const std::string& key) const {
+  for (const ServiceState& service : services_) {
+    if (!service.gone && service.term && service.term->key == key) return &service;
+  }
+  return nullptr;
+}
+
+bool ElectionChecker::has_lease(LeaseId lease) const {
+  return server_.store().expires_at(lease) != Instant::max();
+}
+
+void ElectionChecker::on_order(const ServiceState& service, const Order& order) {
+  const std::string& who = service.config.value;
+  if (order.kind == Order::Kind::stop) return on_stop(service, order.reason);
+  if (order.kind == Order::Kind::wait) return;
+  if (service.term) return fail("the demotion of " + who + " is skipped");
+  if (!was_wiped_ && order.fence.revision < service.last_fence) {
+    fail(who + " goes back to an earlier leader");
+  }
+  if (order.kind == Order::Kind::lead) return on_lead(service, order);
+  if (order.value == who) fail(who + " follows itself");
+  const bool is_foreign = order.value.starts_with("foreign");
+  ++tally[is_foreign ? "foreign leaders followed" : "leaders followed"];
+  if (!is_foreign && !promoted_.contains(order.key)) {
+    fail(who + " follows " + order.value + ", whose promotion has not succeeded");
+  }
+}
+
+void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
+  const std::string& who = service.config.value;
+  if (!service.config.healthy) fail(who + " is promoted although it is not healthy");
+  if (!picture_.is_head(order.key) && !excused_.contains(order.key)) {
+    fail(who + " is promoted without the turn");
+  }
+  const bool resumes = !led_.insert(order.key).second;
+  ++tally[resumes ? "terms resumed" : "terms"];
+  if (resumes || given_.contains(order.key)) return;
+  for (const auto& [key, rank] : rivals_[order.key]) {
+    if (rank > service.config.rank) fail(who + " takes the turn although a better one waits");
+  }
+}
+
+void ElectionChecker::on_stop(const ServiceState& service, StopReason reason) {
+  const std::string& who = service.config.value;
+  if (!service.term) return fail(who + " is demoted without a term");
+  const std::string& key = service.term->key;
+  ++tally["stops for reason " + std::to_string(static_cast<int>(reason))];
+  if (reason == StopReason::hand_over) {
+    if (!asked_.contains(key)) fail(who + " hands over unasked");
+    stopped_for_[key] = picture_.request_revision;
+  }
+  if (!smooth_ || excused_.contains(key)) return;
+  if (reason >= StopReason::out_of_time) return fail(who + " loses its term without a fault");
+  // That of an earlier term may still be there if an operator has broken it.
+  const KeyValue* master = server_.store().find(kMaster);
+  if (is_announced(service.config.as_leader) && master->mod_revision > service.last_fence) {
+    fail(who + " is demoted while it is announced");
+  }
+}
+
+void ElectionChecker::on_promoted(const ServiceState& service) {
+  promoted_.insert(service.term.value().key);
+}
+
+void ElectionChecker::on_hand_over(const std::string& successor, const Result<HandOver>& result) {
+  if (!result) {
+    const Errc code = result.error().code;
+    if (code == Errc::would_block) ++tally["hand-overs at once"];
+    if (code == Errc::mismatch) ++tally["hand-overs past a stranger"];
+    if (code == Errc::refused) ++tally["hand-overs cancelled"];
+    if (smooth_ && code == Errc::timed_out) fail("a hand-over to " + successor + " does not end");
+    return;
+  }
+  ++tally["hand-overs"];
+  const Leader& leader = result->leader;
+  const bool acts = successor.starts_with("foreign") || promoted_.contains(leader.key);
+  if (leader.value != successor || !acts) fail("the hand-over to " + successor + " is not true");
+}
+
+void ElectionChecker::on_wipe() {
+  for (const Place& place : picture_.queue) excuse(place.kv.key);
+  picture_ = {};
+  request_.reset();
+  was_wiped_ = true;
+}
+
+void ElectionChecker::check() {
+  if (server_.store().revision() == picture_.revision) return;
+  on_revision();
+  check_registry();
+}
+
+void ElectionChecker::on_revision() {
+  std::vector<KeyValue> queue;
+  std::vector<KeyValue> own;
+  std::ranges::transform(keys_below(keys_.queue), std::back_inserter(queue),
+                         [](const KeyValue* kv) { return *kv; });
+  std::ranges::transform(keys_below(keys_.root), std::back_inserter(own),
+                         [](const KeyValue* kv) { return *kv; });
+  std::ranges::sort(queue, {}, &KeyValue::create_revision);
+  const Picture before =
+      std::exchange(picture_, Picture::of(keys_, server_.store().revision(), queue, own));
+  for (const Place& place : before.queue) {
+    if (picture_.find(place.kv.key) == nullptr) on_removed(place, before);
+  }
+  if (!picture_.queue.empty() && !before.is_head(picture_.queue.front().kv.key)) {
+    on_new_head(before);
+  }
+  note_rivals();
+  if (picture_.request_revision == before.request_revision) return;
+  const KeyValue* stored = server_.store().find(keys_.request);
+  request_ = stored != nullptr ? Mark::decode(stored->value) : std::nullopt;
+  if (request_ && !request_->outcome.empty()) request_.reset();
+  if (request_) on_request(*request_);
+}
+
+// A key goes under a service that may still be the master only if nothing else is left: its lease
+// has ended after the order to stop, or its demotion has failed outside a hand-over.
+void ElectionChecker::on_removed(const Place& place, const Picture& before) {
+  const std::string& key = place.kv.key;
+  const std::string& who = place.kv.value;
+  if (excused_.contains(key)) return;
+  const ServiceState* service = in_term(key);
+  if (!has_lease(place.kv.lease)) {
+    const bool is_awake = service != nullptr && service->awake_at < server_.world().now();
+    if (is_awake && !service->stop) fail(who + " still acts as leader when its lease ends");
+    return;
+  }
+  if (who.starts_with("foreign")) return fail(who + " is displaced, though it takes no part");
+  if (service != nullptr) {
+    if (service->demotion_failed && service->stop != StopReason::hand_over) return;
+    return fail(who + " loses the turn before its demotion has succeeded");
+  }
+  const Mark* request = before.is_head(key) ? before.pending_request() : nullptr;
+  if (smooth_ && request != nullptr && stopped_for_[key] == before.request_revision &&
+      picture_.find(request->to) != nullptr && !picture_.is_head(request->to)) {
+    fail(who + " has stopped for a hand-over, and the successor does not get the turn");
+  }
+}
+
+void ElectionChecker::on_request(const Mark& request) {
+  asked_.insert(request.key);
+  if (request.by_operator) {
+    chosen_.erase(request.key);
+    return;
+  }
+  ++tally["preemptions"];
+  if (chosen_.contains(request.key)) fail("a preemption undoes an operator's hand-over");
+  const Place* asker = picture_.find(request.to);
+  if (asker == nullptr || !asker->entry || !asker->entry->preempts) {
+    return fail("a candidate preempts that was not told to");
+  }
+  const std::optional<election::Entry>& leader = picture_.queue.front().entry;
+  if (!leader) return fail("a stranger is asked to hand over");
+  if (!leader->changing && !asker->entry->changing && asker->entry->rank <= leader->rank) {
+    fail(asker->kv.value + " preempts a leader that is no worse");
+  }
+}
+
+void ElectionChecker::on_new_head(const Picture& before) {
+  const Place& head = picture_.queue.front();
+  const std::string& key = head.kv.key;
+  head_since_ = server_.world().now();
+  for (std::size_t i = 1; i < picture_.queue.size() && picture_.queue[i].entry; ++i) {
+    rivals_[key][picture_.queue[i].kv.key] = picture_.queue[i].entry.value().rank;
+  }
+  const KeyValue* mark = server_.store().find(keys_.given);
+  const bool is_marked = mark != nullptr && mark->mod_revision == picture_.revision;
+  if (is_marked || (request_ && request_->to == key)) given_.insert(key);
+  const int in_a_row = std::exchange(preemptions_in_a_row_, 0);
+  if (before.queue.empty()) return;
+  const Place& former = before.queue.front();
+  if (is_marked && !led_.contains(former.kv.key) && !asked_.contains(former.kv.key)) {
+    ++tally["turns passed"];
+    if (given_.contains(former.kv.key)) fail(former.kv.value + " passes on a turn it was given");
+  }
+  const Mark* request = before.pending_request();
+  if (request == nullptr || request->to != key) return;
+  if (request->by_operator) {
+    chosen_.insert(key);
+  } else if (head.entry && former.entry) {
+    preemptions_in_a_row_ = in_a_row + (head.entry->changing || former.entry->changing ? 1 : 0);
+    if (preemptions_in_a_row_ > 2) fail("changing priorities pass the turn round and round");
+  }
+}
+
+void ElectionChecker::note_rivals() {
+  if (picture_.queue.empty()) return;
+  for (auto& [key, rank] : rivals_[picture_.queue.front().kv.key]) {
+    const Place* place = picture_.find(key);
+    const bool stands = place != nullptr && place->entry && place->entry->hindrance.empty();
+    rank = stands ? std::min(rank, place->entry.value().rank) : std::nullopt;
+  }
+}
+
+bool ElectionChecker::is_announced(const election::Announcement& announcement) const {
+  const KeyValue* stored = server_.store().find(announcement.key);
+  return stored != nullptr && stored->value == announcement.value;
+}
+
+// All leaders announce themselves under one key, so the registry cannot name two. What can go wrong
+// is that a former leader takes that key back.
+void ElectionChecker::check_registry() {
+  const KeyValue* master = server_.store().find(kMaster);
+  if (master == nullptr || master->mod_revision != picture_.revision) return;
+  const std::string& who = master->value;
+  if (picture_.queue.empty() || picture_.queue[0].kv.value != who) {
+    return fail(who + " is announced without the turn");
+  }
+  if (!promoted_.contains(picture_.queue[0].kv.key)) {
+    fail(who + " is announced before its promotion has succeeded");
+  }
+}
+
+void ElectionChecker::check_settled() {
+  if (picture_.queue.empty()) return fail("nobody stands any more");
+  const std::string& key = picture_.queue.front().kv.key;
+  const ServiceState* leader = in_term(key);
+  if (leader == nullptr || !leader->promoted || leader->stop) return fail("nobody leads any more");
+  if (server_.world().now() - head_since_ < 5s) return fail("the turn does not come to rest");
+  if (picture_.pending_request() != nullptr) fail("a request is never answered");
+  std::size_t alive = 0;
+  for (const ServiceState& service : services_) {
+    if (service.gone) continue;
+    ++alive;
+    const election::CandidateConfig& config = service.config;
+    const bool leads = &service == leader;
+    if (!leads && service.term) fail(config.value + " is never demoted");
+    if (!leads && config.follows && service.follows != key) fail(config.value + " does not follow");
+    if (is_announced(config.as_leader) != leads ||
+        is_announced(config.as_follower) != (!leads && config.follows)) {
+      fail("the registry is wrong about " + config.value);
+    }
+  }
+  if (picture_.queue.size() != alive) fail("the queue does not have each candidate once");
+  if (!picture_.aside.empty()) fail("an entry was left behind");
+  check_preemptors(*leader);
+}
+
+void ElectionChecker::check_preemptors(const ServiceState& leader) {
+  if (!picture_.ready) return fail("the leader does not say that it is ready");
+  if (picture_.ready->by_operator || picture_.request || leader.config.changing) return;
+  for (const ServiceState& service : services_) {
+    const election::CandidateConfig& config = service.config;
+    // One that has led may be waiting out a penalty.
+    if (service.gone || !config.preempts || config.changing || service.terms > 0) continue;
+    if (config.rank > leader.config.rank) fail(config.value + " does not preempt");
+  }
+}
+
+}  // namespace conclave::sim

@@ -1,0 +1,104 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/election/election.h"
+#include "conclave/election/standing/candidate_machine.h"
+
+#include "tests/support/simulated/model_client.h"
+
+namespace conclave::sim {
+
+inline constexpr const char* kElectionName = "db";
+inline constexpr const char* kMaster = "services/db/leader";
+inline constexpr const char* kReplicas = "services/db-replica/";
+
+// The true state of one candidate's service.
+struct ServiceState {
+  election::CandidateConfig config;  // with the present health and rank
+  bool gone = false;                 // crashed or finished
+  Instant awake_at{};                // the end of its last pause; Instant::max() during one
+  // From the order to lead until the demotion has succeeded.
+  std::optional<election::Order> term{};
+  std::optional<election::StopReason> stop{};  // the latest order to stop in that term
+  bool promoted = false;                       // and the demotion has not begun
+  bool demotion_failed = false;
+  std::string follows{};        // the key of the leader
+  std::int64_t last_fence = 0;  // of the orders to lead and to follow
+  int terms = 0;
+};
+
+// Compares the orders that services get with the true history of the store, and holds each against
+// the promises of an election. In a `smooth` run network and store have no faults and no process
+// pauses, so what a candidate gives up on after a time-out must succeed, too.
+class ElectionChecker {
+ public:
+  ElectionChecker(ModelServer& server, bool smooth);
+
+  ServiceState& add(election::CandidateConfig config);
+  // Each before the service acts on it.
+  void on_order(const ServiceState& service, const election::Order& order);
+  void on_promoted(const ServiceState& service);
+  void on_hand_over(const std::string& successor, const Result<HandOver>& result);
+  // The key is about to go without a warning, by an operator.
+  void excuse(const std::string& key) { excused_.insert(key); }
+  // The store is about to begin anew, and its revisions with it.
+  void on_wipe();
+  // After each event of the world.
+  void check();
+  // Long after the last fault.
+  void check_settled();
+  void fail(const std::string& what);
+
+  const election::Picture& picture() const { return picture_; }
+  const std::vector<std::string>& violations() const { return violations_; }
+  // Counts that prove that a run has tested something.
+  std::map<std::string, int> tally;
+  int unused_sessions_lost = 0;  // for RecipeProcess; candidates open their own sessions
+
+ private:
+  void on_lead(const ServiceState& service, const election::Order& order);
+  void on_stop(const ServiceState& service, election::StopReason reason);
+  void on_revision();
+  void on_request(const election::Mark& request);
+  void on_new_head(const election::Picture& before);
+  void on_removed(const election::Place& place, const election::Picture& before);
+  void note_rivals();
+  void check_registry();
+  void check_preemptors(const ServiceState& leader);
+  std::vector<const KeyValue*> keys_below(std::string_view prefix) const;
+  const ServiceState* in_term(const std::string& key) const;
+  bool is_announced(const election::Announcement& announcement) const;
+  bool has_lease(LeaseId lease) const;
+
+  ModelServer& server_;
+  bool smooth_;
+  bool was_wiped_ = false;
+  election::Keys keys_{kElectionName};
+  std::deque<ServiceState> services_;
+  election::Picture picture_;
+  std::optional<election::Mark> request_;  // pending, to whichever leader
+  // Sets of keys in the queue.
+  std::set<std::string> excused_;
+  std::set<std::string> led_;
+  std::set<std::string> promoted_;
+  std::set<std::string> asked_;   // to hand over
+  std::set<std::string> given_;   // the turn was passed or handed over to them
+  std::set<std::string> chosen_;  // by an operator
+  // The revision of the request for which a key's term was last stopped.
+  std::map<std::string, std::int64_t> stopped_for_;
+  // For each head: who could be given the turn all the while, with the lowest rank it has shown.
+  std::map<std::string, std::map<std::string, election::Rank>> rivals_;
+  int preemptions_in_a_row_ = 0;  // in which a changing rank took part
+  Instant head_since_{};
+  std::vector<std::string> violations_;
+};
+
+}  // namespace conclave::sim
