@@ -20,6 +20,12 @@ struct PlantedBugs {
   bool finish_uncounted = false;
   // The checkpoint is copied to the store only when the command changes it.
   bool checkpoint_copied_once = false;
+  // A demotion that has failed counts as done.
+  bool failed_demotion_counts = false;
+  // The guardian waits for the candidate's order to stop, whatever the time.
+  bool demotes_on_order_only = false;
+  // A demotion goes on beyond the deadline.
+  bool demotion_outlasts_deadline = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/runner/planted_bugs.h"
+
 namespace conclave::runner {
 
 void HookMachine::lead(Instant now, Instant valid_until) {
@@ -78,6 +80,7 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
     return report(Report::promoted);
   }
   if (job == HookJob::follow && !follows_newest_) return;
+  if (job == HookJob::demote && CONCLAVE_PLANTED(failed_demotion_counts)) succeeded = true;
   (job == HookJob::follow ? following_due_ : demotion_due_) = !succeeded;
   if (succeeded) {
     forget_failures();
@@ -99,7 +102,8 @@ void HookMachine::begin_stop(Haste haste) {
 
 void HookMachine::advance(Instant now) {
   wake_at_ = Instant::max();
-  if (term_ != Term::none && has_come(now, valid_until_ - margins_.terminate)) {
+  if (term_ != Term::none && !CONCLAVE_PLANTED(demotes_on_order_only) &&
+      has_come(now, valid_until_ - margins_.terminate)) {
     if (acts()) report(election::Report::out_of_time);
     begin_stop(Haste::urgent);
   }
@@ -132,7 +136,7 @@ void HookMachine::wind_down(Instant now) {
   }
   if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {
     Running demotion = start(HookJob::demote, now + rules_.demotion_timeout);
-    demotion.has_deadline = now < kill_at;
+    demotion.has_deadline = now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
     hook_ = demotion;
   }
   if (hook_ && hook_->has_deadline && haste_ != Haste::lost && has_come(now, kill_at)) {

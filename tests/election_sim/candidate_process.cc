@@ -16,16 +16,29 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
       faults_(faults),
       state_(checker.add(std::move(config))) {
   const Duration ttl = world_.between(2s, 6s);
-  const session::SessionConfig sessions{
+  session::SessionConfig sessions{
       .ttl = ttl, .margin = session::default_margin(ttl), .open_timeout = 5s, .close_timeout = 2s};
   state_.config.stop_margin = ttl / 5;
+  if (world_.chance(1, 2)) {
+    sessions.renew_interval = renew_interval_for(ttl);
+    state_.config.stop_margin = margins_for(ttl).terminate;
+    guardian_.emplace(world_, executor_, checker_, state_, faults_, ttl,
+                      [this](Report what) { executor_.post([this, what] { report(what); }); });
+    pass_on_renewals(ttl / 50);
+  }
   core_ = std::make_shared<election::CandidateCore>(client_, state_.config, sessions,
                                                     world_.random().next());
   election::CandidateListener listener;
-  listener.order = [this](const Order& order, const auto&) { take(order); };
+  listener.order = [this](const Order& order, const auto& turn) { take(order, turn); };
   listener.waiting = [this](const std::string& key) {
     if (state_.term && state_.term->key != key) {
       checker_.fail(state_.config.value + " stands before its demotion has succeeded");
+    }
+  };
+  listener.trouble = [this](const Error& error) {
+    // A late answer from before a wipe ends a session as suddenly as the wipe itself.
+    if (state_.term && error.message.starts_with("another cluster answers")) {
+      checker_.excuse(state_.term->key);
     }
   };
   listener.finished = [this](const election::Finished& finished) {
@@ -33,7 +46,7 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
       checker_.fail(state_.config.value + " ends and does not say that a demotion is due");
     }
     ++checker_.tally["candidates finished"];
-    executor_.post([this] { crash(); });
+    executor_.post([this] { kill(); });
   };
   core_->start(std::move(listener));
 }
@@ -72,12 +85,35 @@ void CandidateProcess::pause(Duration length) {
   });
 }
 
-void CandidateProcess::crash() {
-  state_.gone = true;
+void CandidateProcess::kill() {
+  if (std::exchange(state_.gone, true)) return;
   executor_.crash();
+  if (guardian_) guardian_->abandon();
 }
 
-void CandidateProcess::take(const Order& order) {
+void CandidateProcess::crash() {
+  if (guardian_) guardian_->crash();
+  kill();
+}
+
+void CandidateProcess::pass_on_renewals(Duration every) {
+  if (turn_ && guardian_) guardian_->extend(turn_->valid_until());
+  executor_.run_at(executor_.now() + every, [this, every] { pass_on_renewals(every); });
+}
+
+void CandidateProcess::report(Report what) {
+  if (what == Report::promoted) state_.promoted = true;
+  if (what == Report::demotion_failed) state_.demotion_failed = true;
+  if (what == Report::demoted) {
+    state_.term.reset();
+    state_.stop.reset();
+    state_.promoted = state_.demotion_failed = false;
+    turn_.reset();
+  }
+  core_->on_report(what);
+}
+
+void CandidateProcess::take(const Order& order, const std::shared_ptr<session::Claim>& turn) {
   checker_.on_order(state_, order);
   follow_due_.reset();
   switch (order.kind) {
@@ -85,6 +121,7 @@ void CandidateProcess::take(const Order& order) {
       state_.term = order;
       state_.last_fence = order.fence.revision;
       ++state_.terms;
+      turn_ = turn;
       promotion_due_ = true;
       break;
     case Order::Kind::stop:
@@ -97,7 +134,10 @@ void CandidateProcess::take(const Order& order) {
     case Order::Kind::wait:
       break;
   }
-  executor_.post([this] { work(); });
+  executor_.post([this, order, turn] {
+    if (!guardian_) return work();
+    guardian_->order(order, turn ? turn->valid_until() : Instant{});
+  });
 }
 
 void CandidateProcess::work() {
@@ -121,11 +161,10 @@ void CandidateProcess::promote() {
   state_.follows.clear();
   take_time([this] {
     if (world_.chance(faults_.promotion_fails, 100)) {
-      return core_->on_report(Report::promotion_failed);
+      return report(Report::promotion_failed);
     }
-    state_.promoted = true;
-    checker_.on_promoted(state_);
-    core_->on_report(Report::promoted);
+    checker_.on_promoted(state_.term.value().key);
+    report(Report::promoted);
   });
 }
 
@@ -133,15 +172,10 @@ void CandidateProcess::demote() {
   promotion_due_ = false;
   state_.promoted = false;
   take_time([this] {
-    state_.demotion_failed = world_.chance(faults_.demotion_fails, 100);
-    if (state_.demotion_failed) {
-      core_->on_report(Report::demotion_failed);
-      // The pause before the next attempt.
-      return take_time([] {});
-    }
-    state_.term.reset();
-    state_.stop.reset();
-    core_->on_report(Report::demoted);
+    if (!world_.chance(faults_.demotion_fails, 100)) return report(Report::demoted);
+    report(Report::demotion_failed);
+    // The pause before the next attempt.
+    take_time([] {});
   });
 }
 
@@ -149,11 +183,11 @@ void CandidateProcess::follow(const Order& order) {
   take_time([this, key = order.key] {
     if (world_.chance(faults_.following_fails, 100)) {
       state_.follows.clear();
-      return core_->on_report(Report::following_failed);
+      return report(Report::following_failed);
     }
     state_.follows = key;
     if (follow_due_ && follow_due_->key == key) follow_due_.reset();
-    core_->on_report(Report::followed);
+    report(Report::followed);
   });
 }
 

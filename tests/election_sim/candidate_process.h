@@ -7,19 +7,13 @@
 #include "conclave/election/standing/candidate_core.h"
 
 #include "tests/election_sim/election_checker.h"
+#include "tests/election_sim/model_guardian.h"
 #include "tests/recipes_sim/recipe_process.h"
 
 namespace conclave::sim {
 
-// How the services of a run behave. Chances are in hundredths.
-struct ServiceFaults {
-  std::uint64_t promotion_fails = 0;
-  std::uint64_t demotion_fails = 0;
-  std::uint64_t following_fails = 0;
-  std::uint64_t slow = 0;
-};
-
-// A candidate and its service, which carries out one order at a time as standing/role.h says.
+// A candidate and its service. That is a guardian with hooks, or else it lives in the candidate's
+// process and carries out one order at a time, as the callbacks of a Candidate do.
 class CandidateProcess final : public RecipeProcess {
  public:
   CandidateProcess(ModelServer& server, ElectionChecker& checker, const ServiceFaults& faults,
@@ -30,10 +24,14 @@ class CandidateProcess final : public RecipeProcess {
   void set_rank(election::Rank rank);
   void quit();
   void pause(Duration length);
+  // The process alone, and the whole machine.
+  void kill();
   void crash();
 
  private:
-  void take(const election::Order& order);
+  void take(const election::Order& order, const std::shared_ptr<session::Claim>& turn);
+  void report(election::Report what);
+  void pass_on_renewals(Duration every);
   void work();
   void promote();
   void demote();
@@ -45,6 +43,8 @@ class CandidateProcess final : public RecipeProcess {
   const ServiceFaults& faults_;
   ServiceState& state_;
   std::shared_ptr<election::CandidateCore> core_;
+  std::optional<ModelGuardian> guardian_;
+  std::shared_ptr<session::Claim> turn_;
   bool busy_ = false;
   bool promotion_due_ = false;
   std::optional<election::Order> follow_due_;

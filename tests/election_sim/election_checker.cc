@@ -94,8 +94,13 @@ void ElectionChecker::on_stop(const ServiceState& service, StopReason reason) {
   }
 }
 
-void ElectionChecker::on_promoted(const ServiceState& service) {
-  promoted_.insert(service.term.value().key);
+void ElectionChecker::on_acting(const ServiceState& service, const std::string& key) {
+  if (excused_.contains(key)) return;
+  if (!picture_.is_head(key)) fail(service.config.value + " acts as leader without the turn");
+  for (const ServiceState& other : services_) {
+    if (other.acts_on.empty() || excused_.contains(other.acts_on)) continue;
+    fail(service.config.value + " acts as leader beside " + other.config.value);
+  }
 }
 
 void ElectionChecker::on_hand_over(const std::string& successor, const Result<HandOver>& result) {
@@ -156,6 +161,10 @@ void ElectionChecker::on_removed(const Place& place, const Picture& before) {
   const std::string& key = place.kv.key;
   const std::string& who = place.kv.value;
   if (excused_.contains(key)) return;
+  for (const ServiceState& guarded : services_) {
+    if (guarded.acts_on == key) fail("the guardian of " + who + " is too late");
+    if (guarded.demotes_on == key) fail("the demotion of " + who + " outlasts its deadline");
+  }
   const ServiceState* service = in_term(key);
   if (!has_lease(place.kv.lease)) {
     const bool is_awake = service != nullptr && service->awake_at < server_.world().now();
@@ -257,6 +266,7 @@ void ElectionChecker::check_settled() {
   if (picture_.pending_request() != nullptr) fail("a request is never answered");
   std::size_t alive = 0;
   for (const ServiceState& service : services_) {
+    if (service.gone && service.undemoted) fail(service.config.value + " is left undemoted");
     if (service.gone) continue;
     ++alive;
     const election::CandidateConfig& config = service.config;

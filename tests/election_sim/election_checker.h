@@ -20,6 +20,14 @@ inline constexpr const char* kElectionName = "db";
 inline constexpr const char* kMaster = "services/db/leader";
 inline constexpr const char* kReplicas = "services/db-replica/";
 
+// How the services of a run behave. Chances are in hundredths.
+struct ServiceFaults {
+  std::uint64_t promotion_fails = 0;
+  std::uint64_t demotion_fails = 0;
+  std::uint64_t following_fails = 0;
+  std::uint64_t slow = 0;
+};
+
 // The true state of one candidate's service.
 struct ServiceState {
   election::CandidateConfig config;  // with the present health and rank
@@ -33,6 +41,10 @@ struct ServiceState {
   std::string follows{};        // the key of the leader
   std::int64_t last_fence = 0;  // of the orders to lead and to follow
   int terms = 0;
+  // Of a service with a guardian; these hold also while the candidate is paused or killed.
+  bool undemoted = false;    // a promotion has begun, and no demotion has succeeded since
+  std::string acts_on{};     // its key, until the demotion has begun and the command is gone
+  std::string demotes_on{};  // its key, during a first demotion that has begun in time
 };
 
 // Compares the orders that services get with the true history of the store, and holds each against
@@ -45,9 +57,10 @@ class ElectionChecker {
   ServiceState& add(election::CandidateConfig config);
   // Each before the service acts on it.
   void on_order(const ServiceState& service, const election::Order& order);
-  void on_promoted(const ServiceState& service);
+  void on_acting(const ServiceState& service, const std::string& key);
+  void on_promoted(const std::string& key) { promoted_.insert(key); }
   void on_hand_over(const std::string& successor, const Result<HandOver>& result);
-  // The key is about to go without a warning, by an operator.
+  // The key is about to go without a warning, by an operator or with its cluster.
   void excuse(const std::string& key) { excused_.insert(key); }
   // The store is about to begin anew, and its revisions with it.
   void on_wipe();

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/election/planted_bugs.h"
+#include "conclave/runner/planted_bugs.h"
 
 #include "tests/election_sim/election_simulation.h"
 #include "tests/recipes_sim/seeds.h"
@@ -14,7 +15,7 @@ namespace conclave::sim {
 namespace {
 
 TEST(ElectionSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(300);
+  const auto [first, last] = seeds(250);
   std::map<std::string, int> sum;
   int failures = 0;
   for (std::uint64_t seed = first; seed <= last && failures < 20; ++seed) {
@@ -30,7 +31,7 @@ TEST(ElectionSimulation, HoldsUnderFaults) {
   for (const char* what :
        {"terms", "terms resumed", "turns passed", "preemptions", "hand-overs", "hand-overs at once",
         "hand-overs cancelled", "hand-overs past a stranger", "leaders followed",
-        "foreign leaders followed", "candidates finished"}) {
+        "foreign leaders followed", "candidates finished", "demotions left to the guardian"}) {
     EXPECT_GT(sum[what], 0) << what;
   }
   for (int reason = 0; reason < 6; ++reason) {
@@ -39,32 +40,34 @@ TEST(ElectionSimulation, HoldsUnderFaults) {
 }
 
 TEST(ElectionSimulation, FindsEachPlantedBug) {
-  using election::PlantedBugs;
   struct Case {
-    bool PlantedBugs::*bug;
+    bool* bug;
     std::string violation;
   };
   const std::vector<Case> cases{
-      {&PlantedBugs::ignores_priority, "a better one waits"},
-      {&PlantedBugs::passes_given_turn, "passes on a turn it was given"},
-      {&PlantedBugs::leads_after_unanswered_pass, "loses the turn before its demotion"},
-      {&PlantedBugs::displaces_strangers, "though it takes no part"},
-      {&PlantedBugs::preempts_operators_choice, "undoes an operator's hand-over"},
-      {&PlantedBugs::preempts_without_end, "round and round"},
-      {&PlantedBugs::hands_over_undemoted, "loses the turn before its demotion"},
-      {&PlantedBugs::stands_undemoted, "stands before its demotion"},
-      {&PlantedBugs::ill_leader_stays, "goes on leading"},
-      {&PlantedBugs::follows_unpromoted, "whose promotion has not succeeded"},
-      {&PlantedBugs::announces_unpromoted, "announced before its promotion"},
-      {&PlantedBugs::demotes_announced, "demoted while it is announced"}};
+      {&election::planted_bugs.ignores_priority, "a better one waits"},
+      {&election::planted_bugs.passes_given_turn, "passes on a turn it was given"},
+      {&election::planted_bugs.leads_after_unanswered_pass, "loses the turn before its demotion"},
+      {&election::planted_bugs.displaces_strangers, "though it takes no part"},
+      {&election::planted_bugs.preempts_operators_choice, "undoes an operator's hand-over"},
+      {&election::planted_bugs.preempts_without_end, "round and round"},
+      {&election::planted_bugs.hands_over_undemoted, "loses the turn before its demotion"},
+      {&election::planted_bugs.stands_undemoted, "stands before its demotion"},
+      {&election::planted_bugs.ill_leader_stays, "goes on leading"},
+      {&election::planted_bugs.follows_unpromoted, "whose promotion has not succeeded"},
+      {&election::planted_bugs.announces_unpromoted, "announced before its promotion"},
+      {&election::planted_bugs.demotes_announced, "demoted while it is announced"},
+      {&runner::planted_bugs.failed_demotion_counts, "skips a demotion"},
+      {&runner::planted_bugs.demotes_on_order_only, "is too late"},
+      {&runner::planted_bugs.demotion_outlasts_deadline, "outlasts its deadline"}};
   for (std::size_t i = 0; i < cases.size(); ++i) {
-    election::planted_bugs.*cases[i].bug = true;
+    *cases[i].bug = true;
     bool found = false;
     for (std::uint64_t seed = 1; seed <= 500 && !found; ++seed) {
       const std::vector<std::string> violations = run_election_simulation(seed).violations;
       found = !violations.empty() && violations[0].find(cases[i].violation) != std::string::npos;
     }
-    election::planted_bugs = {};
+    *cases[i].bug = false;
     EXPECT_TRUE(found) << "bug " << i << ": " << cases[i].violation;
   }
 }

@@ -158,7 +158,7 @@ class ElectionSimulation {
       case Mishap::quit:
         return victim.quit();
       case Mishap::crash:
-        return victim.crash();
+        return world_.chance(1, 2) ? victim.kill() : victim.crash();
       case Mishap::break_turn:
         return take_turn_away(false);
       case Mishap::revoke:
