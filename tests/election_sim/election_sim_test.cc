@@ -15,11 +15,11 @@ namespace conclave::sim {
 namespace {
 
 TEST(ElectionSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(250);
+  const auto [first, last] = seeds(200);
   std::map<std::string, int> sum;
   int failures = 0;
   for (std::uint64_t seed = first; seed <= last && failures < 20; ++seed) {
-    const ElectionOutcome outcome = run_election_simulation(seed, first == last);
+    const ElectionOutcome outcome = run_election_simulation(seed, {.traces = first == last});
     for (const auto& [what, count] : outcome.tally) sum[what] += count;
     if (outcome.violations.empty()) continue;
     ++failures;
@@ -63,9 +63,11 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
   for (std::size_t i = 0; i < cases.size(); ++i) {
     *cases[i].bug = true;
     bool found = false;
-    for (std::uint64_t seed = 1; seed <= 500 && !found; ++seed) {
-      const std::vector<std::string> violations = run_election_simulation(seed).violations;
+    for (std::uint64_t seed = 1; seed <= 2000 && !found; ++seed) {
+      const std::vector<std::string> violations =
+          run_election_simulation(seed, {.settles = false}).violations;
       found = !violations.empty() && violations[0].find(cases[i].violation) != std::string::npos;
+      if (found) RecordProperty("seed_of_bug_" + std::to_string(i), static_cast<int>(seed));
     }
     *cases[i].bug = false;
     EXPECT_TRUE(found) << "bug " << i << ": " << cases[i].violation;

@@ -46,13 +46,17 @@ class ElectionSimulation {
       : world_(seed), server_(world_), smooth_(world_.chance(1, 3)), checker_(server_, smooth_) {
     if (trace) server_.on_change = [this](const std::vector<Event>& events) { print(events); };
     if (!smooth_) weather_ = draw_weather(world_);
+    // A pass of the turn is one transaction among hundreds, and must often come late, too.
+    if (!smooth_ && world_.chance(1, 4)) weather_.stray = 300;
     const auto perhaps = [this](std::uint64_t most) {
       return world_.chance(1, 2) ? world_.random().below(most + 1) : 0;
     };
     faults_ = {perhaps(30), perhaps(60), perhaps(30), perhaps(60)};
     const auto last = static_cast<int>(smooth_ ? Mishap::compaction : Mishap::wipe);
+    // Many kinds of faults at once hide each other.
+    const std::uint64_t one_in = world_.chance(1, 3) ? 2 : 5;
     for (int kind = 0; kind <= last; ++kind) {
-      if (world_.chance(1, 2)) mishaps_.push_back(static_cast<Mishap>(kind));
+      if (world_.chance(1, one_in)) mishaps_.push_back(static_cast<Mishap>(kind));
     }
     const std::uint64_t changing = world_.random().below(3);
     const std::uint64_t preempting = world_.random().below(3);
@@ -74,10 +78,11 @@ class ElectionSimulation {
     }
   }
 
-  ElectionOutcome run() {
+  ElectionOutcome run(bool settles) {
     tend_candidates();
     schedule_mishap();
     advance(kElectionFaults);
+    if (!settles) return {checker_.violations(), checker_.tally};
     ending_ = true;
     faults_ = {};
     weather_ = {};
@@ -253,8 +258,8 @@ class ElectionSimulation {
 
 }  // namespace
 
-ElectionOutcome run_election_simulation(std::uint64_t seed, bool trace) {
-  return ElectionSimulation(seed, trace).run();
+ElectionOutcome run_election_simulation(std::uint64_t seed, ElectionRun how) {
+  return ElectionSimulation(seed, how.traces).run(how.settles);
 }
 
 }  // namespace conclave::sim

@@ -12,8 +12,13 @@ struct ElectionOutcome {
   std::map<std::string, int> tally;
 };
 
+struct ElectionRun {
+  bool traces = false;  // prints each change of the store
+  bool settles = true;  // otherwise it ends with the faults
+};
+
 // A whole run: candidates, operators and foreign contenders under faults, and then a time without
-// any, in which the election must settle. `trace`: prints each change of the store.
-ElectionOutcome run_election_simulation(std::uint64_t seed, bool trace = false);
+// any, in which the election must settle.
+ElectionOutcome run_election_simulation(std::uint64_t seed, ElectionRun how);
 
 }  // namespace conclave::sim

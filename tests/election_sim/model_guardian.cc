@@ -114,7 +114,7 @@ void ModelGuardian::start(HookJob kind) {
   const std::uint64_t fails = kind == HookJob::promote  ? faults_.promotion_fails
                               : kind == HookJob::demote ? faults_.demotion_fails
                                                         : faults_.following_fails;
-  if (world_.chance(faults_.slow, 500)) return;  // it hangs
+  if (world_.chance(faults_.slow, is_first ? 100 : 500)) return;  // it hangs
   const Duration longest = world_.chance(faults_.slow, 100) ? 2s : 50ms;
   end_within(job, 0ms, longest, !world_.chance(fails, 100));
 }
