@@ -1,0 +1,15 @@
+# One program for both: with every switch off, these sources do what the shipped ones do.
+set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
+conclave_test(rollout_sim_test
+  SOURCES rollout_checker.cc rollout_process.cc rollout_sim_test.cc rollout_simulation.cc
+          ${rollout}/ask_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
+          ${rollout}/keep_machine.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
+          ${rollout}/plan.cc ${rollout}/windows.cc
+  LINKS recipe_process conclave_semaphore absl::time
+  LABELS sim
+  TIMEOUT 300)
+target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
+
+add_test(NAME rollout_sim_long COMMAND rollout_sim_test --gtest_filter=*.Holds*)
+set_tests_properties(rollout_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=5000")

@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/rollout/entries.h"
+
+#include "tests/rollout_sim/calendars.h"
+#include "tests/support/simulated/model_client.h"
+
+namespace conclave::sim {
+
+// Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of
+// its rules, and counts hosts and failures itself.
+class RolloutChecker {
+ public:
+  // What the store has said so far. It goes back when the store does.
+  struct Knowledge {
+    std::optional<rollout::StoredPlan> plan{};
+    std::map<std::string, rollout::Holder> holders{};
+    std::set<std::string> held{};
+    std::string stored_failures{};
+    // Of the present version.
+    struct Round {
+      std::map<std::string, rollout::Record> records{};
+      std::int64_t failures = 0;
+      bool stopped = false;
+      bool past_first_wave = false;
+      std::int64_t last_end_ms = 0;
+      bool restored = false;  // permits that were put back may overfill a wave
+    } round{};
+  };
+
+  RolloutChecker(ModelServer& server, RolloutCalendar calendar);
+
+  const rollout::Keys& keys() const { return keys_; }
+  const RolloutCalendar& calendar() const { return calendar_; }
+  const Knowledge& known() const { return known_; }
+  std::int64_t now_ms() const;
+  RolloutHost::State state_of(const std::string& id) const;
+
+  void restored(Knowledge backup);
+  int restores() const { return restores_; }
+  // A host's own word that its work has succeeded.
+  void worked(const rollout::Holder& holder) { worked_.emplace(holder.id, holder.round); }
+  bool was_freed(const std::string& token) const { return freed_.contains(token); }
+  void fail(const std::string& what);
+
+  std::vector<std::string> violations;
+  std::map<std::string, int> counts;  // of what has happened
+
+ private:
+  void changed(const std::vector<Event>& events);
+  void take_plan(const Event& event, const RolloutEvent& news);
+  void take_news(const RolloutEvent& news);
+  void take_holder(const Event& event, const RolloutEvent& news);
+  void take_record(const Event& event);
+  void check_admission(const rollout::Holder& holder);
+  void check_wave(const rollout::Holder& holder, const RolloutPlan& plan);
+  void check_stop();
+
+  World& world_;
+  const rollout::Keys keys_{"r"};
+  const RolloutCalendar calendar_;
+  Knowledge known_;
+  int restores_ = 0;
+  std::set<std::string> tokens_;
+  std::set<std::string> freed_;
+  std::set<std::pair<std::string, std::int64_t>> worked_;  // host and round
+};
+
+}  // namespace conclave::sim

@@ -1,0 +1,273 @@
+#include "tests/rollout_sim/rollout_simulation.h"
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+#include <utility>
+
+#include "conclave/rollout/change.h"
+#include "conclave/rollout/obstacles.h"
+#include "conclave/rollout/orders.h"
+
+#include "tests/recipes_sim/store_faults.h"
+#include "tests/rollout_sim/rollout_process.h"
+
+namespace conclave::sim {
+namespace {
+
+using namespace std::chrono_literals;
+using Order = RolloutOrder::Kind;
+
+class RolloutSimulation {
+ public:
+  RolloutSimulation(std::uint64_t seed, bool calm)
+      : world_(seed),
+        server_(world_),
+        checker_(server_, draw_calendar(world_.random())),
+        setting_{server_, checker_, calm},
+        weather_(calm ? Weather{} : draw_weather(world_)),
+        fleet_(3 + below(5)),
+        forgets_(!calm && world_.chance(1, 3)) {
+    world_.step(Instant(checker_.calendar().start));
+    for (std::int64_t i = 0; i < fleet_; ++i) {
+      const std::string zone = i % 3 == 2 ? "" : "zone-" + std::to_string(i % 3);
+      // A permit that is not pinned does not outlast a restore.
+      const bool pinned = forgets_ || world_.chance(4, 5);
+      disks_.push_back({{.id = host(i), .zone = zone, .machine = pinned ? "machine" : ""}});
+    }
+    if (!calm && !forgets_ && world_.chance(1, 4)) {
+      disks_.front().shares_id = true;
+      disks_.push_back(disks_.front());
+      disks_.back().request.machine = "clone";
+    }
+    for (RolloutDisk& disk : disks_) boot(disk);
+    start_version(false);
+  }
+
+  RolloutOutcome run() {
+    if (setting_.calm) {
+      check_no_leases_outside_windows();
+    } else {
+      repeat(8s, &RolloutSimulation::fault);
+      repeat(10s, &RolloutSimulation::whim);
+      advance(3min);
+      heal();
+    }
+    // Only a host that is first in a queue notices a restore at once.
+    const Instant end = world_.now() + (forgets_ ? 30min : 4min);
+    while (checker_.violations.empty() && !unfinished().empty()) {
+      if (world_.now() > end) checker_.fail("no progress: " + unfinished());
+      advance(10s);
+      if (faults_are_over_) help();
+    }
+    return {checker_.violations, checker_.counts};
+  }
+
+ private:
+  static std::string host(std::int64_t number) { return "host-" + std::to_string(number); }
+  std::int64_t below(std::int64_t end) {
+    return static_cast<std::int64_t>(world_.random().below(static_cast<std::uint64_t>(end)));
+  }
+
+  void advance(Duration length) {
+    const Instant end = world_.now() + length;
+    while (checker_.violations.empty() && world_.step(end)) {
+    }
+  }
+
+  void repeat(Duration longest_pause, void (RolloutSimulation::*action)()) {
+    world_.after(world_.between(10ms, longest_pause), [this, longest_pause, action] {
+      if (faults_are_over_) return;
+      (this->*action)();
+      repeat(longest_pause, action);
+    });
+  }
+
+  void boot(RolloutDisk& disk) {
+    processes_.push_back(std::make_unique<RolloutProcess>(setting_, weather_, disk));
+    processes_.back()->run_later();
+  }
+
+  void fault() {
+    RolloutProcess& process = *processes_[processes_.size() - 1 - world_.random().below(3)];
+    RolloutProcess& any = *processes_[world_.random().below(processes_.size())];
+    switch (below(12)) {
+      case 0:
+        return process.strike();
+      case 1:
+      case 2:
+        return any.strike();
+      case 3:
+      case 4:
+        return reboot(world_.chance(1, 2) ? process : any);
+      case 5:
+        return server_.go_away(world_.between(50ms, world_.chance(1, 6) ? 30s : 4s));
+      case 6:
+        return server_.store().compact(server_.store().revision());
+      case 7:
+        return fill_store(server_, world_.between(100ms, 6s));
+      case 8:
+      case 9:
+        if (forgets_) backup_ = {server_.store(), checker_.known()};
+        return;
+      case 10:
+        if (forgets_) forget();
+        return;
+      default:
+        return restart_store(server_, world_.between(50ms, 4s));
+    }
+  }
+
+  void reboot(RolloutProcess& process) {
+    if (process.executor().crashed()) return;
+    process.executor().crash();
+    world_.after(world_.between(1s, world_.chance(1, 3) ? 60s : 5s),
+                 [this, &process] { boot(process.disk()); });
+  }
+
+  void forget() {
+    if (backup_ && world_.chance(4, 5)) {
+      checker_.restored(backup_->second);
+      return restore_store(server_, backup_->first, world_.chance(1, 2));
+    }
+    checker_.restored({});
+    wipe_store(server_, world_.chance(1, 2));
+  }
+
+  void draw_limits(RolloutPlan& plan) {
+    plan.limit = world_.chance(1, 4) ? Share{50, true} : Share{1 + below(4)};
+    plan.zone_limit = world_.chance(1, 2) ? std::optional(Share{1}) : std::nullopt;
+    plan.failure_budget = 1 + below(3);
+    plan.deadline = world_.chance(1, 2) ? 15s : 0s;
+    plan.release_overdue = plan.deadline != 0s && world_.chance(1, 2);
+  }
+
+  void start_version(bool standing) {
+    RolloutPlan plan{.fleet = fleet_,
+                     .windows = checker_.calendar().windows,
+                     .blackouts = checker_.calendar().blackouts};
+    draw_limits(plan);
+    if (!standing) {
+      plan.version = "v" + std::to_string(++versions_);
+      if (world_.chance(1, 2)) plan.waves = {{1 + below(2)}, {100, true}};
+      if (fleet_ > 4 && world_.chance(1, 3)) plan.waves = {{1}, {3}, {100, true}};
+      if (world_.chance(1, 3)) plan.canaries = {host(1)};
+      if (world_.chance(1, 8)) plan.canaries = {host(2), host(0)};
+      if (world_.chance(1, 2)) plan.soak = 7s;
+    }
+    order({.kind = Order::start, .plan = plan});
+  }
+
+  // As Rollout::order(), but it tries once, and its transaction may be late.
+  void order(RolloutOrder order) {
+    const rollout::Keys& keys = checker_.keys();
+    const std::int64_t now_ms = checker_.now_ms();
+    order.reason = "order";
+    if (const Result<void> good = rollout::check_order(order, now_ms); !good) {
+      return checker_.fail(good.error().message);
+    }
+    const auto read = server_.store().txn(rollout::View::request(keys, order.host));
+    const auto view = read ? rollout::View::read(keys, order.host, *read) : read.error();
+    if (!view) return checker_.fail(view.error().message);
+    if (const rollout::Holder* overdue = rollout::unsettled_holder(*view, now_ms)) {
+      rollout::Change change(keys, *view, now_ms);
+      change.settle_overdue(*overdue);
+      if (server_.store().txn(change.txn())) this->order(order);
+      return;
+    }
+    const Result<Txn> txn = rollout::order_txn(keys, *view, order, now_ms);
+    if (!txn) return;
+    const auto commit = [this, txn = *txn, restores = checker_.restores()] {
+      if (restores == checker_.restores()) static_cast<void>(server_.store().txn(txn));
+    };
+    if (setting_.calm || world_.chance(3, 4)) return commit();
+    world_.after(world_.between(1ms, 3s), commit);
+  }
+
+  void whim() {
+    const auto& plan = checker_.known().plan;
+    if (!plan || plan->aborted || unfinished().empty()) return start_version(world_.chance(1, 8));
+    if (world_.chance(1, 2)) return help();
+    if (world_.chance(1, 8)) return start_version(false);
+    const auto kind = static_cast<Order>(1 + below(world_.chance(1, 3) ? 11 : 9));
+    RolloutOrder drawn{.kind = kind, .plan = plan->terms, .force = world_.chance(1, 2)};
+    if (kind >= Order::hold && kind <= Order::release) drawn.host = host(below(fleet_));
+    draw_limits(drawn.plan);
+    order(drawn);
+  }
+
+  // Lifts what stops the rollout. Each order wakes all hosts, so it gives none without need.
+  void help() {
+    const RolloutChecker::Knowledge known = checker_.known();
+    if (!known.plan || known.plan->aborted) return start_version(false);
+    const RolloutPlan& plan = known.plan->terms;
+    if (faults_are_over_ && plan.is_standing()) return start_version(false);
+    if (known.plan->paused) order({.kind = Order::resume});
+    if (known.stored_failures.find("stop=") != std::string::npos) order({.kind = Order::forgive});
+    for (std::int64_t i = 0; i < fleet_; ++i) {
+      const std::string id = host(i);
+      const auto holder = known.holders.find(id);
+      if (holder != known.holders.end() ? !holder->second.failure.empty()
+                                        : checker_.state_of(id) == RolloutHost::State::failed) {
+        order({.kind = Order::retry, .host = id});
+      }
+      // Other holds stay: they must not keep anybody else waiting.
+      if (known.held.contains(id) && std::ranges::count(plan.canaries, id) > 0) {
+        order({.kind = Order::unhold, .host = id});
+      }
+    }
+  }
+
+  void heal() {
+    faults_are_over_ = setting_.calm = true;
+    weather_ = {};
+    for (const auto& process : processes_) process->heal();
+    advance(10s);
+  }
+
+  // Empty: the fleet is done.
+  std::string unfinished() const {
+    const RolloutChecker::Knowledge& known = checker_.known();
+    if (!known.plan) return "there is no plan";
+    if (!known.holders.empty()) return known.holders.begin()->first + " has a permit";
+    for (std::int64_t i = 0; i < fleet_; ++i) {
+      if (checker_.state_of(host(i)) < RolloutHost::State::skipped &&
+          !known.held.contains(host(i))) {
+        return host(i) + " is not done";
+      }
+    }
+    return "";
+  }
+
+  // Near the end of each minute, since a host at the back of the queue learns it from those ahead.
+  void check_no_leases_outside_windows() {
+    for (int minute = 0; minute < 3; ++minute) {
+      advance(55s);
+      if (!checker_.calendar().is_open(checker_.now_ms()) && !server_.store().leases().empty()) {
+        checker_.fail("a host that waits for a window has a lease");
+      }
+      advance(5s);
+    }
+  }
+
+  World world_;
+  ModelServer server_;
+  RolloutChecker checker_;
+  RolloutSetting setting_;
+  Weather weather_;
+  const std::int64_t fleet_;
+  const bool forgets_;  // the store is restored and wiped
+  bool faults_are_over_ = false;
+  int versions_ = 0;
+  std::optional<std::pair<ModelStore, RolloutChecker::Knowledge>> backup_;
+  std::deque<RolloutDisk> disks_;
+  std::vector<std::unique_ptr<RolloutProcess>> processes_;
+};
+
+}  // namespace
+
+RolloutOutcome run_rollout_simulation(std::uint64_t seed, bool calm) {
+  return RolloutSimulation(seed, calm).run();
+}
+
+}  // namespace conclave::sim
