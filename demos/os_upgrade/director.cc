@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
 
 #include "conclave/os_upgrade/plan.h"
 #include "conclave/os_upgrade/roles.h"
@@ -14,57 +13,47 @@ using play::StoryTime;
 using play::Tone;
 
 constexpr char kRogueHost[] = "host-60";
-constexpr int kFailureBudget = 3;
-constexpr StoryTime kStandstill{1000};
+constexpr StoryTime kStandstill{1500};  // longer than a soak
 constexpr StoryTime kBootTime{200};
 constexpr StoryTime kPowerCutTime{1500};
 
 }  // namespace
 
 bool Director::play() {
-  return begin() && stop_bad_release() && let_go_on() && cut_power() && finish();
+  return begin() && stop_bad_release() && let_go_on() && close_window() && cut_power() && finish();
 }
 
 bool Director::begin() {
   screen().heading("1. Release 8.1 is out for 60 hosts in 6 racks");
-  if (!start_server()) return false;
-  // The operator's commands need these variables. setenv() is safe, since this process has one
-  // thread.
-  const char* path = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe)
-  const std::string own_path = play::own_directory() + ":" + (path == nullptr ? "" : path);
-  ::setenv("PATH", own_path.c_str(), 1);                  // NOLINT(concurrency-mt-unsafe)
-  ::setenv("CONCLAVE_ENDPOINTS", endpoint().c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
-  if (!operate("conclave put release 8.1") ||
-      !operate("conclave semaphore os-upgrade --set-limit 10% --fleet 60 --zone-limit 1 "
-               "--failure-budget 3")) {
-    return false;
-  }
+  if (!start_server() || !operate(kBadRelease)) return false;
   for (const auto& [name, host] : fleet_.hosts()) {
     if (!start_host(name)) return false;
   }
-  return wait_for("hosts upgrade", [this] { return fleet_.under_way() > 0; });
+  return wait_for("the canary upgrades", [this] { return fleet_.under_way() > 0; });
 }
 
 bool Director::stop_bad_release() {
-  screen().heading("2. It is bad. After three failures nobody else gets it");
-  StoryTime last_seen_moving = now();
-  const auto stands_still = [&] {
-    const bool moves = fleet_.failures() < kFailureBudget || fleet_.under_way() > 0;
-    if (moves) last_seen_moving = now();
-    return now() > last_seen_moving + kStandstill;
-  };
-  return wait_for("the rollout stops", stands_still) &&
-         operate("conclave semaphore os-upgrade --status | grep frozen") && ask_witness();
+  screen().heading("2. It is bad. Nobody but the canary gets it");
+  if (!wait_for("the canary fails", [this] { return fleet_.failures() > 0; })) return false;
+  return wait_for_standstill() && operate("status") && ask_witness() &&
+         (fleet_.failures() == 1 || fail("the bad release has got past the canary"));
 }
 
 bool Director::let_go_on() {
-  screen().heading("3. The operator brings out 8.2, and lets the rollout go on");
-  return operate("conclave put release 8.2") &&
-         operate("conclave semaphore os-upgrade --unfreeze") && wait_for_upgraded(10);
+  screen().heading("3. The operator starts 8.2: the canary, a quarter of the fleet, the rest");
+  return operate(kGoodRelease) && wait_for_upgraded(kFirstWave) && wait_for_upgraded(kSecondWave) &&
+         wait_for("the last wave opens", [this] { return fleet_.under_way() > 0; });
+}
+
+bool Director::close_window() {
+  screen().heading("4. The window closes. Hosts at work finish, and nobody begins");
+  return operate("close") && wait_for_standstill() && operate("status") &&
+         (fleet_.upgraded() < kHosts || fail("the closed window has kept nobody out"));
 }
 
 bool Director::cut_power() {
-  screen().heading("4. Hosts lose power in mid-upgrade. They keep permit and checkpoint");
+  screen().heading("5. It opens again. Hosts lose power, and keep permit and checkpoint");
+  if (!operate("open")) return false;
   for (const int percent : {20, 30, 50}) {
     const bool cut = wait_for("a host is in mid-upgrade", [&] { return cut_power_at(percent); });
     if (!cut) return false;
@@ -73,8 +62,8 @@ bool Director::cut_power() {
 }
 
 bool Director::finish() {
-  screen().heading("5. The rest of the fleet");
-  for (int hosts = 20; hosts <= kHosts; hosts += 10) {
+  screen().heading("6. The rest of the fleet");
+  for (int hosts = 30; hosts <= kHosts; hosts += 10) {
     if (!wait_for_upgraded(hosts)) return false;
   }
   return true;
@@ -149,9 +138,17 @@ bool Director::wait_for_upgraded(int hosts) {
   return true;
 }
 
-bool Director::operate(const std::string& line) {
-  screen().event(now(), "operator", "$ " + line);
-  return run("operator", {"/bin/sh", "-c", line}) || fail("this command has failed");
+bool Director::wait_for_standstill() {
+  StoryTime last_seen_moving = now();
+  return wait_for("the rollout stands still", [&] {
+    if (fleet_.under_way() > 0) last_seen_moving = now();
+    return now() > last_seen_moving + kStandstill;
+  });
+}
+
+bool Director::operate(const std::string& action) {
+  return run("operator", {"/proc/self/exe", "operator", action, endpoint()}) ||
+         fail("the operator's action has failed");
 }
 
 bool Director::ask_witness() {

@@ -21,6 +21,7 @@ class Director : public play::Director {
   bool begin();
   bool stop_bad_release();
   bool let_go_on();
+  bool close_window();
   bool cut_power();
   bool finish();
   bool sum_up() override;
@@ -34,9 +35,11 @@ class Director : public play::Director {
   // there is no such host now.
   bool cut_power_at(int percent);
   bool wait_for_upgraded(int hosts);
+  // Until no host has been under way for a while.
+  bool wait_for_standstill();
 
-  // Runs a line of shell, as an operator would. True: it succeeded.
-  bool operate(const std::string& line);
+  // Runs an action of run_operator(). True: it succeeded.
+  bool operate(const std::string& action);
   // True: the store's history shows no broken promise.
   bool ask_witness();
 

@@ -11,9 +11,9 @@ constexpr char kUsage[] =
     "usage: os_upgrade [--server PATH] [--rogue]\n"
     "\n"
     "Starts a store and 60 hosts on this machine and upgrades them: 6 at once, and one in\n"
-    "each rack. A bad release stops the rollout, hosts lose power in the middle, and at\n"
-    "the end the store's own history shows whether a limit was ever exceeded.\n"
-    "Takes about half a minute and leaves nothing behind.\n"
+    "each rack, in waves. A bad release stops at the canary, the window closes, hosts lose\n"
+    "power, and the store's own history shows whether a limit was ever exceeded.\n"
+    "Takes less than a minute and leaves nothing behind.\n"
     "\n"
     "  --server PATH  the store: conclaved or etcd (default: conclaved beside this\n"
     "                 program)\n"
@@ -35,6 +35,7 @@ int main(int argc, char** argv) {
   if (role == "rogue" && words.size() == 4) {
     return os_upgrade::run_rogue(words[1], words[2], words[3]);
   }
+  if (role == "operator" && words.size() == 3) return os_upgrade::run_operator(words[1], words[2]);
   if (role == "witness" && words.size() == 2) return os_upgrade::run_witness(words[1]);
 
   const bool rogue = std::erase(words, "--rogue") > 0;

@@ -4,8 +4,8 @@
 
 namespace os_upgrade {
 
-// The names, limits and releases that all parts of the demo use. The operator's commands in
-// director.cc say the same.
+// The names, limits and releases that all parts of the demo use. The operator's plan in
+// operator.cc says the same.
 
 inline constexpr int kRacks = 6;
 inline constexpr int kHostsInRack = 10;
@@ -14,15 +14,17 @@ inline constexpr int kHosts = kRacks * kHostsInRack;
 // and one host in each rack.
 inline constexpr int kAtOnce = 6;
 inline constexpr int kAtOnceInRack = 1;
+// The hosts that may have begun by the end of the first two waves.
+inline constexpr int kFirstWave = 1;
+inline constexpr int kSecondWave = 15;
 
-inline constexpr char kSemaphore[] = "os-upgrade";
+inline constexpr char kRollout[] = "os-upgrade";
+inline constexpr char kCanary[] = "host-01";
 
 inline constexpr char kOldRelease[] = "8.0";
 inline constexpr char kBadRelease[] = "8.1";
 inline constexpr char kGoodRelease[] = "8.2";
 
-// The key with the release that is to be installed.
-inline constexpr char kReleaseKey[] = "release";
 // Each host has a key "fleet/RACK/HOST" with the release that it runs, or with kOutOfService while
 // it does not serve.
 inline constexpr char kFleet[] = "fleet/";

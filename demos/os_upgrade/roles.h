@@ -11,6 +11,9 @@ namespace os_upgrade {
 // reports "upgraded"; it goes on where it was.
 int run_host(const std::string& rack, const std::string& name, const std::string& endpoint);
 
+// One action of the operator: "status"; "close" or "open", of the window; or a release to start.
+int run_operator(const std::string& action, const std::string& endpoint);
+
 // A host that upgrades without a permit.
 int run_rogue(const std::string& rack, const std::string& name, const std::string& endpoint);
 

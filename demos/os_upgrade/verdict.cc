@@ -9,13 +9,16 @@ namespace {
 
 using conclave::Event;
 
-const std::string kLimitKey = std::string("+sem/") + kSemaphore + "/limit";
-// The prefix of the permits' keys. The host, a plus sign and a number follow it.
-const std::string kPermits = std::string("+sem/") + kSemaphore + "/h/";
+const std::string kShared = std::string("+rollout/") + kRollout + "/s/";
+// The prefix of the permits' keys. The host follows it.
+const std::string kPermits = kShared + "h/";
 
-// The value has one "name=value" a line.
-bool says_frozen(const std::string& limit) {
-  return limit.starts_with("frozen=") || limit.find("\nfrozen=") != std::string::npos;
+// A value has one "name=value" a line. Empty: it has no such line.
+std::string field_of(const std::string& value, const std::string& name) {
+  const std::size_t line = ("\n" + value).find("\n" + name + "=");
+  if (line == std::string::npos) return "";
+  const std::size_t start = line + name.size() + 1;
+  return value.substr(start, value.find('\n', start) - start);
 }
 
 std::size_t most_in_one_rack(const std::vector<std::string>& hosts) {
@@ -34,7 +37,7 @@ bool contains(const std::vector<std::string>& hosts, const std::string& host) {
 }  // namespace
 
 void Verdict::see(std::int64_t revision, std::span<const Event> events) {
-  const bool was_frozen = frozen_;
+  const bool was_stopped = stopped_;
   const Hosts had_permit = with_permit();
   for (const Event& event : events) apply(event);
 
@@ -50,8 +53,11 @@ void Verdict::see(std::int64_t revision, std::span<const Event> events) {
     }
   }
   for (const std::string& host : have_permit) {
-    if (was_frozen && !contains(had_permit, host)) {
-      complain(revision, host + " got a permit while it was frozen");
+    if (contains(had_permit, host)) continue;
+    if (was_stopped) complain(revision, host + " got a permit while the rollout was stopped");
+    const bool opens_wave = std::ranges::count(limits_.waves, begun_.size()) > 0;
+    if (begun_.insert(host).second && opens_wave && !had_permit.empty()) {
+      complain(revision, host + " began before its wave");
     }
   }
 }
@@ -64,10 +70,14 @@ std::size_t Verdict::hosts_with(const std::string& release) const {
 void Verdict::apply(const Event& event) {
   const std::string& key = event.kv.key;
   const bool erased = event.type == Event::Type::erase;
-  if (key == kLimitKey) {
-    frozen_ = !erased && says_frozen(event.kv.value);
+  if (key == kShared + "failures") {
+    stopped_ = !field_of(event.kv.value, "stop").empty();
+  } else if (key == kShared + "plan") {
+    const std::string release = field_of(event.kv.value, "version");
+    if (release != release_) begun_.clear();
+    release_ = release;
   } else if (key.starts_with(kPermits)) {
-    const std::string host = key.substr(kPermits.size(), key.rfind('+') - kPermits.size());
+    const std::string host = field_of(event.kv.value, "zone") + "/" + key.substr(kPermits.size());
     if (erased) {
       permits_.erase(key);
     } else {

@@ -15,6 +15,7 @@ namespace os_upgrade {
 struct Limits {
   std::size_t at_once = 0;
   std::size_t at_once_in_rack = 0;
+  std::vector<std::size_t> waves{};  // the hosts that may have begun in all, but for the last wave
 };
 
 // Judges a rollout by the store's history alone. After every revision:
@@ -22,10 +23,11 @@ struct Limits {
 // - no more hosts than the limits allow have a permit;
 // - no more hosts than the limits allow are out of service, with or without a permit;
 // - every host that is out of service has a permit;
-// - nobody has got a permit while the semaphore was frozen.
+// - nobody has got a permit while failures had stopped the rollout;
+// - nobody has begun a wave while a host of the one before had a permit.
 //
-// It knows where the hosts' records and the semaphore's keys stand, and shares no code with the
-// semaphore. Pure. Not thread-safe.
+// It knows where the hosts' records and the rollout's keys stand, and shares no code with the
+// recipe. Pure. Not thread-safe.
 class Verdict {
  public:
   explicit Verdict(Limits limits) : limits_(limits) {}
@@ -52,7 +54,9 @@ class Verdict {
   void complain(std::int64_t revision, const std::string& what);
 
   const Limits limits_;
-  bool frozen_ = false;
+  bool stopped_ = false;
+  std::string release_;
+  std::set<std::string> begun_;                 // with that release
   std::map<std::string, std::string> permits_;  // the host, by key
   std::map<std::string, std::string> records_;  // the release that it runs, by host
   std::set<std::string> complaints_;

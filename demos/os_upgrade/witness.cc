@@ -20,7 +20,7 @@ using conclave::WatchNotice;
 
 // Judges every revision up to the one that the store has now, which is returned.
 Result<std::int64_t> read_history(Client& client, Verdict& verdict) {
-  const Result<conclave::GetResult> now = client.get(kReleaseKey);
+  const Result<conclave::GetResult> now = client.get(kFleet);
   if (!now) return now.error();
   const std::string everything(1, '\0');
   conclave::Watcher history =
@@ -48,7 +48,8 @@ Result<std::int64_t> read_history(Client& client, Verdict& verdict) {
 
 int run_witness(const std::string& endpoint) {
   Result<Client> client = Client::connect({.endpoints = {endpoint}});
-  Verdict verdict({.at_once = kAtOnce, .at_once_in_rack = kAtOnceInRack});
+  Verdict verdict(
+      {.at_once = kAtOnce, .at_once_in_rack = kAtOnceInRack, .waves = {kFirstWave, kSecondWave}});
   const Result<std::int64_t> revisions =
       client ? read_history(*client, verdict) : Result<std::int64_t>(client.error());
   if (!revisions) {

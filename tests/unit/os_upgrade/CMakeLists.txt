@@ -1,3 +1,3 @@
 conclave_test(os_upgrade_test
   SOURCES fleet_test.cc verdict_test.cc
-  LINKS conclave_os_upgrade conclave_semaphore)
+  LINKS conclave_os_upgrade conclave_rollout)

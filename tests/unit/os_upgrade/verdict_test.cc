@@ -3,15 +3,16 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "conclave/semaphore/entries.h"
+#include "conclave/rollout/entries.h"
 
 namespace os_upgrade {
 namespace {
 
 using conclave::Event;
-using conclave::semaphore::Holder;
-using conclave::semaphore::Keys;
-using conclave::semaphore::StoredLimit;
+using conclave::rollout::Failures;
+using conclave::rollout::Holder;
+using conclave::rollout::Keys;
+using conclave::rollout::StoredPlan;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
@@ -28,18 +29,21 @@ Event erase(const std::string& key) {
   return event;
 }
 
-// The verdict shares no code with the semaphore, so these keys and values come from there.
+// The verdict shares no code with the recipe, so these keys and values come from there.
 const Keys kKeys("os-upgrade");
 
-std::string permit(const std::string& host, int number = 1) {
-  return kKeys.holders + host + "+" + std::to_string(number);
+// "a/a1" is the host "a1" in the rack "a".
+std::string permit(const std::string& host) {
+  return Keys::of(kKeys.holders, host.substr(host.find('/') + 1));
 }
 Event takes_permit(const std::string& host) {
-  return put(permit(host), Holder().encode());
+  return put(permit(host), Holder{.zone = host.substr(0, host.find('/'))}.encode());
 }
-Event limit(bool frozen) {
-  const StoredLimit limit{.frozen = frozen, .reason = frozen ? "3 have failed" : ""};
-  return put(kKeys.limit, limit.encode());
+Event stop(bool stopped) {
+  return put(kKeys.failures, Failures{1, stopped ? "the canary has failed" : ""}.encode(1));
+}
+Event starts(const std::string& release) {
+  return put(kKeys.plan, StoredPlan{.terms = {.version = release}}.encode());
 }
 Event leaves_service(const std::string& host) {
   return put("fleet/" + host, "out of service");
@@ -55,15 +59,15 @@ class VerdictTest : public testing::Test {
 };
 
 TEST_F(VerdictTest, ARolloutWithinTheLimitsIsSafe) {
-  see({limit(false)});
-  for (const std::string rack : {"a", "b"}) {
-    see({takes_permit(rack + "/1")});
-    see({leaves_service(rack + "/1")});
+  see({stop(false)});
+  for (const std::string host : {"a/a1", "b/b1"}) {
+    see({takes_permit(host)});
+    see({leaves_service(host)});
   }
-  see({put("fleet/a/1", "8.2")});
-  see({erase(permit("a/1"))});
-  see({takes_permit("a/2")});
-  see({leaves_service("a/2")});
+  see({put("fleet/a/a1", "8.2")});
+  see({erase(permit("a/a1"))});
+  see({takes_permit("a/a2")});
+  see({leaves_service("a/a2")});
   EXPECT_THAT(verdict_.violations(), IsEmpty());
   EXPECT_EQ(verdict_.most_at_once(), 2U);
   EXPECT_EQ(verdict_.most_in_rack(), 1U);
@@ -71,56 +75,67 @@ TEST_F(VerdictTest, ARolloutWithinTheLimitsIsSafe) {
 }
 
 TEST_F(VerdictTest, AThirdPermitIsOneTooMany) {
-  see({takes_permit("a/1")});
-  see({takes_permit("b/1")});
-  see({takes_permit("c/1")});
-  see({takes_permit("other/1"), erase(permit("other/1"))});
+  see({takes_permit("a/a1")});
+  see({takes_permit("b/b1")});
+  see({takes_permit("c/c1")});
+  see({takes_permit("other/other1"), erase(permit("other/other1"))});
   EXPECT_THAT(verdict_.violations(),
               ElementsAre("revision 3: 3 hosts have permits at once, not 2 at most"));
 }
 
 TEST_F(VerdictTest, TwoOfOneRackAreOneTooMany) {
-  see({takes_permit("a/1")});
-  see({takes_permit("a/2")});
+  see({takes_permit("a/a1")});
+  see({takes_permit("a/a2")});
   EXPECT_THAT(verdict_.violations(), ElementsAre(HasSubstr("2 hosts of one rack have permits")));
 }
 
 TEST_F(VerdictTest, WhoIsOutOfServiceNeedsAPermit) {
-  see({takes_permit("a/1")});
-  see({leaves_service("a/1")});
-  see({leaves_service("b/1")});
-  see({erase(permit("a/1"))});
+  see({takes_permit("a/a1")});
+  see({leaves_service("a/a1")});
+  see({leaves_service("b/b1")});
+  see({erase(permit("a/a1"))});
   EXPECT_THAT(verdict_.violations(),
-              ElementsAre("revision 3: b/1 is out of service without a permit",
-                          "revision 4: a/1 is out of service without a permit"));
+              ElementsAre("revision 3: b/b1 is out of service without a permit",
+                          "revision 4: a/a1 is out of service without a permit"));
 }
 
 TEST_F(VerdictTest, HostsOutOfServiceCountWhateverTheirPermits) {
-  see({takes_permit("a/1"), leaves_service("a/1")});
-  see({takes_permit("b/1"), leaves_service("b/1")});
-  see({leaves_service("b/2")});
+  see({takes_permit("a/a1"), leaves_service("a/a1")});
+  see({takes_permit("b/b1"), leaves_service("b/b1")});
+  see({leaves_service("b/b2")});
   EXPECT_THAT(verdict_.violations(),
               ElementsAre(HasSubstr("3 hosts are out of service"),
                           HasSubstr("2 hosts of one rack are out of service"),
-                          HasSubstr("b/2 is out of service without a permit")));
+                          HasSubstr("b/b2 is out of service without a permit")));
 }
 
-// Its next process deletes the key of the former one and writes its own, in one transaction.
-TEST_F(VerdictTest, ARestartedHostMayTakeItsPermitWhileFrozen) {
-  see({takes_permit("a/1")});
-  see({limit(true)});
-  see({erase(permit("a/1")), put(permit("a/1", 2), "")});
+TEST_F(VerdictTest, AStopLetsHostsAtWorkGoOn) {
+  see({takes_permit("a/a1")});
+  see({stop(true)});
+  see({takes_permit("a/a1")});
   EXPECT_THAT(verdict_.violations(), IsEmpty());
-  see({takes_permit("b/1")});
+  see({takes_permit("b/b1")});
   EXPECT_THAT(verdict_.violations(),
-              ElementsAre("revision 4: b/1 got a permit while it was frozen"));
+              ElementsAre("revision 4: b/b1 got a permit while the rollout was stopped"));
 }
 
-TEST_F(VerdictTest, AfterUnfreezingPermitsAreGivenAgain) {
-  see({limit(true)});
-  see({limit(false)});
-  see({takes_permit("a/1")});
+TEST_F(VerdictTest, TheNextReleaseEndsTheStop) {
+  see({stop(true)});
+  see({erase(kKeys.failures), starts("8.2")});
+  see({takes_permit("a/a1")});
   EXPECT_THAT(verdict_.violations(), IsEmpty());
+}
+
+TEST(Verdict, EachReleaseHasItsOwnWaves) {
+  Verdict verdict({.at_once = 2, .at_once_in_rack = 1, .waves = {1}});
+  std::int64_t revision = 0;
+  for (const Event& event :
+       {starts("8.1"), takes_permit("a/a1"), erase(permit("a/a1")), takes_permit("b/b1"),
+        takes_permit("c/c1"), erase(permit("b/b1")), erase(permit("c/c1")), starts("8.2"),
+        takes_permit("a/a1"), takes_permit("b/b1")}) {
+    verdict.see(++revision, {&event, 1});
+  }
+  EXPECT_THAT(verdict.violations(), ElementsAre("revision 10: b/b1 began before its wave"));
 }
 
 }  // namespace
