@@ -201,6 +201,8 @@ void AskMachine::enter(Present present, const View& view, const std::string& que
 
 void AskMachine::admit(Present present, const View& view) {
   Change change(keys_, view, present.wall_ms);
+  // An earlier admission may have taken effect unheard, and been taken away since.
+  token_ = session::hex16(random_.next());
   admitted_ = {change.admit(request_, token_), view.plan.value()};
   admission_tally_revision_ = view.tally_revision;
   for (const std::string& key : {gate_key_, zone_key_}) {

@@ -46,6 +46,8 @@ void Change::write(const Holder& holder) {
 
 void Change::write(const std::string& id, const Record& record) {
   put(Keys::of(keys_.records, id), record.encode(round_));
+  // A canary that was skipped, and is to run after all, goes first again.
+  if (record.state < HostState::skipped) std::erase(tally_.canaries_passed, id);
 }
 
 void Change::pass_canary(const std::string& id) {

@@ -78,7 +78,7 @@ struct Holder {
   std::string zone{};
   std::string version{};
   std::string machine{};
-  std::string token{};  // drawn for each request
+  std::string token{};  // drawn for each admission
   std::int64_t round = 0;
   std::int64_t attempt = 0;
   std::int64_t since_ms = 0;

@@ -175,7 +175,8 @@ Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& or
   change.tell({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
                plan.terms.version, order.reason});
   Txn txn = change.txn();
-  if (order.if_revision != 0) {
+  // A new budget was held against the failures of the view.
+  if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, view.failures_revision));
   }
   return txn;

@@ -1,7 +1,8 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
 set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
 conclave_test(rollout_sim_test
-  SOURCES rollout_checker.cc rollout_process.cc rollout_sim_test.cc rollout_simulation.cc
+  SOURCES rare_orders_test.cc rollout_checker.cc rollout_process.cc rollout_sim_test.cc
+          rollout_simulation.cc
           ${rollout}/ask_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
           ${rollout}/keep_machine.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/windows.cc

@@ -50,6 +50,7 @@ class RolloutSimulation {
     } else {
       repeat(8s, &RolloutSimulation::fault);
       repeat(10s, &RolloutSimulation::whim);
+      repeat(30s, &RolloutSimulation::pause_while_hosts_ask);
       advance(3min);
       heal();
     }
@@ -194,6 +195,12 @@ class RolloutSimulation {
     if (kind >= Order::hold && kind <= Order::release) drawn.host = host(below(fleet_));
     draw_limits(drawn.plan);
     order(drawn);
+  }
+
+  void pause_while_hosts_ask() {
+    const Duration wait = std::chrono::milliseconds(8000 - checker_.now_ms() % 8000);
+    world_.after(wait + world_.between(2ms, 12ms), [this] { order({.kind = Order::pause}); });
+    world_.after(wait + 1s, [this] { order({.kind = Order::resume}); });
   }
 
   // Lifts what stops the rollout. Each order wakes all hosts, so it gives none without need.
