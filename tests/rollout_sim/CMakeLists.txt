@@ -10,6 +10,8 @@ conclave_test(rollout_sim_test
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
+# gcc 12 takes the unused alternatives of a variant within a variant for uninitialized values.
+target_compile_options(rollout_sim_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 
 add_test(NAME rollout_sim_long COMMAND rollout_sim_test --gtest_filter=*.Holds*)
 set_tests_properties(rollout_sim_long PROPERTIES TIMEOUT 1200 LABELS long
