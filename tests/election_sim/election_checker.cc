@@ -55,7 +55,7 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
   }
   if (order.kind == Order::Kind::lead) return on_lead(service, order);
   if (order.value == who) fail(who + " follows itself");
-  const bool is_foreign = order.value.starts_with("foreign");
+  const bool is_foreign = strangers_.contains(order.key);
   ++tally[is_foreign ? "foreign leaders followed" : "leaders followed"];
   if (!is_foreign && !promoted_.contains(order.key)) {
     fail(who + " follows " + order.value + ", whose promotion has not succeeded");
@@ -114,7 +114,7 @@ void ElectionChecker::on_hand_over(const std::string& successor, const Result<Ha
   }
   ++tally["hand-overs"];
   const Leader& leader = result->leader;
-  const bool acts = successor.starts_with("foreign") || promoted_.contains(leader.key);
+  const bool acts = strangers_.contains(leader.key) || promoted_.contains(leader.key);
   if (leader.value != successor || !acts) fail("the hand-over to " + successor + " is not true");
 }
 
@@ -141,6 +141,14 @@ void ElectionChecker::on_revision() {
   std::ranges::sort(queue, {}, &KeyValue::create_revision);
   const Picture before =
       std::exchange(picture_, Picture::of(keys_, server_.store().revision(), queue, own));
+  for (const Place& place : picture_.queue) {
+    const bool has_lost_lease = ended_leases_.contains(place.kv.lease) && !place.entry;
+    if (has_lost_lease || place.kv.value.starts_with("foreign")) strangers_.insert(place.kv.key);
+  }
+  for (const auto& [lease, expires_at] : leases_) {
+    if (!has_lease(lease)) ended_leases_.insert(lease);
+  }
+  leases_ = server_.store().leases();
   for (const Place& place : before.queue) {
     if (picture_.find(place.kv.key) == nullptr) on_removed(place, before);
   }
