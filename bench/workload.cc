@@ -2,6 +2,7 @@
 
 namespace conclave::bench {
 
+Result<std::vector<Row>> run_rollout(Rig& rig);
 Result<std::vector<Row>> run_xds_bridge(Rig& rig);
 
 namespace {
@@ -29,6 +30,7 @@ constexpr Workload kWorkloads[] = {
     {"W23", "with authentication: puts and ranges", "w23-", kAnyNumber, run_with_authentication},
     {"W24", "memory for idle connections with a watch each", "w24-", 1, run_idle_watches},
     {"W25", "one client's costly requests, beside another's", "w25-", 1, run_costly_requests, 3},
+    {"W27", "rollout: admissions, status, waiting for a window", "w27-", 1, run_rollout},
     {"W28", "catalog: from a change to the blocking queries", "w28-", 2, run_catalog},
     {"W29", "xDS: from a change to its last subscriber", "w29-", 2, run_xds_bridge},
     {"W30", "recipes and bridges at ten times their usual size", "w30-", 1, run_large_sizes},
