@@ -50,6 +50,9 @@ constexpr Floor kFloors[] = {
     {"W26/hand-over", "worst", ours_at_most, 50},
     {"W26/check", "worst", ours_at_most, (200 + 500) * 2 + 100},  // (interval + time-out) × fall
     {"W26/kill", "worst", ours_at_most, 2'000 + 100},             // the TTL
+    {"W27/many", "request growth", ours_at_most, 1.2},
+    {"W27/many", "status", ours_at_most, 1'000},
+    {"W27/window", kServerCpu, ours_at_most, 2},
     {"W28", kTail, ours_at_most, 100'000},
     {"W28", "cost growth", ours_at_most, 1.5},
     {"W28", "watches", ours_at_most, 1},
