@@ -75,8 +75,8 @@ class ClusterTarget final : public MirrorTarget {
   const std::string list_key_;                         // of MirrorState::many_others
   std::shared_ptr<const std::set<Digest>> offered_{};  // to the target, which may have refused it
   bool has_list_ = false;                              // list_key_ may exist
-  std::optional<std::string> stored_{};  // the value of the state key
-  std::int64_t stored_at_ = 0;           // its revision
+  std::optional<std::string> stored_{};                // the value of the state key
+  std::int64_t stored_at_ = 0;                         // its revision
   std::int64_t found_at_ = 0;  // its revision before open(); later writes are those of others
   std::int64_t listed_at_ = 0;
   MirrorState state_{};

@@ -84,7 +84,7 @@ class MemoryAccount {
   Tally held_;
   std::atomic<bool> is_demanded_{false};
   std::atomic<std::uint64_t> shares_{0};
-  std::mutex overdraft_mutex_;                    // for changes of overdrawer_ and the amounts
+  std::mutex overdraft_mutex_;  // for changes of overdrawer_ and the amounts
   std::atomic<const Claim*> overdrawer_{nullptr};
   std::atomic<std::uint64_t> tickets_{0};
   std::atomic<std::uint64_t> last_waiting_{0};    // the highest ticket that was refused lately
