@@ -139,7 +139,10 @@ void RedisDirector::dismiss() {
 
 bool RedisDirector::boot(const Machine& machine) {
   // It starts as a replica of nobody: only the election makes a master.
-  const std::vector<std::string> redis = {programs_ + "/redis-server",
+  // It has a session of its own, because the kernel thaws the stopped members of an orphaned
+  // process group, as this one is under a test runner.
+  const std::vector<std::string> redis = {"/usr/bin/setsid",
+                                          programs_ + "/redis-server",
                                           "--bind 127.0.0.1",
                                           "--port " + machine.port,
                                           "--replicaof 127.0.0.1 0",

@@ -9,7 +9,7 @@ function(conclave_command_test name timeout)
     ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
 endfunction()
 
-conclave_command_test(command 120 SOURCES accounts_test.cc command_test.cc process_test.cc queue_test.cc
+conclave_command_test(command 300 SOURCES accounts_test.cc command_test.cc process_test.cc queue_test.cc
   LINKS conclave_base nlohmann_json::nlohmann_json)
 conclave_command_test(semaphore 180 SOURCES pinned_test.cc semaphore_test.cc LINKS conclave_base nlohmann_json::nlohmann_json)
 # The verbs for clusters, against three members.

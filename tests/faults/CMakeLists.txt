@@ -30,6 +30,8 @@ conclave_faults(restore cluster_restore_test.cc)
 conclave_faults(install cluster_install_test.cc)
 conclave_faults(namespaces cluster_namespaces_test.cc)
 conclave_faults(leases cluster_leases_test.cc)
+# Its grants have to be done before the first lease ends.
+set_tests_properties(cluster_leases_test PROPERTIES PROCESSORS 2)
 conclave_faults(locks cluster_locks_test.cc)
 conclave_faults(space cluster_space_test.cc)
 conclave_faults(accounts cluster_accounts_test.cc)

@@ -180,7 +180,13 @@ TEST(ClusterLocks, AMemberThatIsRemovedLeavesNoWaitersKey) {
   ASSERT_TRUE(lock().ok());
   const std::jthread waiter([&] { EXPECT_EQ(lock().error_message(), "etcdserver: no leader"); });
   ASSERT_TRUE(wait_until([&] { return keys_in_queue(staying) == 2; }));
-  ASSERT_TRUE(cluster.remove(told->header().member_id()));
+  // Not through the member that leaves, which may end before it has answered.
+  etcdserverpb::MemberRemoveRequest removal;
+  removal.set_id(told->header().member_id());
+  ASSERT_TRUE(wait_until([&] {
+    return static_cast<bool>(RawClient(staying).call("/etcdserverpb.Cluster/MemberRemove",
+                                                     removal.SerializeAsString(), CallKind::write));
+  }));
   EXPECT_EQ(keys_in_queue(staying), 1) << "the holder's";
 }
 

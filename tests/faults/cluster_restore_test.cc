@@ -204,6 +204,7 @@ class ClusterRestore : public ::testing::Test {
       EXPECT_EQ(put->revision, saved_ + 1 + static_cast<std::int64_t>(i));
     }
     Client follower = *Client::connect({.endpoints = {new_.endpoint(new_.wait_for_follower())}});
+    renewed_at_ns_ = steady_now_ns();
     const auto renewed = follower.renew(kept_);
     ASSERT_TRUE(renewed) << renewed.error().message;
     EXPECT_EQ(renewed->ttl, kKeptTtl);
@@ -219,7 +220,8 @@ class ClusterRestore : public ::testing::Test {
       EXPECT_EQ(leases_at(new_, i), both());
       const auto kept = lease_at(new_, i, kept_);
       ASSERT_TRUE(kept);
-      EXPECT_GT(kept->remaining_s, left_->remaining_s);
+      const std::int64_t passed_s = (steady_now_ns() - renewed_at_ns_) / 1'000'000'000;
+      EXPECT_GE(kept->remaining_s, kKeptTtl / 1s - passed_s - 1) << "since the renewal";
       const auto told = new_.read(i, /*serializable=*/false, 5s);
       ASSERT_TRUE(told);
       EXPECT_EQ(told->header().revision(), saved_ + 4);
@@ -238,6 +240,7 @@ class ClusterRestore : public ::testing::Test {
   std::int64_t saved_ = 0;  // the revision of the snapshot
   LeaseId kept_ = 0;
   LeaseId other_ = 0;
+  std::int64_t renewed_at_ns_ = 0;
   std::optional<Lease> left_;  // the state of `kept_` just before the snapshot was saved
   std::int64_t left_at_ns_ = 0;
 };

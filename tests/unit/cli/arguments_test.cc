@@ -1,3 +1,4 @@
+#include <iomanip>
 #include <iterator>
 #include <map>
 #include <regex>
@@ -205,7 +206,8 @@ std::vector<std::vector<std::string>> commands_of(std::string example) {
   std::istringstream lines(std::regex_replace(example, std::regex(R"( \| | && )"), "\n"));
   for (std::string line; std::getline(lines, line);) {
     std::istringstream in(line);
-    std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
+    std::vector<std::string> words;
+    for (std::string word; in >> std::quoted(word, '\'');) words.push_back(word);
     if (words.empty() || words.front() != "conclave") continue;
     words.erase(words.begin());
     commands.push_back(std::move(words));
