@@ -69,7 +69,7 @@ std::optional<std::int64_t> yaml_number(std::string text) {
   const auto read = std::from_chars(digits.data() + (marked != 0 ? 2 : 0), end, whole, base);
   if (read.ec == std::errc() && read.ptr == end) return sign * whole;
   double real = 0;
-  const auto [last, error] = std::from_chars(digits.data(), end, real);
+  const auto [last, error] = std::from_chars(digits.data(), digits.data() + digits.size(), real);
   if (error != std::errc() || last != end || !(real < 9e18) || real != std::floor(real)) {
     return std::nullopt;
   }

@@ -99,7 +99,8 @@ void PagedLists::take_page(Id id, List& list, const etcdserverpb::RangeResponse&
     response.set_more(page.more());
     return end(id, {});
   }
-  const auto fitting = static_cast<std::int64_t>(kListPageBytes / list.key_bytes);
+  const auto fitting =
+      static_cast<std::int64_t>(kListPageBytes / std::max<std::uint64_t>(list.key_bytes, 1));
   const std::int64_t keys =
       std::min({std::max<std::int64_t>(fitting, 1), list.request.limit() * kListPageGrowth, left});
   list.request.set_key(page.kvs().rbegin()->key() + '\0');

@@ -14,7 +14,7 @@ if [ $# -eq 0 ]; then
     echo "lint: this clone lacks commit $release; get it with git fetch --unshallow" >&2
     exit 1
   }
-  mapfile -t files < <(git diff --name-only --find-renames -l0 --diff-filter=A "$release"
+  mapfile -t files < <(git diff --name-only --find-renames=30% -l0 --diff-filter=A "$release"
     git ls-files --others --exclude-standard)
 fi
 ending_in() { printf '%s\n' "${files[@]}" | grep -E "\.($1)\$" || true; }

@@ -17,7 +17,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 # job, and the analyzer's deep mode would triple the time.
 TIDY = ["clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*"] + [
     f"--extra-arg={word}" for word in
-    ["-Wno-error", "-w", f"-I{ROOT}", "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow"]]
+    ["-Wno-error", "-w", f"-I{ROOT}", "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow",
+     # Asio 1.74 does not know that today's clang has the standard's coroutines.
+     "-DBOOST_ASIO_HAS_CO_AWAIT", "-DBOOST_ASIO_HAS_STD_COROUTINE"]]
 
 Command = dict[str, str]  # an entry of compile_commands.json
 

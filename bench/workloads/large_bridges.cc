@@ -44,6 +44,7 @@ bool dns_has(std::uint16_t port, const std::string& service) {
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
   to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  if (udp.get() < 0) return false;
   if (::connect(udp.get(), reinterpret_cast<const sockaddr*>(&to), sizeof(to)) != 0) return false;
   ::send(udp.get(), query.data(), query.size(), 0);
   pollfd answered{udp.get(), POLLIN, 0};

@@ -173,7 +173,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
     const int unsent_max = 2 * kTurnBytes;
     ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof(unsent_max));
     boost::system::error_code error;
-    connection->events.assign(fd, error);
+    connection->events.assign(fd, error);  // NOLINT(bugprone-unused-return-value)
     if (error) return;
     if (connections_.size() >= limits_.connections_max) {
       end_most_silent(Cause::connections,
@@ -337,7 +337,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
   void respond(Connection& connection, const Response& response) {
     forget_request(connection);
     boost::system::error_code ignored;
-    connection.events.cancel(ignored);
+    connection.events.cancel(ignored);  // NOLINT(bugprone-unused-return-value)
     ++by_status_[static_cast<std::size_t>(response.status) % by_status_.size()];
     connection.state = State::writing;
     connection.progress_at = Steady::now();

@@ -46,7 +46,8 @@ std::string version_of(std::size_t count, Digest digest) {
 std::size_t count_in(std::string_view version) {
   std::size_t count = 0;
   const char* const end = version.data() + version.size();
-  const char* const rest = std::from_chars(version.data(), end, count).ptr;
+  const char* const rest =
+      std::from_chars(version.data(), version.data() + version.size(), count).ptr;
   return rest != end && *rest == '-' ? count : 0;
 }
 
@@ -65,7 +66,7 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
   bool has_other_clusters = false;
   for (const std::string& name : changed) {
     if (!is_resource_name(name)) continue;
-    std::shared_ptr<const ServiceView> service = view_->service(name);
+    const std::shared_ptr<const ServiceView> service = view_->service(name);
     const bool exists = !service->instances().empty();
     const bool is_new = exists && !clusters_.contains(name);
     if (is_new) {
@@ -77,7 +78,7 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
       has_other_clusters = true;
     }
     // Envoy does not use a new cluster until it gets its assignment, even an unchanged one.
-    if (followers_.contains(name) && (assignments_.show(name, std::move(service)) || is_new)) {
+    if (followers_.contains(name) && (assignments_.show(name, service) || is_new)) {
       send_again(name);
     }
   }

@@ -20,7 +20,7 @@ namespace {
 std::optional<unsigned> whole_number_in(std::string_view text, int base) {
   unsigned number = 0;
   const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number, base);
+  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
   return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
 }
 

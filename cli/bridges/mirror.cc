@@ -29,7 +29,7 @@ class ClientLink final : public mirror::Link {
   std::uint64_t cluster_id() override {
     Store& store = client_.store();
     const auto id = session::await<Result<std::uint64_t>>(
-        store.executor(), [&store](auto set) { set(store.cluster_id()); });
+        store.executor(), [&store](const auto& set) { set(store.cluster_id()); });
     return id ? *id : 0;
   }
   Result<GetResult> get(const Get& get, Duration timeout) override {

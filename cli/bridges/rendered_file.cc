@@ -117,7 +117,7 @@ constexpr char kRecordEnding[] = ".conclave";
 }  // namespace
 
 Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const Invocation& invocation,
-                                                         std::string path) {
+                                                         const std::string& path) {
   const Arguments& arguments = invocation.arguments;
   // Absolute, because the shell lines get this path and may change their directory.
   std::error_code unknown;  // the path then stays relative

@@ -29,7 +29,8 @@ class RenderedFile final : public render::Place {
   // Call this while the process has only one thread: it forks a process for each shell line.
   // Errors: io: the path is a directory, the file's folder cannot be written to, or the kernel
   // refuses; invalid_argument: a check needs a file that can be replaced.
-  static Result<std::unique_ptr<RenderedFile>> open(const Invocation& invocation, std::string path);
+  static Result<std::unique_ptr<RenderedFile>> open(const Invocation& invocation,
+                                                    const std::string& path);
 
   explicit RenderedFile(std::string path) : path_(std::move(path)) {}
   RenderedFile(const RenderedFile&) = delete;

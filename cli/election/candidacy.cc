@@ -274,7 +274,7 @@ class Candidacy {
     if (!std::exchange(has_failed_, true)) remark("the hook guardian was killed; ending");
     post([](auto& core) { core.quit(); });
     if (processes_.spare) {
-      processes_.hooks = *std::exchange(processes_.spare, std::nullopt);
+      processes_.hooks = std::exchange(processes_.spare, std::nullopt).value();
       if (owes_demotion_) processes_.hooks.adopt_demotion(hook_variables(arguments_, term_));
       return;
     }

@@ -80,7 +80,7 @@ class PermitUse {
   }
 
   Result<void> give_up(CommandPermit& permit) const {
-    const Result<void> given_up = permit.give_up();
+    Result<void> given_up = permit.give_up();
     // The session is lost, but not the durable permit.
     if (!given_up && durable_ && permit.held()) return Error{given_up.error().code, stays_held()};
     if (given_up && arguments_.is_set("pinned")) remark(stays_held());
@@ -97,7 +97,7 @@ class PermitUse {
   }
 
   Outcome lost_while_settling(CommandPermit& permit) const {
-    const Result<void> given_up = give_up(permit);
+    Result<void> given_up = give_up(permit);
     remark("lost " + what_ + " before it had settled" +
            (given_up ? "" : " (" + given_up.error().message + ")") + "; " +
            arguments_.command.front() + " had succeeded");

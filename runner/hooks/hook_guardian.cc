@@ -245,7 +245,7 @@ void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
   // Signals for the keeper's process group, or for all processes of its name, must not come here.
   ::setpgid(0, 0);
   constexpr std::string_view name = "hook-guardian";
-  ::prctl(PR_SET_NAME, name.data());
+  ::prctl(PR_SET_NAME, std::string(name).c_str());
   if (command_line.size() > name.size()) {
     std::ranges::fill(command_line, '\0');
     std::ranges::copy(name, command_line.begin());

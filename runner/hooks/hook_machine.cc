@@ -117,7 +117,7 @@ void HookMachine::advance(Instant now) {
     follows_newest_ = true;
     hook_ = start(HookJob::follow, now + rules_.timeout);
   }
-  if (hook_ && has_come(now, hook_->limit)) force(*hook_, HookAction::Kind::terminate);
+  if (hook_ && has_come(now, hook_->limit)) force(hook_.value(), HookAction::Kind::terminate);
 }
 
 void HookMachine::wind_down(Instant now) {
@@ -140,7 +140,7 @@ void HookMachine::wind_down(Instant now) {
     hook_ = demotion;
   }
   if (hook_ && hook_->has_deadline && haste_ != Haste::lost && has_come(now, kill_at)) {
-    force(*hook_, Kind::kill);
+    force(hook_.value(), Kind::kill);
   }
   if (demotion_due_ || command_) return;
   term_ = Term::none;

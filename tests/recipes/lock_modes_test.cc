@@ -121,7 +121,7 @@ TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
   const auto before = threads();
   std::stop_source stop;
   const auto cancelled = std::make_shared<std::atomic<int>>(0);
-  const auto count = [cancelled](auto result) {
+  const auto count = [cancelled](const auto& result) {
     if (!result && result.error().code == Errc::cancelled) ++*cancelled;
   };
   const AsyncOptions options{.stop = stop.get_token()};

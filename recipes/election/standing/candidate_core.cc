@@ -50,7 +50,7 @@ CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, Cand
 template <class Then>
 auto CandidateCore::later(const std::uint64_t& serial, Then then) {
   return [weak = weak_from_this(), &executor = executor(), current = &serial, expected = serial,
-          then](auto... arguments) {
+          then](const auto&... arguments) {
     executor.post([weak, current, expected, then, arguments...] {
       const std::shared_ptr<CandidateCore> self = weak.lock();
       if (!self || self->stopped() || *current != expected) return;
