@@ -25,7 +25,7 @@ class CatalogRun {
  public:
   explicit CatalogRun(Rig& rig)
       : rig_(rig),
-        bridge_({CONCLAVE_BIN_DIR "/conclave", "catalog", "--endpoints",
+        bridge_({std::string(CONCLAVE_BIN_DIR) + "/conclave", "catalog", "--endpoints",
                  "127.0.0.1:" + std::to_string(rig.server().port()), "--listen",
                  "127.0.0.1:" + std::to_string(port_)},
                 folder_.path() / "log") {}
@@ -54,9 +54,10 @@ class CatalogRun {
     const std::int64_t concerned = std::max<std::int64_t>(subscribers / 10, 1);
     std::deque<test::HttpConnection> all;
     for (std::int64_t i = 0; i < subscribers; ++i) {
-      const std::string path = path_of(i < concerned ? 0 : 1 + i % (services_ - 1));
+      std::string path = path_of(i < concerned ? 0 : 1 + i % (services_ - 1));
       test::HttpConnection& one = all.emplace_back(port_);
-      one.ask(path + one.get(path + "0").header("X-Consul-Index"));
+      path += one.get(path + "0").header("X-Consul-Index");
+      one.ask(path);
     }
     if (auto all_wait = await("conclave_http_waiting_requests", subscribers); !all_wait) {
       return all_wait.error();

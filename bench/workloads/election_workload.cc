@@ -101,8 +101,9 @@ class ElectionRun {
   std::string path(const std::string& name) const { return folder_.path() / name; }
 
   std::vector<std::string> elect(std::vector<std::string> words) const {
-    words.insert(words.begin(), {CONCLAVE_BIN_DIR "/conclave", "elect", "w26", "--endpoints",
-                                 "127.0.0.1:" + std::to_string(rig_.server().port())});
+    words.insert(words.begin(),
+                 {std::string(CONCLAVE_BIN_DIR) + "/conclave", "elect", "w26", "--endpoints",
+                  "127.0.0.1:" + std::to_string(rig_.server().port())});
     return words;
   }
 

@@ -39,7 +39,9 @@ class HttpConnection {
     address.sin_family = AF_INET;
     address.sin_port = htons(port);
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    is_open_ = ::connect(fd(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+    const int own = fd();
+    is_open_ = own >= 0 &&
+               ::connect(own, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
   }
 
   int fd() const { return fd_.get(); }
