@@ -223,6 +223,7 @@ bool RedisDirector::count_losses(const std::string& step) {
 }
 
 int run_relay(const std::string& target) {
+  ::setsid();  // it gets frozen, like Redis: see boot()
   const conclave::Result<play::LineServer> server = play::LineServer::listen();
   if (!server) {
     std::fprintf(stderr, "master_slave: %s\n", server.error().message.c_str());
