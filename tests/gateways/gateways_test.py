@@ -58,8 +58,8 @@ class Gateways(Rig):
         backends = {"a": self.backend("a"), "b": self.backend("b", 10)}
         reached("a")
         reached("b")
-        for port in gateways:
-            self.assertAlmostEqual([get(port, "/")[1] for _ in range(300)].count("b"), 30, delta=10)
+        for port in gateways:  # a gateway may favour a new backend until its round is over
+            self.until(f"9:1 through {port}", lambda: 20 <= [get(port, "/")[1] for _ in range(300)].count("b") <= 40)
         self.until("targets", lambda: targets() == 2 * jobs)
         failures: list[tuple[float, float, int, int, str]] = []
         served: list[int] = []
