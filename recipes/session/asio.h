@@ -88,7 +88,7 @@ class Operation : public std::enable_shared_from_this<Operation<Outcome, AsioHan
 // `begin(options, handler)` makes the library's async_ call.
 template <class Outcome, class Options, class Begin, class Token>
 auto initiate(Options options, Begin begin, Token&& token) {
-  const auto initiation = [](auto&& handler, Options own, Begin call) {
+  const auto initiation = [](auto&& handler, Options own, const Begin& call) {
     using Kept = Operation<Outcome, std::decay_t<decltype(handler)>>;
     auto kept = std::make_shared<Kept>(std::forward<decltype(handler)>(handler), own.stop);
     own.stop = kept->stop();
