@@ -21,6 +21,8 @@ cli_folder(cluster alarm.cc cluster.cc cluster_verbs.cc hash_agreement.cc leader
 
 cli_folder(accounts accounts.cc)
 
+cli_folder(completion completion_verbs.cc typed_line.cc)
+
 cli_folder(turns holding.cc queue_pace.cc queue_text.cc turn_queue.cc turn_wait.cc)
 
 cli_folder(lock lock.cc lock_verbs.cc)

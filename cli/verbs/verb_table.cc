@@ -66,6 +66,8 @@ static std::vector<VerbRow> rows_of_all_tables() {
 
   job = "This program";
 
+  CONCLAVE_TABLE(completion_verbs);
+
   CONCLAVE_TABLE(program_verbs);
 
   return rows;

@@ -1,0 +1,151 @@
+#include <chrono>
+#include <cstdlib>
+#include <future>
+
+#include "conclave/cli/args/secrets.h"
+#include "conclave/cli/completion/typed_line.h"
+#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/lock/lock_list.h"
+#include "conclave/once/once.h"
+#include "conclave/registry/directory.h"
+#include "conclave/rollout/rollout.h"
+#include "conclave/semaphore/semaphore.h"
+
+namespace conclave::cli {
+namespace {
+
+// The scripts know no verb and no flag: they ask this program. The line goes by standard input,
+// since it may have a password.
+constexpr std::string_view kBashScript = R"(_conclave() {
+  local rest
+  COMPREPLY=()
+  while IFS= read -r rest; do COMPREPLY+=("$2$rest"); done < <(
+    printf %s "${COMP_LINE:0:COMP_POINT}" | "${1/#\~/$HOME}" completion bash --answer 2> /dev/null)
+}
+complete -o default -F _conclave conclave
+)";
+
+constexpr std::string_view kZshScript = R"(#compdef conclave
+_conclave() {
+  local line word
+  local -a offers
+  print -rn -- "${words[1,CURRENT-1]} ${compstate[quote]}$PREFIX" |
+    ${~${(Q)words[1]}} completion zsh --answer 2> /dev/null | while IFS= read -r line; do
+    word=${${line%%$'\t'*}//\\/\\\\}
+    offers+=("${word//:/\\:}${${line#*$'\t'}:+:${line#*$'\t'}}")
+  done
+  _describe conclave offers || _files
+}
+if [[ $funcstack[1] == _conclave ]]; then _conclave "$@"; else compdef _conclave conclave; fi
+)";
+
+constexpr std::string_view kFishScript = R"(function __conclave_offers
+    set -l program (commandline -opc)[1]
+    printf %s (commandline -cp | string collect) | $program completion fish --answer 2>/dev/null |
+        string match -e '' ; or __fish_complete_path (commandline -ct)
+end
+complete -c conclave -f -a '(__conclave_offers)'
+)";
+
+// Nobody waits longer for the Tab key.
+constexpr std::chrono::milliseconds kCompletionPatience{1500};
+
+Result<std::vector<std::string>> stored_names(Store& store, StoredNames kind) {
+  if (kind == StoredNames::semaphores) return Semaphore::names(store);
+  if (kind == StoredNames::rollouts) return Rollout::names(store);
+  std::vector<std::string> names;
+  if (kind == StoredNames::services) {
+    const auto directory = Directory::open(store);
+    if (!directory) return directory.error();
+    return changed_services(DirectoryView(0, {}, {}), *directory->view());
+  }
+  if (kind == StoredNames::jobs) {
+    const auto list = Once::list(store);
+    if (!list) return list.error();
+    for (const auto& job : list->jobs) names.push_back(job.name);
+    return names;
+  }
+  const auto list = list_locks(store);
+  if (!list) return list.error();
+  const QueueKind wanted = kind == StoredNames::locks ? QueueKind::lock : QueueKind::election;
+  for (const ListedQueue& queue : list->queues) {
+    if (queue.kind == wanted) names.push_back(queue.name);
+  }
+  return names;
+}
+
+// A client for the store that the typed line means. It never asks for a password.
+Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> words) {
+  words.emplace_back("version");
+  const auto variables = connection_variables(own);
+  auto typed = parse_arguments(words, all_verbs(), [&](const std::string& name) {
+    const auto found =
+        std::ranges::find(variables, name, [](const auto& one) { return one.first; });
+    return found == variables.end() ? std::nullopt : std::optional(found->second);
+  });
+  if (!typed) return typed.error();
+  if (auto read = typed->read_password_files(read_password_file); !read) return read.error();
+  if (typed->has("user") && !typed->has("password") &&
+      typed->text("user").find(':') == std::string::npos) {
+    return Error{Errc::invalid_argument, "--user has no password"};
+  }
+  return connect(*typed);
+}
+
+int answer_shell(const Arguments& arguments, Shell shell) {
+  const auto text = all_of_standard_input();
+  if (!text) return fail(text.error());
+  const TypedLine line = typed_line(*text);
+  Continuations next = continuations(line, all_verbs());
+  if (next.names != StoredNames::none) {
+    auto client = connect_as_typed(arguments, next.global_flags);
+    if (!client) return fail(client.error());
+    auto reading =
+        std::async(std::launch::async, [&] { return stored_names(*client, next.names); });
+    if (reading.wait_for(kCompletionPatience) == std::future_status::timeout) {
+      std::_Exit(
+          fail({Errc::timed_out, "the store does not answer"}));  // the reads cannot be ended
+    }
+    const auto names = reading.get();
+    if (!names) return fail(names.error());
+    for (const std::string& name : *names) next.offers.push_back({next.before_name + name});
+  }
+  return print(answer_for(shell, line, next.offers));
+}
+
+int run_completion(const Invocation& invocation) {
+  const std::string& name = invocation.arguments.operands[0];
+  const std::optional<Shell> shell = shell_named(name);
+  if (!shell) return fail({Errc::invalid_argument, "SHELL is bash, zsh or fish, not " + name});
+  if (invocation.arguments.is_set("answer")) return answer_shell(invocation.arguments, *shell);
+  return print(std::string(shell == Shell::bash  ? kBashScript
+                           : shell == Shell::zsh ? kZshScript
+                                                 : kFishScript));
+}
+
+constexpr Flag kCompletionFlags[] = {
+    {.name = "answer", .help = "for the script: print what may follow the line on standard input"},
+};
+
+constexpr VerbRow kCompletionRows[] = {
+    {{.name = "completion",
+      .operands = "SHELL",
+      .operands_min = 1,
+      .operands_max = 1,
+      .summary = "print the script by which bash, zsh or fish completes command lines",
+      .details =
+          "The Tab key then offers commands, flags and, from the store, the names of locks,\n"
+          "elections, jobs, semaphores, rollouts and services. The package installs these "
+          "scripts.",
+      .example = "  conclave completion bash",
+      .flags = kCompletionFlags},
+     run_completion},
+};
+
+}  // namespace
+
+std::span<const VerbRow> completion_verbs() {
+  return kCompletionRows;
+}
+
+}  // namespace conclave::cli
