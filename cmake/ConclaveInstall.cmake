@@ -10,7 +10,8 @@ function(conclave_install_rooms part)
   install(EXPORT Conclave${part} NAMESPACE Conclave:: DESTINATION lib/cmake/Conclave COMPONENT library)
 endfunction()
 
-conclave_install_rooms(Client base api store client machine session lock election semaphore rollout once registry shards)
+set(client_rooms base api store client machine session lock election semaphore rollout once registry shards)
+conclave_install_rooms(Client ${client_rooms})
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
                          node server embedded)
@@ -21,3 +22,10 @@ endif()
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_SOURCE_DIR}/cmake/ConclaveConfig.cmake ${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake
         DESTINATION lib/cmake/Conclave COMPONENT library)
+
+# The linker wants each archive before those that it needs.
+list(REVERSE client_rooms)
+list(TRANSFORM client_rooms PREPEND -lconclave_)
+list(JOIN client_rooms " " client_archives)
+configure_file(${PROJECT_SOURCE_DIR}/cmake/conclave.pc.in ${PROJECT_BINARY_DIR}/conclave.pc @ONLY)
+install(FILES ${PROJECT_BINARY_DIR}/conclave.pc DESTINATION lib/pkgconfig COMPONENT library)

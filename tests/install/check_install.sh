@@ -54,6 +54,9 @@ for way in install subdirectory fetch; do
     exit 1
   fi
 done
+mkdir "$work/locker-pkg-config"
+read -ra flags <<< "$(PKG_CONFIG_PATH=$work/prefix/lib/pkgconfig pkg-config --cflags --libs conclave)"
+c++ -std=c++20 "$work/locker/main.cc" "${flags[@]}" -o "$work/locker-pkg-config/locker"
 "$work/embedder-install/embedder" "$work/data" "$work"/locker-*/locker
 
 cp -r "$source/tests/releases/0.1/program" "$source/tests/releases/0.1/early_programs" "$work"
