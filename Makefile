@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a Debian 12 machine; see scripts/setup.sh.
-.PHONY: help build demo dist docs test sim mutants bench check-long asan tsan lint tidy format clean
+.PHONY: help build demo dist package docs test sim mutants bench check-long asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -13,6 +13,7 @@ help:
 	@echo "make test        build, then the tests that are quick"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
 	@echo "make dist        one tarball of both programs for machines without Debian's packages"
+	@echo "make package     Debian packages of the server, the command and the library, in $(BUILD)/packages"
 	@echo "make docs        write docs/commands.md and docs/server-flags.md from the tables behind --help"
 	@echo "make sim         seeds of a whole simulated cluster (200; make sim SEEDS=n for more)"
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
@@ -34,6 +35,11 @@ build: $(BUILD)/build.ninja
 dist:
 	@scripts/setup.sh build
 	@JOBS=$(JOBS) packaging/dist.sh
+
+package: $(BUILD)/build.ninja
+	@scripts/setup.sh package
+	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave_embedded conclave_shards conclave-reference
+	@packaging/package.sh $(BUILD)
 
 docs: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS) --quiet conclave-reference

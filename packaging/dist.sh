@@ -13,7 +13,7 @@ name=conclave-$version-linux-$(uname -m)
 rm -rf "${build:?}/$name"
 mkdir -p "$build/$name/licenses"
 for program in conclaved conclave; do strip -o "$build/$name/$program" "$build/bin/$program"; done
-cp -r LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md docs packaging/systemd "$build/$name"
+cp -r LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md docs packaging/{systemd,monitoring} "$build/$name"
 # The licences of the linked libraries: each is found by the package that owns one of its headers.
 headers=(absl/base/config.h ares.h boost/version.hpp fmt/core.h google/protobuf/message.h grpc/grpc.h
   crypt.h jemalloc/jemalloc.h kainjow/mustache.hpp ldns/ldns.h lmdb.h nghttp2/nghttp2.h nlohmann/json.hpp openssl/ssl.h

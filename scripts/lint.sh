@@ -19,7 +19,7 @@ if [ $# -eq 0 ]; then
 fi
 ending_in() { printf '%s\n' "${files[@]}" | grep -E "\.($1)\$" || true; }
 
-ending_in sh | xargs -r shellcheck
+ending_in 'sh|postinst|prerm|postrm' | xargs -r shellcheck
 ending_in py | xargs -r pyflakes3
 ending_in py | { grep -v '^tests/' || true; } | xargs -r mypy --strict --cache-dir=/dev/null --no-error-summary
 ending_in 'cc|h' | xargs -r clang-format --dry-run --Werror

@@ -7,6 +7,7 @@
 #   scripts/setup.sh demo     also nginx and Redis
 #   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
 #   scripts/setup.sh bench    packages for the build and the benchmarks, and every etcd
+#   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
@@ -35,8 +36,13 @@ case "$what" in
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy prometheus:bin/prometheus "${redis[@]}")
     packages+=("${redis_libraries[@]}")
     packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
+    packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format)
+    ;;
+  package)
+    packages+=(debhelper)
+    peers=()
     ;;
   fuzz)
     packages+=(clang-14 libclang-rt-14-dev)
@@ -56,10 +62,11 @@ case "$what" in
     ;;
   peers | long)
     packages=()
+    if [ "$what" = long ]; then packages=(debhelper debootstrap systemd-container); fi
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, demo, test, bench, lint, tidy, fuzz, peers nor long" >&2
+    echo "setup: '$what' is neither build, demo, test, bench, package, lint, tidy, fuzz, peers nor long" >&2
     exit 2
     ;;
 esac

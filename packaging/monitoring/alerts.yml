@@ -1,0 +1,79 @@
+# Alert rules for Prometheus: name this file under rule_files. The first group reads /metrics of the members, the second
+# that of `conclave console`, the third those of the bridges.
+groups:
+  - name: conclave-store
+    rules:
+      - alert: ConclaveNoLeader
+        expr: etcd_server_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has no leader, and takes no writes."}
+      - alert: ConclaveMemberDown
+        expr: up == 0 and on (job, instance) last_over_time(conclave_keys[1d])
+        for: 3m
+        labels: {severity: warning}
+        annotations: {summary: "The member {{ $labels.instance }} does not answer."}
+      - alert: ConclaveFrequentElections
+        expr: increase(etcd_server_leader_changes_seen_total[15m]) > 3
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} sees one leader after another; look at its disk and network."}
+      - alert: ConclaveStoreNearlyFull
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} uses over 80 % of its quota; delete keys, or raise it."}
+      - alert: ConclaveSlowDisk
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Syncs of {{ $labels.instance }} take over half a second."}
+  - name: conclave-recipes
+    rules:
+      - alert: ConclaveConsoleWithoutStore
+        expr: conclave_console_reaches_store == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} does not reach the store, so no alert of a recipe is current."}
+      - alert: ConclaveElectionWithoutLeader
+        expr: conclave_election_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Nobody leads {{ $labels.name }}."}
+      - alert: ConclaveServiceWithoutInstance
+        expr: conclave_service_available_instances == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "No instance of {{ $labels.name }} gets requests."}
+      - alert: ConclaveRolloutStopped
+        expr: conclave_rollout_stopped == 1
+        labels: {severity: warning}
+        annotations: {summary: "Failures have stopped {{ $labels.name }}; see conclave rollout status."}
+      - alert: ConclaveHolderOverdue
+        expr: conclave_rollout_overdue_holders > 0 or conclave_semaphore_overdue_holders > 0
+        labels: {severity: warning}
+        annotations: {summary: "A holder of {{ $labels.name }} is past its deadline."}
+      - alert: ConclaveSemaphoreFrozen
+        expr: conclave_semaphore_frozen == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.name }} gives no permits until --unfreeze."}
+      # For jobs that run daily or more often. Copy it with {name="…"} for other periods.
+      - alert: ConclaveJobLate
+        expr: time() - conclave_job_last_success_timestamp_seconds > 26 * 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.name }} has not succeeded for over a day."}
+  - name: conclave-bridges
+    rules:
+      - alert: ConclaveBridgeWithoutStore
+        expr: >-
+          conclave_registry_has_view == 0
+          or conclave_registry_view_age_seconds > 60
+          or conclave_fleetlock_reaches_store == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "The bridge {{ $labels.instance }} does not reach the store."}
+      - alert: ConclaveXdsRejected
+        expr: increase(conclave_xds_rejections_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "A client of {{ $labels.instance }} has rejected an update; the log has the reason."}

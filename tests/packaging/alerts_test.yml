@@ -1,0 +1,39 @@
+# Each alert fires for the sick instance, and none for the healthy one.
+rule_files: [../../packaging/monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="sick"}', values: 1x9 0x110}
+      - {series: 'up{instance="healthy"}', values: 1x120}
+      - {series: 'up{instance="not ours"}', values: 0x120}
+      - {series: 'conclave_keys{instance="sick"}', values: 5x9 stale}
+      - {series: 'conclave_keys{instance="healthy"}', values: 5x120}
+      - {series: 'etcd_server_has_leader{instance="sick"}', values: 0x120}
+      - {series: 'etcd_server_has_leader{instance="healthy"}', values: 1x120}
+      - {series: 'etcd_server_leader_changes_seen_total{instance="sick"}', values: 0+1x120}
+      - {series: 'etcd_server_leader_changes_seen_total{instance="healthy"}', values: 1x110 2x10}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="sick"}', values: 90x120}
+      - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="healthy"}', values: 70x120}
+      - {series: 'etcd_server_quota_backend_bytes{instance="sick"}', values: 100x120}
+      - {series: 'etcd_server_quota_backend_bytes{instance="healthy"}', values: 100x120}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="1"}', values: 0x120}
+      - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="+Inf"}', values: 0+9x120}
+      - {series: 'conclave_console_reaches_store{instance="sick"}', values: 0x120}
+      - {series: 'conclave_election_has_leader{instance="sick"}', values: 0x120}
+      - {series: 'conclave_election_has_leader{instance="healthy"}', values: 1x118 0 1}
+      - {series: 'conclave_service_available_instances{instance="sick"}', values: 0x120}
+      - {series: 'conclave_service_available_instances{instance="healthy"}', values: 1x120}
+      - {series: 'conclave_rollout_stopped{instance="sick"}', values: 1x120}
+      - {series: 'conclave_rollout_overdue_holders{instance="sick"}', values: 0x120}
+      - {series: 'conclave_semaphore_overdue_holders{instance="sick"}', values: 1x120}
+      - {series: 'conclave_semaphore_frozen{instance="sick"}', values: 1x120}
+      - {series: 'conclave_job_last_success_timestamp_seconds{instance="sick"}', values: -100000x120}
+      - {series: 'conclave_job_last_success_timestamp_seconds{instance="healthy"}', values: 1x120}
+      - {series: 'conclave_registry_view_age_seconds{instance="sick"}', values: 0+60x120}
+      - {series: 'conclave_registry_view_age_seconds{instance="healthy"}', values: 5x120}
+      - {series: 'conclave_xds_rejections_total{instance="sick"}', values: 0+1x120}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: '{instance="sick"}', value: 14}]

@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# check_packages.sh BUILD: installs the packages in a fresh Debian 12, booted in a container without a network, and
+# runs in_container.sh there. It needs root; status 77 means that it cannot run here.
+set -euo pipefail
+build=$(realpath "$1")
+here=$(dirname "$(realpath "$0")")
+work=$build/tests/packaging/work
+if [ "$(id -u)" -ne 0 ] || ! hash debootstrap systemd-nspawn dh; then
+  echo "skipped: this needs root, and the packages of scripts/setup.sh long"
+  exit 77
+fi
+
+# The system without Conclave is kept for the next run.
+if [ ! -d "$work/debian" ]; then
+  # shellcheck disable=SC2016  # apt expands it
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | sed -n 1p)
+  rm -rf "$work/unfinished" && mkdir -p "$work"
+  debootstrap --variant=minbase --include=systemd,dbus,curl bookworm "$work/unfinished" "$mirror" > "$work/debootstrap.log"
+  mv "$work/unfinished" "$work/debian"
+fi
+root=$work/root
+rm -rf "$root"
+cp -a "$work/debian" "$root"
+"$here/../../packaging/package.sh" "$build" "$root/opt/first"
+REVISION=2 "$here/../../packaging/package.sh" "$build" "$root/opt/second"
+cp "$here/in_container.sh" "$here/../install/locker/main.cc" "$root/opt"
+awk '/^```cpp$/ {inside = 1; next} /^```$/ && inside {exit} inside' "$here/../../docs/library.md" \
+  > "$root/opt/manual_example.h"
+chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb g++ cmake make'
+
+cat > "$root/etc/systemd/system/check.service" << 'END'
+[Unit]
+Wants=multi-user.target
+After=multi-user.target
+SuccessAction=exit
+FailureAction=exit
+[Service]
+ExecStart=/opt/in_container.sh
+StandardOutput=file:/opt/log
+END
+systemd-nspawn -q -D "$root" --private-network --register=no --keep-unit --console=pipe -b -- --unit=check.service \
+  < /dev/null || true
+cat "$root/opt/log"
+grep -qx 'all is well' "$root/opt/log"
+rm -rf "$root"

@@ -1,0 +1,69 @@
+"""The files that the packages bring: man pages, units, alert rules and the dashboard."""
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+
+from rig import BIN, PEERS, Rig, get
+
+PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "packaging"
+
+
+class Files(Rig):
+    def run_tool(self, *words: object) -> str:
+        if not shutil.which(str(words[0])):
+            self.skipTest(f"there is no {words[0]}")
+        done = subprocess.run([str(word) for word in words], capture_output=True, text=True, cwd=self.folder)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def test_the_man_pages_have_all_of_the_help(self) -> None:
+        self.run_tool(BIN / "conclave-reference", "--man", ".")
+        pages = sorted(self.folder.glob("man?/*"))
+        self.assertEqual(self.run_tool("groff", "-k", "-man", "-ww", "-Wbreak", "-z", "-Tutf8", *pages), "")
+        for page, words in (("man1/conclave-render.1", ["conclave", "render"]), ("man8/conclaved.8", ["conclaved"]),
+                            ("man1/conclave-rollout.1", ["conclave", "rollout", "run"])):
+            text = self.run_tool("groff", "-k", "-man", "-Tutf8", "-P-cbou", "-rLL=200n", page, "man1/conclave.1")
+            flags = re.findall(r"^ +(?:-., )?(--[a-z-]+)", self.run_tool(BIN / words[0], *words[1:], "--help"), re.M)
+            self.assertGreater(len(flags), 15)
+            self.assertEqual({flag for flag in flags if flag not in text} - {"--help", "--version"}, set(), page)
+        # A line that begins with a dot is a request to roff.
+        self.assertIn(".FILE.conclave records", self.run_tool("groff", "-k", "-man", "-Tutf8", "man1/conclave-render.1"))
+
+    def test_systemd_takes_the_units(self) -> None:
+        units = [path for path in (PACKAGING / "systemd").rglob("*") if path.suffix in (".service", ".timer")]
+        for unit in units:
+            text = re.sub(r"^ExecStart=(/usr/bin/)?", f"ExecStart={BIN}/", unit.read_text(), flags=re.M)
+            (self.folder / unit.name).write_text(text)
+        said = self.run_tool("systemd-analyze", "verify", "--man=no", *[self.folder / unit.name for unit in units])
+        self.assertNotIn(str(self.folder), said)
+        self.run_tool("systemd-analyze", "security", "--offline=yes", "--threshold=20", self.folder / "conclaved.service")
+
+    def test_the_alerts_fire(self) -> None:
+        self.run_tool(PEERS / "promtool", "check", "rules", PACKAGING / "monitoring/alerts.yml")
+        self.run_tool(PEERS / "promtool", "test", "rules", pathlib.Path(__file__).with_name("alerts_test.yml"))
+
+    def test_alerts_and_dashboard_name_real_metrics(self) -> None:
+        panels = json.loads((PACKAGING / "monitoring/dashboard.json").read_text())["panels"]
+        queries = [target["expr"] for panel in panels for target in panel.get("targets", [])]
+        rules = [{"record": f"q{index}", "expr": query.replace("$__rate_interval", "5m")}
+                 for index, query in enumerate(queries)]
+        (self.folder / "queries.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))
+        self.run_tool(PEERS / "promtool", "check", "rules", "queries.yml")
+
+        ports = list(self.start_store(BIN / "conclaved"))
+        for verb in ("console", "catalog", "fleetlock"):
+            ports.append(self.port())
+            self.conclave(verb, "--listen", f"127.0.0.1:{ports[-1]}")
+        ports.append(self.port())
+        self.conclave("xds", "--listen", f"127.0.0.1:{self.port()}", "--listen-metrics", f"127.0.0.1:{ports[-1]}")
+        text = " ".join(queries) + (PACKAGING / "monitoring/alerts.yml").read_text()
+        missing = set(re.findall(r"\b(?:conclave|etcd|grpc_server|process)_\w+", text))
+        self.assertGreater(len(missing), 20)
+
+        def all_seen() -> bool:
+            missing.difference_update(*(re.findall(r"\w+", get(port, "/metrics")[1]) for port in ports))
+            return not missing
+
+        self.until(missing, all_seen)

@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# What an operator does with the packages, under a real systemd: see check_packages.sh.
+set -euxo pipefail
+trap 'journalctl --no-pager -n 40' ERR
+export DEBIAN_FRONTEND=noninteractive
+apt_get() { apt-get -y -qq -o Dpkg::Use-Pty=0 "$@" > /dev/null; }
+eventually() {
+  for _ in {1..600}; do
+    if "$@"; then return; fi
+    sleep 0.1
+  done
+  false
+}
+says() { "${@:2}" | grep -F -- "$1" > /dev/null; }
+http_status() { curl -s -o /dev/null -w '%{http_code}' "$@"; }
+cd /opt
+
+apt_get install ./first/conclave_*.deb
+test ! -e /usr/bin/conclaved
+apt_get install ./first/*.deb
+systemctl is-active conclaved
+test "$(stat -c '%U %a' /var/lib/conclave)" = 'conclave 700'
+conclave lock deploy -- conclave put greeting hello
+says 403 http_status -H 'Origin: http://example.org' -d '{"key":"AA=="}' http://127.0.0.1:2379/v3/kv/range
+says 421 http_status -H 'Host: example.org' -d '{"key":"AA=="}' http://127.0.0.1:2379/v3/kv/range
+conclave defrag
+conclave snapshot save backup.db
+systemctl reload conclaved
+
+systemctl enable --now conclave-{console,catalog,dns,xds,fleetlock}
+cp /usr/share/doc/conclave/examples/*.service /etc/systemd/system
+sed -i 's|%H:80 --check [^ ]* --drain 10s|127.0.0.1:2379 --check http://127.0.0.1:2379/health|' \
+  /etc/systemd/system/web-register.service
+sed -i "s|'redis-cli ping'|true|" /etc/systemd/system/db-master.service
+for hook in promote follow demote; do
+  printf '#!/bin/sh\nsleep 0.5; touch /opt/%s\n' $hook | install /dev/stdin /usr/local/sbin/$hook.sh
+done
+echo 'ARGUMENTS=nginx-upstreams /opt/upstreams --service web --exec "touch /opt/reloaded"' > /etc/conclave/render-web
+echo 'ARGUMENTS=greet --to /opt/copy/' > /etc/conclave/mirror-greeting
+systemctl daemon-reload
+systemctl start web-register db-master conclave-render@web conclave-mirror@greeting
+eventually says 2379 curl -s http://127.0.0.1:8500/v1/health/service/web?passing
+eventually says 200 http_status http://127.0.0.1:2390/
+eventually grep -q 2379 upstreams
+eventually test -e reloaded -a -e copy/ing -a -e promote
+systemctl kill --kill-who=main -s KILL db-master
+eventually test -e demote
+
+# The rollout's command upgrades these very packages.
+conclave rollout start upgrades --version 2 --fleet 1
+echo 'ARGUMENTS=-- /bin/sh -c "apt-get -y install /opt/second/*.deb"' > /etc/conclave/rollout-upgrades
+server=$(systemctl show -P MainPID conclaved)
+systemctl enable --now conclave-rollout@upgrades.timer
+timeout 300 conclave rollout wait upgrades
+says -2 dpkg-query -W conclaved
+test "$(systemctl show -P MainPID conclaved)" != "$server"
+says hello conclave get greeting
+for unit in conclave-{console,catalog,dns,xds,fleetlock}; do eventually systemctl is-active "$unit"; done
+
+apt_get install g++ cmake make
+# shellcheck disable=SC2046  # several flags
+g++ -std=c++20 main.cc $(pkg-config --cflags --libs conclave) -o by_pkg_config
+./by_pkg_config 127.0.0.1:2379
+printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(app CXX)' 'find_package(Conclave 0.2 REQUIRED)' \
+  'add_executable(app main.cc)' 'target_link_libraries(app Conclave::lock Conclave::embedded)' > CMakeLists.txt
+cmake -B app . && cmake --build app
+app/app 127.0.0.1:2379
+
+apt_get remove conclaved
+says inactive systemctl show -P ActiveState conclaved
+apt_get purge conclaved
+test ! -e /etc/default/conclaved
+apt_get install ./second/conclaved_*.deb
+says hello conclave get greeting
+systemctl stop web-register db-master
+apt_get purge conclave conclaved libconclave-dev
+test -z "$(systemctl list-units --no-legend --state=running 'conclave*')"
+test -d /var/lib/conclave/data
+echo 'all is well'
