@@ -159,12 +159,16 @@ bool Http1Session::take_request() {
   const std::size_t taken = parser_->put(
       boost::asio::const_buffer(input_.data() + taken_, input_.size() - taken_), error);
   taken_ += taken;
-  if (error == http::error::need_more) return false;
-  if (error) {
-    const bool is_too_long = error == http::error::header_limit;
-    refuse_with(is_too_long ? 431 : 400, error.message());
-    return false;
+  const bool needs_more = error == http::error::need_more;
+  // Beast limits the head, but would wait for the end of any chunk's first line, and of trailers.
+  if (error == http::error::header_limit ||
+      (needs_more && input_.size() - taken_ > limits_.header_bytes_max)) {
+    refuse_with(431, "a head, the first line of a chunk, or trailers are longer than " +
+                         std::to_string(limits_.header_bytes_max) + " bytes (--max-header-bytes)");
+  } else if (error && !needs_more) {
+    refuse_with(400, error.message());
   }
+  if (error) return false;
   if (parser_->is_done()) exchange_->on_end();
   return taken > 0;
 }

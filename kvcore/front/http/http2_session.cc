@@ -14,6 +14,14 @@ constexpr std::size_t kHttp2HeadBytes = 9;
 // The most CONTINUATION frames for one head. nghttp2 counts a frame that arrives in pieces several
 // times.
 constexpr std::size_t kContinuationsMax = 32;
+// nghttp2 may visit every open stream for one short frame. This many visits take some milliseconds.
+constexpr std::size_t kVisitsPerReadMax = 250'000;
+// Streams that depend on each other make a tree, which nghttp2 climbs for every frame that it
+// sends. Only browsers build one, of a few hundred streams.
+constexpr std::size_t kDependentStreamsMax = 1000;
+// What is checked of each field once a head is too long, and will be refused anyway: one byte on
+// the wire can repeat a field of 4 KiB.
+constexpr std::size_t kCheckedFieldBytes = 32;
 
 std::string_view view(const std::uint8_t* bytes, std::size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
@@ -35,6 +43,12 @@ bool ends_stream(const nghttp2_frame& frame) {
 
 bool begins_request(const nghttp2_frame& frame) {
   return frame.hd.type == NGHTTP2_HEADERS && frame.headers.cat == NGHTTP2_HCAT_REQUEST;
+}
+
+bool names_dependency(const nghttp2_frame& frame) {
+  if (frame.hd.type == NGHTTP2_PRIORITY) return true;
+  return frame.hd.type == NGHTTP2_HEADERS && (frame.hd.flags & NGHTTP2_FLAG_PRIORITY) != 0 &&
+         (frame.headers.pri_spec.stream_id != 0 || frame.headers.pri_spec.exclusive != 0);
 }
 
 }  // namespace
@@ -65,14 +79,37 @@ struct Http2Session::Callbacks {
   static int on_header(nghttp2_session*, const nghttp2_frame* frame, const std::uint8_t* name,
                        std::size_t name_size, const std::uint8_t* value, std::size_t value_size,
                        std::uint8_t, void* user) {
-    if (begins_request(*frame)) {
-      self(user).head_.add(view(name, name_size), view(value, value_size));
-      self(user).rules_.add(view(name, name_size), view(value, value_size));
+    if (!begins_request(*frame)) return 0;
+    Fields& head = self(user).head_;
+    // A field without a name breaks the rules, and would take memory that no limit counts.
+    if (name_size > 0) head.add(view(name, name_size), view(value, value_size));
+    if (head.is_too_long()) {
+      name_size = std::min(name_size, kCheckedFieldBytes);
+      value_size = std::min(value_size, kCheckedFieldBytes);
     }
+    self(user).rules_.add(view(name, name_size), view(value, value_size));
     return 0;
   }
 
+  // Counts the work for a frame that concerns all streams. Returns why it is too much, or "".
+  static std::string_view count_visits(Http2Session& session, const nghttp2_frame& frame) {
+    const bool is_dependent = names_dependency(frame);
+    if (!is_dependent && frame.hd.type != NGHTTP2_SETTINGS) return {};
+    if (is_dependent && session.streams_ > kDependentStreamsMax) {
+      return "priorities among more than 1000 streams";
+    }
+    // The first such frame of a read passes, however many streams there are.
+    const bool is_too_much = session.visits_ > kVisitsPerReadMax;
+    session.visits_ += session.streams_;
+    return is_too_much ? "too many settings or priorities at once for so many streams" : "";
+  }
+
   static int on_frame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
+    if (const std::string_view why = count_visits(self(user), *frame); !why.empty()) {
+      self(user).refuse(why);
+      // Makes nghttp2 pass over the rest of what it was given.
+      nghttp2_session_terminate_session(session, NGHTTP2_ENHANCE_YOUR_CALM);
+    }
     if (self(user).is_refused_) return 0;
     if (frame->hd.type == NGHTTP2_PING) {
       Host& host = self(user).host_;
@@ -213,6 +250,7 @@ Http2Session::~Http2Session() {
 
 bool Http2Session::receive(std::string_view bytes) {
   is_receiving_ = true;
+  visits_ = 0;
   const ssize_t taken = nghttp2_session_mem_recv(
       session_, reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
   is_receiving_ = false;
@@ -290,6 +328,7 @@ void Http2Session::open_stream(std::int32_t id) {
   exchange->next_ = first_;
   if (first_ != nullptr) first_->previous_ = exchange;
   first_ = exchange;
+  ++streams_;
   nghttp2_session_set_stream_user_data(session_, id, exchange);
   exchange->on_begin();
 }
@@ -297,6 +336,7 @@ void Http2Session::open_stream(std::int32_t id) {
 void Http2Session::remove(Exchange& exchange) {
   (exchange.previous_ != nullptr ? exchange.previous_->next_ : first_) = exchange.next_;
   if (exchange.next_ != nullptr) exchange.next_->previous_ = exchange.previous_;
+  --streams_;
   const std::shared_ptr<Exchange> last = std::move(exchange.self_);
   exchange.carrier_ = nullptr;
   holdings_.kept_bytes -= exchange.stream_bytes_;

@@ -61,6 +61,8 @@ class Http2Session final : public Session, private Exchange::Carrier {
   Fields head_;
   HeadRules rules_;
   Exchange* first_ = nullptr;
+  std::size_t streams_ = 0;
+  std::size_t visits_ = 0;  // of streams by nghttp2, during receive()
   Holdings holdings_;
   std::uint64_t answers_ = 0;
   bool is_receiving_ = false;

@@ -97,6 +97,21 @@ TEST_F(Http1SessionTest, ARequestArrivesInAnyPieces) {
   EXPECT_FALSE(session_.is_over());
 }
 
+TEST_F(Http1SessionTest, LinesOfChunksAndTrailersAreLimitedLikeTheHead) {
+  for (const std::string begin : {"1;name=", "0", "1\r\na\r\n0\r\nname: "}) {
+    Http1Session session({.header_bytes_max = 1000}, *this);
+    session.receive("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n" + begin);
+    session.receive(std::string(900, '0'));
+    EXPECT_FALSE(requests_.back()->is_closed) << begin;
+    session.receive(std::string(200, '0'));
+    std::string out;
+    session.write(out, 1 << 20);
+    EXPECT_TRUE(out.starts_with("HTTP/1.1 431 ")) << begin << out;
+    EXPECT_TRUE(out.ends_with("1000 bytes (--max-header-bytes)")) << out;
+    EXPECT_TRUE(requests_.back()->is_closed && !requests_.back()->has_ended) << begin;
+  }
+}
+
 // Section 9.3.2: answers come in the order of the requests.
 TEST_F(Http1SessionTest, RequestsSentAheadWaitForTheirTurn) {
   ASSERT_TRUE(session_.receive(kGet + kPost + kGet));

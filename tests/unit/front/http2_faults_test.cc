@@ -302,6 +302,52 @@ TEST_F(Http2FaultsTest, RequestsThatEndUnconsumedDoNotUseUpTheWindow) {
   }
 }
 
+std::vector<Frame> opening_frames(std::uint32_t streams) {
+  std::vector<Frame> frames;
+  frames.reserve(streams);
+  for (std::uint32_t i = 0; i < streams; ++i) {
+    frames.push_back({headers, end_headers, 2 * i + 1, call_head()});
+  }
+  return frames;
+}
+
+TEST_F(Http2FaultsTest, FramesThatConcernAllStreamsMustNotComeInMasses) {
+  for (const Frame& frame : {Frame{settings, none, 0, kSetting + big_endian(5)},
+                             Frame{priority, none, 1, big_endian(0x80000000) + "x"}}) {
+    begin();
+    ASSERT_TRUE(receive(opening_frames(1000)));
+    for (int read = 0; read < 5; ++read) {
+      ASSERT_TRUE(receive(std::vector<Frame>(100, frame)));
+      ASSERT_EQ(farewell(), std::nullopt);
+    }
+    std::vector<Frame> mass(300, frame);
+    mass.push_back({rst_stream, none, 1999, big_endian(8)});
+    ASSERT_TRUE(receive(mass));
+    EXPECT_FALSE(requests_.back()->is_closed) << "the rest is not looked at";
+    EXPECT_EQ(farewell(), std::optional<std::uint32_t>(enhance_your_calm));
+  }
+}
+
+TEST_F(Http2FaultsTest, ManyStreamsMayHaveWeightsButNotDependOnEachOther) {
+  constexpr std::uint8_t kFlags = end_headers | 0x20;  // with a priority
+  begin();
+  ASSERT_TRUE(receive(opening_frames(1001)));
+  ASSERT_TRUE(receive({{headers, kFlags, 2003, big_endian(0) + "x" + call_head()}}));
+  ASSERT_EQ(farewell(), std::nullopt);
+  ASSERT_TRUE(receive({{headers, kFlags, 2005, big_endian(2003) + "x" + call_head()}}));
+  EXPECT_EQ(farewell(), std::optional<std::uint32_t>(enhance_your_calm));
+  EXPECT_EQ(requests_.size(), 1002U);
+}
+
+// The line break at the end of the field would reset the request.
+TEST_F(Http2FaultsTest, FieldsPastTheLimitAreNotReadThrough) {
+  begin({.header_bytes_max = 100});
+  const std::string field = literal("a", std::string(100, 'x') + "\n");
+  ASSERT_TRUE(receive({{headers, end_headers, 1, call_head(field)}}));
+  ASSERT_EQ(requests_.size(), 1U);
+  EXPECT_TRUE(requests_[0]->is_too_long);
+}
+
 TEST_F(Http2FaultsTest, WhoIsRefusedReadsWhy) {
   begin();
   ASSERT_TRUE(receive({{headers, end_headers, 1, call_head()}}));
