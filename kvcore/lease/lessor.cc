@@ -166,10 +166,16 @@ std::vector<RecordWrite> Lessor::take_writes() {
 }
 
 std::vector<RecordWrite> Lessor::records() const {
+  // All clients wait meanwhile. Unsigned ids are in the order of their keys, and sort much faster.
+  std::vector<std::pair<std::uint64_t, const Lease*>> sorted;
+  sorted.reserve(leases_.size());
+  for (const auto& [id, lease] : leases_) sorted.emplace_back(id, &lease);
+  std::ranges::sort(sorted, {}, &decltype(sorted)::value_type::first);
   std::vector<RecordWrite> records;
-  records.reserve(leases_.size());
-  for (const auto& [id, lease] : leases_) records.push_back({key_of(id), record_of(lease)});
-  std::ranges::sort(records, {}, &RecordWrite::key);
+  records.reserve(sorted.size());
+  for (const auto& [id, lease] : sorted) {
+    records.push_back({key_of(static_cast<std::int64_t>(id)), record_of(*lease)});
+  }
   return records;
 }
 

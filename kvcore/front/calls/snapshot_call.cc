@@ -15,6 +15,8 @@ void SnapshotCall::on_message(std::string_view message) {
   if (client().share.keeps_too_much()) return end(too_much_kept());
   hold(bytes + decoded_bytes(), Use::kept);
   is_asked_ = true;
+  // The core copies all leases at once, so one snapshot at most begins in a turn of the loop.
+  calls().admission.spend(UINT32_MAX);
   if (!calls().handler.needs_credentials()) return open();
   calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},
                          [this, self = shared_from_this()](const api::Outcome& outcome) {

@@ -20,6 +20,7 @@ class SnapshotCall final : public GrpcCall {
   void give_up(api::Refusal reason) override;
 
  private:
+  void on_open() override { make_requests_wait(); }
   void on_message(std::string_view message) override;
   void on_last_message() override {
     if (!is_asked_) end(missing_request());

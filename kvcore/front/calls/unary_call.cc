@@ -7,6 +7,8 @@ namespace {
 
 // Larger messages are freed as soon as the response is encoded, since the client may not read it.
 constexpr std::size_t kFreedEarlyBytes = 1 << 10;
+// What a proxy and gRPC's client library hold for a call that is passed on.
+constexpr std::uint64_t kBytesOfPassedCall = 10 << 10;
 
 GrpcStatus too_large_for_account() {
   return {api::StatusCode::resource_exhausted,
@@ -51,9 +53,10 @@ void UnaryCallBase::on_message(std::string_view message) {
   }
   if (const auto refusal = read_request(message, *request_)) return end(*refusal);
   request_bytes_ = decoded_bytes();
+  const std::uint64_t passed_bytes = calls().handler.asks_for_room() ? 0 : kBytesOfPassedCall;
   // The node keeps copies of the request for as long as the call waits.
-  if (waits_for_turn_) return hold(4 * request_bytes_, Use::kept);
-  hold(request_bytes_, is_long_request() ? Use::arriving : Use::kept);
+  if (waits_for_turn_) return hold(4 * request_bytes_ + passed_bytes, Use::kept);
+  hold(request_bytes_ + passed_bytes, is_long_request() ? Use::arriving : Use::kept);
 }
 
 void UnaryCallBase::on_last_message() {

@@ -175,8 +175,9 @@ bool GrpcCall::may_take_next() {
   if (is_waiting()) return false;
   const std::optional<Deframer::Head> head = deframer_.next_head();
   if (!head) return true;
-  if (!head->is_compressed && head->size < kLongRequestBytes) return true;
-  if (reserved_.bytes() == 0) {
+  const bool is_long = head->is_compressed || head->size >= kLongRequestBytes;
+  if (!is_long && !requests_wait_) return true;
+  if (is_long && reserved_.bytes() == 0) {
     if (!calls_->admission.admit(client_, *this, Need::input)) return false;
     reserve_next();
   }

@@ -89,6 +89,9 @@ class GrpcCall : public Exchange,
   // the call ends before.
   bool admit_answer() { return calls_->admission.admit(client_, *this, Need::answer); }
 
+  // Makes each request of this call wait for Need::time, however short it is.
+  void make_requests_wait() { requests_wait_ = true; }
+
   // Pauses reading until read_on(). Flow control then stops the client once its window is full.
   void hold_back() { is_held_back_ = true; }
   void read_on();
@@ -128,6 +131,7 @@ class GrpcCall : public Exchange,
   std::uint64_t decoded_bytes_ = 0;
   bool is_long_request_ = false;
   bool has_time_ = false;  // for the next long message
+  bool requests_wait_ = false;
   Deframer deframer_;
   const Encoding encoding_;  // of compressed messages
   std::size_t unconsumed_bytes_ = 0;

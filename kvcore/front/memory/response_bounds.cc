@@ -1,6 +1,7 @@
 #include "conclave/front/memory/response_bounds.h"
 
 #include <algorithm>
+#include <concepts>
 #include <variant>
 
 #include "conclave/base/overloaded.h"
@@ -12,6 +13,11 @@ namespace {
 constexpr std::uint64_t kBytesOfFewKeys = 16 << 10;
 constexpr std::uint64_t kBytesOfPrevious = 256 << 10;
 constexpr std::uint64_t kBytesOfList = 4 << 20;
+// One at a time.
+constexpr std::uint64_t kBytesOfAccounts = 64 << 20;
+
+template <class Call, class... Calls>
+concept OneOfCalls = (std::same_as<Call, Calls> || ...);
 
 // The parts of a response that have records.
 struct RecordParts {
@@ -42,6 +48,7 @@ struct RecordParts {
 
 ResponseBounds bounds_of(const api::AnyCall& call, bool asks_for_room) {
   RecordParts parts;
+  std::uint64_t bytes = 0;
   std::visit(
       Overloaded{
           [&](const api::RangeCall& each) { parts.add(*each.request); },
@@ -53,9 +60,18 @@ ResponseBounds bounds_of(const api::AnyCall& call, bool asks_for_room) {
           },
           [&](const api::LeaseLeasesCall&) { parts.ranges = 1; },
           // The node reads the leader by a call of its own, which has no room.
-          [&](const api::LeaderCall&) { parts.has_previous = true; }, [](const auto&) {}},
+          [&](const api::LeaderCall&) { parts.has_previous = true; },
+          // Accounts, alarms and members have any size, and are copied without asking for room.
+          [&]<class Call>(const Call&) {
+            if (OneOfCalls<Call, api::UserGetCall, api::UserListCall, api::RoleGetCall,
+                           api::RoleListCall>) {
+              bytes = kBytesOfAccounts;
+            } else if (OneOfCalls<Call, api::AlarmCall, api::MemberListCall>) {
+              bytes = kBytesOfList;
+            }
+          }},
       call);
-  std::uint64_t bytes = parts.has_previous ? kBytesOfPrevious : 0;
+  if (parts.has_previous) bytes = kBytesOfPrevious;
   if (parts.ranges > 0 && (!asks_for_room || api::writes(call))) {
     bytes = std::max(bytes, parts.has_list && !asks_for_room ? kBytesOfList : kBytesOfFewKeys);
   }

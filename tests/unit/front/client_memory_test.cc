@@ -19,6 +19,7 @@ class LavishHandler final : public test::PretendHandler {
   void submit(const api::AnyCall& call, Done done) override {
     if (const auto* txn = std::get_if<api::TxnCall>(&call)) {
       ++transactions;
+      snapshots_before_transaction = snapshots.load();
       txn->response->add_responses()->mutable_response_range()->add_kvs()->set_value(
           std::string(1 << 20, 'v'));
     }
@@ -28,7 +29,17 @@ class LavishHandler final : public test::PretendHandler {
     if (abandons++ == 0) first_abandon.set_value();
     forgotten();
   }
+  void snapshot(const api::Credentials*,
+                std::function<void(std::shared_ptr<SnapshotPieces>)> opened) override {
+    if (++snapshots == 5) fifth_snapshot.set_value();
+    opened(nullptr);
+  }
+  bool asks_for_room() const override { return !is_proxy; }
 
+  std::atomic<bool> is_proxy{false};
+  std::atomic<int> snapshots{0};
+  std::atomic<int> snapshots_before_transaction{0};
+  std::promise<void> fifth_snapshot;
   std::atomic<int> transactions{0};
   std::atomic<int> abandons{0};
   std::promise<void> first_abandon;
@@ -59,6 +70,15 @@ class ClientMemoryTest : public FrontTest {
   static Frame head_of(std::uint32_t stream, const std::string& path) {
     return {headers, end_headers, stream,
             "\x83\x86" + literal(":path", path) + literal("content-type", "application/grpc")};
+  }
+  // Calls with the same request, on the streams from `first` on.
+  static std::string calls_of(const std::string& path, const std::string& request,
+                              std::uint32_t count, std::uint32_t first = 1) {
+    std::string bytes;
+    for (std::uint32_t stream = first; stream < first + 2 * count; stream += 2) {
+      bytes += concatenated({head_of(stream, path), {data, end_stream, stream, request}});
+    }
+    return bytes;
   }
   // Returns when the server has read all of `bytes`, or has closed the connection.
   static std::string send_and_ping(const RawClient& client, const std::string& bytes) {
@@ -111,6 +131,39 @@ TEST_F(ClientMemoryTest, WritesWaitWhileTheirResponsesAreNotRead) {
   EXPECT_EQ(lavish_.transactions, 20);
   front_.reset();
   EXPECT_GT(read.get(), 1U << 20);
+}
+
+TEST_F(ClientMemoryTest, AccountsAndMembersAreNotReadManyTimesAtOnce) {
+  lavish_.hold();
+  std::deque<RawClient> clients;
+  for (const char* path :
+       {api::RoleGetCall::kPath, api::UserListCall::kPath, api::MemberListCall::kPath}) {
+    const auto before = lavish_.held();
+    send_and_ping(clients.emplace_back(front_->urls().front()),
+                  deaf_hello() + calls_of(path, frame_head(0), 50));
+    EXPECT_GE(lavish_.held() - before, 1U) << path;
+    EXPECT_LE(lavish_.held() - before, 2U) << path;
+  }
+}
+
+TEST_F(ClientMemoryTest, ACallThatAProxyPassesOnCountsWithWhatThatTakes) {
+  lavish_.is_proxy = true;
+  lavish_.hold();
+  const RawClient deaf = client();
+  send_and_ping(deaf, deaf_hello() + calls_of(api::PutCall::kPath, frame_head(0), 2000));
+  // Half of the account, at about 13 KiB a call.
+  EXPECT_GT(lavish_.held(), 1000U);
+  EXPECT_LT(lavish_.held(), 1600U);
+}
+
+TEST_F(ClientMemoryTest, SnapshotsBeginOneByOneWithOtherCallsBetween) {
+  const RawClient asker = client();
+  send_and_ping(asker, deaf_hello() +
+                           calls_of("/etcdserverpb.Maintenance/Snapshot", frame_head(0), 5) +
+                           calls_of(api::TxnCall::kPath, frame_head(0), 1, 11));
+  ASSERT_EQ(lavish_.fifth_snapshot.get_future().wait_for(std::chrono::seconds(30)),
+            std::future_status::ready);
+  EXPECT_EQ(lavish_.snapshots_before_transaction, 1);
 }
 
 TEST_F(ClientMemoryTest, MoreLongRequestsThanFitAreAllServed) {

@@ -166,6 +166,19 @@ TEST(Lessor, WritesEachChangedLeaseOnce) {
   EXPECT_TRUE(lessor.take_writes().empty());
 }
 
+TEST(Lessor, RecordsAreInTheOrderOfTheirKeys) {
+  Lessor lessor;
+  for (const std::int64_t id : {-1, 256, 1, -256}) ASSERT_TRUE(lessor.grant(id, 10, 0));
+  const std::vector<RecordWrite> records = lessor.records();
+  ASSERT_EQ(records.size(), 4U);
+  Lessor restored;
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    EXPECT_TRUE(i == 0 || records[i - 1].key < records[i].key) << i;
+    ASSERT_TRUE(restored.restore(records[i].key, records[i].value.value()));
+  }
+  EXPECT_EQ(restored.ids_by_expiry(), lessor.ids_by_expiry());
+}
+
 TEST(Lessor, RefusesForeignRecords) {
   Lessor lessor;
   ASSERT_TRUE(lessor.grant(1, 10, 0));
