@@ -78,6 +78,25 @@ std::optional<Claims> claims_in(const json& claims, const TokenSettings& setting
                 claims.value("exp", kForever)};
 }
 
+// Checking a signature takes up to milliseconds, on the thread that serves all clients, and anybody
+// can send wrong ones. Those get a quarter of the time, and about 20 ms of it in a row.
+class FailedChecks {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  bool allow_another(Clock::time_point now) const { return paid_at_ < now + kCredit; }
+  void add(Clock::time_point began, Clock::time_point ended) {
+    paid_at_ = std::max(paid_at_, began) + 4 * std::min(ended - began, kLongestCheck);
+  }
+
+ private:
+  static constexpr Clock::duration kCredit = std::chrono::milliseconds(60);
+  // If it seems to take longer, the thread was not running.
+  static constexpr Clock::duration kLongestCheck = std::chrono::milliseconds(5);
+
+  Clock::time_point paid_at_;
+};
+
 class Jwt final : public auth::SignedTokens {
  public:
   Jwt(TokenSettings settings, JwtSignature signature)
@@ -89,11 +108,14 @@ class Jwt final : public auth::SignedTokens {
     const std::lock_guard lock(mutex_);
     auto known = known_.find(std::string(token));
     if (known == known_.end()) {
+      const auto began = FailedChecks::Clock::now();
+      if (!failed_.allow_another(began)) return std::nullopt;
       std::optional<Claims> claims = checked(token);
-      if (!claims) return std::nullopt;
-      constexpr std::size_t kKnownMax = 10000;
-      if (known_.size() >= kKnownMax) known_.clear();
-      known = known_.emplace(token, *std::move(claims)).first;
+      if (!claims) {
+        failed_.add(began, FailedChecks::Clock::now());
+        return std::nullopt;
+      }
+      known = remember(token, *std::move(claims));
     }
     const Claims& claims = known->second;
     const double now_s = wall_clock_s();
@@ -102,19 +124,29 @@ class Jwt final : public auth::SignedTokens {
   }
 
   std::optional<std::string> sign(const auth::Caller& caller) const override {
-    const double ends_s =
-        wall_clock_s() + std::chrono::duration<double>(settings_.time_to_live).count();
+    const auto ends_s = static_cast<std::int64_t>(
+        wall_clock_s() + std::chrono::duration<double>(settings_.time_to_live).count());
     if (!is_utf8(caller.user)) return std::nullopt;
-    const json claims{{"username", caller.user},
-                      {"revision", caller.revision},
-                      {"exp", static_cast<std::int64_t>(ends_s)}};
+    const json claims{{"username", caller.user}, {"revision", caller.revision}, {"exp", ends_s}};
     const std::string text = head_ + "." + base64url(claims.dump());
     const std::optional<std::string> signature = signature_.sign(text);
     if (!signature) return std::nullopt;
-    return text + "." + *signature;
+    std::string token = text + "." + *signature;
+    // So a login helps also while wrong tokens use up the time for checks.
+    const std::lock_guard lock(mutex_);
+    remember(token, {.caller = caller, .ends_s = static_cast<double>(ends_s)});
+    return token;
   }
 
  private:
+  using Known = std::unordered_map<std::string, Claims>;
+
+  Known::iterator remember(std::string_view token, Claims claims) const {
+    constexpr std::size_t kKnownMax = 10000;
+    if (known_.size() >= kKnownMax) known_.clear();
+    return known_.emplace(token, std::move(claims)).first;
+  }
+
   // Checks the signature first, so that a stranger's bytes reach no parser. read() remembers the
   // result, since that takes long.
   std::optional<Claims> checked(std::string_view token) const {
@@ -135,7 +167,8 @@ class Jwt final : public auth::SignedTokens {
   const JwtSignature signature_;
   const std::string head_;
   mutable std::mutex mutex_;
-  mutable std::unordered_map<std::string, Claims> known_;  // protected by mutex_
+  mutable Known known_;          // protected by mutex_
+  mutable FailedChecks failed_;  // protected by mutex_
 };
 
 }  // namespace

@@ -1,10 +1,13 @@
 #include "conclave/conclaved/jwt.h"
 
 #include <array>
+#include <chrono>
+#include <cstdint>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <thread>
 
 #include <gtest/gtest.h>
 #include <openssl/evp.h>
@@ -75,7 +78,8 @@ TEST_F(JwtTest, ATokenNamesItsUser) {
         "PS384,priv-key=" + path("rsa.key") + ",pub-key=" + path("rsa.pub")}) {
     const auto tokens = read_signed_tokens("jwt,sign-method=" + options);
     ASSERT_TRUE(tokens) << tokens.error().message;
-    const auto token = (*tokens)->sign({"ann", 7});
+    // Signed by another member, since this one would know its own without a check.
+    const auto token = read_signed_tokens("jwt,sign-method=" + options).value()->sign({"ann", 7});
     ASSERT_TRUE(token) << options;
     for (int again = 0; again < 2; ++again) {
       const auto caller = (*tokens)->read(*token);
@@ -83,18 +87,45 @@ TEST_F(JwtTest, ATokenNamesItsUser) {
       EXPECT_EQ(caller->user, "ann");
       EXPECT_EQ(caller->revision, 7U);
     }
+    const auto is_accepted = [&options](const std::string& text) {
+      return read_signed_tokens("jwt,sign-method=" + options).value()->read(text).has_value();
+    };
     for (std::size_t i = 0; i < token->size(); i += 7) {
       std::string forged = *token;
       forged[i] = forged[i] == 'A' ? 'B' : 'A';
-      EXPECT_FALSE((*tokens)->read(forged)) << options << " at " << i;
+      // A fresh reader, since one that has had many wrong tokens refuses without a check.
+      EXPECT_FALSE(is_accepted(forged)) << options << " at " << i;
     }
     for (const char* tail : {"=", "\n", "\xff", "A", "."}) {
-      EXPECT_FALSE((*tokens)->read(*token + tail)) << options << " with " << tail;
+      EXPECT_FALSE(is_accepted(*token + tail)) << options << " with " << tail;
     }
-    EXPECT_FALSE((*tokens)->read(token->substr(0, token->rfind('.') + 1))) << options;
-    EXPECT_FALSE((*tokens)->read("a.b.c"));
-    EXPECT_FALSE((*tokens)->read(""));
+    EXPECT_FALSE(is_accepted(token->substr(0, token->rfind('.') + 1))) << options;
+    EXPECT_FALSE(is_accepted("a.b.c"));
+    EXPECT_FALSE(is_accepted(""));
   }
+}
+
+TEST_F(JwtTest, WrongSignaturesGetOnlyAPartOfTheTime) {
+  const std::string description = "jwt,sign-method=ES384,priv-key=" + path("P-384");
+  const auto member = read_signed_tokens(description).value();
+  const auto other = read_signed_tokens(description).value();
+  const std::string known = other->sign({"ann", 1}).value();
+  ASSERT_TRUE(member->read(known));
+  // A right token that is refused shows that signatures are not checked any more.
+  std::string unchecked;
+  for (std::uint64_t revision = 2; revision < 100 && unchecked.empty(); ++revision) {
+    const std::string foreign = other->sign({"ann", revision}).value();
+    const std::string own = member->sign({"bob", revision}).value();
+    for (int i = 0; i < 200; ++i) ASSERT_FALSE(member->read("x" + known));
+    if (!member->read(foreign)) unchecked = foreign;
+    EXPECT_TRUE(member->read(own));
+    EXPECT_TRUE(member->read(known));
+  }
+  ASSERT_NE(unchecked, "");
+  for (int i = 0; i < 1000 && !member->read(unchecked); ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  EXPECT_TRUE(member->read(unchecked));
 }
 
 // Made by another program, and without an end.
