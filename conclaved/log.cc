@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include <google/protobuf/message_lite.h>
 #include <grpc/support/log.h>
 #include <nlohmann/json.hpp>
 #include <spdlog/sinks/basic_file_sink.h>
@@ -81,6 +82,24 @@ void on_grpc_log(gpr_log_func_args* args) {
                {{"severity", gpr_log_severity_string(args->severity)}, {"said", args->message}});
   }
 }
+
+// Later releases of protobuf have no such handler.
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+// Protobuf writes a line for each request with a text that is not UTF-8, which anybody can send.
+void on_protobuf_log(google::protobuf::LogLevel level, const char*, int, const std::string& said) {
+  if (Log* log = grpc_log.load(std::memory_order_acquire)) {
+    const bool is_fatal = level == google::protobuf::LOGLEVEL_FATAL;
+    is_fatal ? log->error("protobuf", {{"said", said}}) : log->debug("protobuf", {{"said", said}});
+  }
+}
+
+void take_protobuf_log(bool takes) {
+  static auto* const usual = google::protobuf::SetLogHandler(on_protobuf_log);
+  google::protobuf::SetLogHandler(takes ? on_protobuf_log : usual);
+}
+#else
+void take_protobuf_log(bool) {}
+#endif
 
 // The priority in syslog that corresponds to the level.
 int priority_of(LogLevel level) {
@@ -183,6 +202,7 @@ void Log::write(LogLevel level, std::string_view message, Fields fields) {
 void take_grpc_log(Log* log) {
   grpc_log.store(log, std::memory_order_release);
   gpr_set_log_function(log != nullptr ? on_grpc_log : nullptr);
+  take_protobuf_log(log != nullptr);
 }
 
 std::string format_log_line(LogFormat format, std::string_view timestamp, LogLevel level,

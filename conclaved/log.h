@@ -58,7 +58,7 @@ class Log {
   const std::unique_ptr<Output> output_;
 };
 
-// Writes the messages of the gRPC library to `log` as debug lines, instead of to stderr. This
+// Writes the messages of gRPC and protobuf to `log` as debug lines, instead of to stderr. This
 // applies to the whole process; `log` must live until the process ends or this is called with
 // nullptr.
 void take_grpc_log(Log* log);

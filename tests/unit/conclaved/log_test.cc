@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/api/auth.pb.h"
+
 namespace conclave::server {
 namespace {
 
@@ -69,6 +71,16 @@ TEST(Log, WritesWhatItsLevelAllows) {
   EXPECT_NE(content.str().find("Z warn  three\n"), std::string::npos) << content.str();
   EXPECT_NE(content.str().find("Z error four {}\n"), std::string::npos) << content.str();
   std::filesystem::remove(path);
+}
+
+TEST(Log, AStrangersTextMakesNoLineOnStderr) {
+  const auto log = Log::open({LogLevel::info, LogFormat::console, {"stderr"}});
+  ASSERT_TRUE(log);
+  take_grpc_log(log->get());
+  ::testing::internal::CaptureStderr();
+  EXPECT_FALSE(etcdserverpb::AuthenticateRequest().ParseFromString("\x0a\x01\xff"));
+  EXPECT_EQ(::testing::internal::GetCapturedStderr(), "");
+  take_grpc_log(nullptr);
 }
 
 TEST(Log, SaysThatAFileCannotBeOpened) {
