@@ -27,6 +27,7 @@ void RolloutRun::take_up(const Boot& now, bool has_checkpoint) {
     // Without a checkpoint the command could only begin again, and reboot for ever.
     phase = has_checkpoint ? Phase::working : Phase::checking;
     needs_reboot = false;
+    has_booted = true;
     result = {};
   } else if (phase == Phase::rebooting && result.kind == RunKind::broken &&
              now.uptime_ms - boot.uptime_ms >= kLongestShutdown.count()) {
@@ -36,10 +37,12 @@ void RolloutRun::take_up(const Boot& now, bool has_checkpoint) {
 
 void RolloutRun::begin_command(const Boot& now) {
   boot = now;
+  ++starts;
 }
 
 void RolloutRun::end_command(const CommandEnd& end, const Boot& now) {
   boot = now;
+  if (!end.started && starts > 0) --starts;
   const RunResult plain = result_of({.end = end, .durable = true});
   if (plain.frees && WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == kNotNowStatus) {
     return give_back("not now (exit status 75)");
@@ -85,12 +88,25 @@ bool RolloutRun::leaves_checkpoint_for(const std::string& next_version) const {
   return !version.empty() && version == next_version && result.kind != RunKind::success;
 }
 
+RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& on_machine,
+                                 bool reboots, bool has_checkpoint) const {
+  // A command that goes on from a checkpoint after its reboot will not reboot again.
+  const bool booted = has_booted && has_checkpoint;
+  return {.permit = given.saved,
+          .version = given.version,
+          .machine = on_machine,
+          .needs_reboot = reboots && !booted,
+          .has_booted = booted};
+}
+
 std::string RolloutRun::encode() const {
   session::Fields fields;
   fields.set("permit", permit);
   fields.set("version", version);
   fields.set("machine", machine);
   fields.set("needs_reboot", needs_reboot ? 1 : 0);
+  fields.set("has_booted", has_booted ? 1 : 0);
+  fields.set("starts", starts);
   fields.set("phase", std::string(kPhaseWords.at(static_cast<std::size_t>(phase))));
   fields.set("boot_id", boot.id);
   fields.set("uptime_ms", boot.uptime_ms);
@@ -113,6 +129,8 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .version = fields->text("version"),
       .machine = fields->text("machine"),
       .needs_reboot = fields->text("needs_reboot") == "1",
+      .has_booted = fields->text("has_booted") == "1",
+      .starts = fields->number("starts").value_or(1),
       .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
       .boot = {fields->text("boot_id"), fields->number("uptime_ms").value_or(0)},
       .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")}};

@@ -36,6 +36,8 @@ struct RolloutRun {
   std::string version{};  // empty: the plan is standing
   std::string machine{};
   bool needs_reboot = false;  // until the machine has booted
+  bool has_booted = false;    // for this permit, or for the one whose checkpoint it goes on from
+  std::int64_t starts = 0;    // of the command under this permit
   Phase phase = Phase::working;
   Boot boot{};  // of the command's latest start or end; without an id it has not begun
   // While rebooting: what counts if the machine does not go down.
@@ -54,6 +56,9 @@ struct RolloutRun {
 
   // Whether the checkpoint of this run serves the next permit, which is for `next_version`.
   bool leaves_checkpoint_for(const std::string& next_version) const;
+  // The run under the next permit. `has_checkpoint`: this run has left it one.
+  RolloutRun successor(const RolloutPermit& given, const std::string& on_machine, bool reboots,
+                       bool has_checkpoint) const;
 
   std::string encode() const;
   // nullopt: the text is damaged.

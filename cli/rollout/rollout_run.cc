@@ -100,7 +100,10 @@ class RolloutHostDriver {
       StopOnSignal waiting(signals_);
       const Result<void> held = rollout_.confirm(permit(), wait_terms(waiting.token(), true));
       if (const auto signal = waiting.finish()) return Outcome{.signal = *signal};
-      if (held) return work(false);
+      if (held) {
+        const Step end = work();
+        return end ? end : nothing_to_resume;
+      }
       if (held.error().code != Errc::not_held) return failed(held.error());
       remark(held.error().message);
       run_.give_back("the permit was taken away");
@@ -143,12 +146,15 @@ class RolloutHostDriver {
 
   Step begin(const RolloutPermit& given, int signal) {
     Result<void> ready;
-    if (!run_.leaves_checkpoint_for(given.version)) ready = setup_.files.remove_checkpoint();
-    run_ = {.permit = given.saved,
-            .version = given.version,
-            .machine = setup_.request.machine,
-            .needs_reboot = arguments_.is_set("reboot")};
-    if (ready && signal == 0) return work(true);
+    bool has_checkpoint = false;
+    if (!run_.leaves_checkpoint_for(given.version)) {
+      ready = setup_.files.remove_checkpoint();
+    } else if (const Result<bool> found = setup_.files.has_checkpoint()) {
+      has_checkpoint = *found;
+    }
+    run_ =
+        run_.successor(given, setup_.request.machine, arguments_.is_set("reboot"), has_checkpoint);
+    if (ready && signal == 0) return work();
     run_.give_back(ready ? "interrupted before it began" : ready.error().message);
     static_cast<void>(record(true));
     return ready ? Outcome{.signal = signal} : failed(ready.error());
@@ -168,8 +174,8 @@ class RolloutHostDriver {
     return holding;
   }
 
-  // `is_new`: the command has never begun under this permit.
-  Step work(bool is_new) {
+  Step work() {
+    const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
     if (run_.phase == RunPhase::working) run_.begin_command(boot());
     if (const Result<void> saved = setup_.files.save(run_); !saved) {
       if (is_new) {

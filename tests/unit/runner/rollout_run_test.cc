@@ -91,6 +91,20 @@ TEST(RolloutRun, ACheckpointServesOnlyAnotherTryOfItsVersion) {
   EXPECT_FALSE(run_after(host_exit(0), false).leaves_checkpoint_for("v1"));
 }
 
+TEST(RolloutRun, AnotherTryNeedsARebootUnlessItGoesOnFromACheckpointAfterOne) {
+  RolloutRun run = run_after(host_exit(0), true);
+  EXPECT_TRUE(run.successor({}, "m", true, true).needs_reboot);
+  run.take_up({"second", 0}, true);
+  run = RolloutRun::decode(run.encode()).value();
+  EXPECT_TRUE(run.successor({}, "m", true, false).needs_reboot);
+  EXPECT_FALSE(run.successor({}, "m", true, true).successor({}, "m", true, true).needs_reboot);
+}
+
+TEST(RolloutRun, ACommandThatCannotStartHasNotBegun) {
+  EXPECT_EQ(run_after({.error_number = ENOENT}, false).starts, 0);
+  EXPECT_EQ(run_after(host_exit(128 + SIGKILL), false).starts, 1);
+}
+
 TEST(RolloutRun, NoPartOfItsTextPassesForTheWhole) {
   const std::string text = run_after(host_exit(1), true).encode();
   EXPECT_EQ(RolloutRun::decode(text).value().encode(), text);
