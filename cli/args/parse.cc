@@ -303,8 +303,9 @@ class Parser {
     if (!text) return wrong(text.error().message);
     if (const auto bad = value_error(flag, *text)) return wrong(origin + " " + *bad);
     Arguments::Value& value = arguments_.values_[std::string(flag.name)];
-    // A header or a tag may have commas; no word of a command line has a NUL.
-    const char separator = flag.name.ends_with("header") || flag.name == "tag" ? '\0' : ',';
+    // A header, a tag or a window may have commas; no word of a command line has a NUL.
+    const char separator =
+        flag.name.ends_with("header") || flag.name == "tag" || flag.name == "window" ? '\0' : ',';
     value = {.text = flag.is_list && value.given ? value.text + separator + *text : *text,
              .given = true,
              .origin = origin};

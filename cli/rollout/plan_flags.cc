@@ -1,6 +1,8 @@
 #include "conclave/cli/rollout/plan_flags.h"
 
+#include <algorithm>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -13,15 +15,46 @@ namespace conclave::cli {
 namespace {
 
 // An empty value is more likely a variable that is not set than the wish to do without a window.
+Error empty_plan_list(const std::string& flag) {
+  return {Errc::invalid_argument, "--" + flag + " is empty; to do without, say none"};
+}
+
+// Whether it names days, and whether it names a zone.
+std::pair<bool, bool> parts_of_window(std::string_view window) {
+  return {window.find(':') > window.find_first_of(" \t"),
+          window.find_first_of(" \t", window.rfind(':')) != std::string_view::npos};
+}
+
+// The values of --window, which a NUL separates. Each may have several windows, but whoever writes
+// 'Mon 02:00-03:00,14:00-15:00 Europe/Berlin' means neither UTC nor every day.
+Result<std::vector<std::string>> window_list(std::string_view text) {
+  std::vector<std::string> all;
+  for (std::size_t from = 0; from <= text.size();) {
+    const std::string_view value = text.substr(from, text.find('\0', from) - from);
+    from += value.size() + 1;
+    const std::vector<std::string> windows = rollout::Windows::split(value);
+    if (windows.empty()) return empty_plan_list("window");
+    const auto differs = [&windows](const std::string& window) {
+      return parts_of_window(window) != parts_of_window(windows.front());
+    };
+    if (std::ranges::any_of(windows, differs)) {
+      return Error{Errc::invalid_argument, "--window " + go_quoted(std::string(value)) +
+                                               " is ambiguous: give each window a --window of "
+                                               "its own, with its days and its zone"};
+    }
+    all.insert(all.end(), windows.begin(), windows.end());
+  }
+  return all;
+}
+
 Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std::string& flag) {
   const std::string text = as_meant(InputKind::word, arguments.text(flag), "").value();
   if (text == "none") return std::vector<std::string>();
-  std::vector<std::string> items =
-      flag == "window" ? rollout::Windows::split(text) : arguments.list(flag);
-  if (items.empty()) {
-    return Error{Errc::invalid_argument, "--" + flag + " is empty; to do without, say none"};
-  }
-  for (std::string& item : items) item = as_meant(InputKind::word, item, "").value();
+  Result<std::vector<std::string>> items =
+      flag == "window" ? window_list(text) : Result<std::vector<std::string>>(arguments.list(flag));
+  if (!items) return items;
+  if (items->empty()) return empty_plan_list(flag);
+  for (std::string& item : *items) item = as_meant(InputKind::word, item, "").value();
   return items;
 }
 

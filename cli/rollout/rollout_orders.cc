@@ -43,6 +43,11 @@ Result<RolloutOrder> order_of(const Arguments& arguments) {
   }
   Result<RolloutPlan> plan = with_plan_flags(arguments, {});
   if (!plan) return plan.error();
+  // Without a version, the plan's own check says more.
+  if (order.kind == OrderedKind::start && !plan->is_standing() && plan->soak.count() != 0 &&
+      plan->wave_sizes().empty()) {
+    return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
+  }
   order.plan = *std::move(plan);
   return order;
 }

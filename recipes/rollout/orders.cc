@@ -159,6 +159,12 @@ Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& or
   if (order.kind == OrderKind::erase) return erase_txn(keys, view, order.force);
   StoredPlan plan = view.plan.value_or(StoredPlan{});
   if (starts && view.plan && !plan.aborted && plan.terms == order.plan) return Txn{};
+  // A forgotten version would make every host run again at each of its timers, without a wave.
+  if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
+    return does_not_fit(keys.name + " has the version " + plan.terms.version +
+                        ": name the next one, change terms with set, or abort it before a "
+                        "standing plan");
+  }
   Change change(keys, view, now_ms);
   if (starts && (!view.plan || plan.terms.version != order.plan.version)) {
     plan.terms = order.plan;

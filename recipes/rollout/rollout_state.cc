@@ -46,9 +46,15 @@ void take_records(Census& census, const rollout::Keys& keys, const rollout::View
   }
 }
 
-// A note has no lease, so it counts only until the window for which it was written.
+// A note has no lease, so it counts only until the window for which it was written. If that goes by
+// local time, only the host knows when it opens.
 void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<KeyValue>& kvs,
-                  std::int64_t opens_ms) {
+                  const rollout::Windows& windows, std::int64_t now_ms, bool aborted) {
+  const rollout::Windows::Span span = windows.at(now_ms);
+  const auto is_awaited = [&](std::int64_t opens_ms) {
+    if (aborted) return false;
+    return windows.is_local() ? opens_ms > now_ms : !span.open && opens_ms == span.until_ms;
+  };
   for (const KeyValue& kv : kvs) {
     if (kv.key.starts_with(keys.holds)) {
       RolloutHost& host = census.of(rollout::Keys::id_in(keys.holds, kv.key));
@@ -58,7 +64,7 @@ void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<K
     const bool note = kv.key.starts_with(keys.notes);
     if (!note && !kv.key.starts_with(keys.gate) && !kv.key.starts_with(keys.zones)) continue;
     rollout::Waiter waiter = rollout::Waiter::decode(kv.value);
-    if (waiter.id.empty() || (note && waiter.until_ms != opens_ms)) continue;
+    if (waiter.id.empty() || (note && !is_awaited(waiter.until_ms))) continue;
     RolloutHost& host = census.of(waiter.id);
     if (host.state != ShownState::due) continue;
     host.state = ShownState::waiting;
@@ -80,6 +86,24 @@ void take_holders(Census& census, const rollout::View& view, std::int64_t now_ms
     host.note = holder.failure;
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
+  }
+}
+
+// A full zone is an obstacle of the rollout only if it keeps out every host that waits.
+void explain_full_zones(RolloutState& state, const rollout::View& view) {
+  if (!state.plan.zone_limit) return;
+  const std::int64_t cap = state.plan.zone_limit->of(state.plan.fleet);
+  std::map<std::string_view, std::int64_t> permits;
+  for (const rollout::Holder& holder : view.holders) ++permits[holder.zone];
+  std::int64_t kept_out = 0;
+  for (RolloutHost& host : state.hosts) {
+    if (host.state != ShownState::waiting || host.zone.empty() || permits[host.zone] < cap)
+      continue;
+    ++kept_out;
+    if (host.note.empty()) host.note = "for room in its zone";
+  }
+  if (kept_out > 0 && kept_out == state.waiting && state.obstacles.empty()) {
+    state.obstacles.push_back({RolloutReason::zone_full, "the zones of all who wait are full"});
   }
 }
 
@@ -168,9 +192,8 @@ RolloutState state_in(const rollout::Keys& keys, rollout::View view,
     state.wave = static_cast<int>(rollout::present_wave(sizes, view.tally)) + 1;
   }
   Census census;
-  const rollout::Windows::Span span = windows.at(now_ms);
   take_records(census, keys, view, kvs);
-  take_waiters(census, keys, kvs, span.open || plan.aborted ? -1 : span.until_ms);
+  take_waiters(census, keys, kvs, windows, now_ms, plan.aborted);
   take_holders(census, view, now_ms);
   state.hosts.reserve(census.hosts.size());
   for (auto& [id, host] : census.hosts) {
@@ -185,6 +208,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::View view,
     return std::tie(one.state, one.since_ms, one.id) <
            std::tie(other.state, other.since_ms, other.id);
   });
+  explain_full_zones(state, view);
   state.outcome = outcome_in(state, view);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
       state.plan.fleet > 0) {

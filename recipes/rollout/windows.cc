@@ -4,6 +4,7 @@
 #include <array>
 #include <bitset>
 #include <charconv>
+#include <ctime>
 #include <optional>
 #include <span>
 
@@ -35,6 +36,7 @@ struct Window {
   int from_minute = 0;
   int to_minute = kMinutesOfDay;  // above kMinutesOfDay: on the next day
   absl::TimeZone zone = absl::UTCTimeZone();
+  std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // each without its end
 
   bool opens_on(absl::CivilDay day) const {
     if (!weekdays[static_cast<std::size_t>(absl::GetWeekday(day))]) return false;
@@ -48,6 +50,29 @@ struct Window {
     const absl::CivilDay eve = CONCLAVE_PLANTED(night_goes_by_next_day) ? day : day - 1;
     return (minute >= from_minute && minute < to_minute && opens_on(day)) ||
            (minute + kMinutesOfDay < to_minute && opens_on(eve));
+  }
+  bool is_open(absl::Time time) const {
+    return covers(time) && std::ranges::none_of(blackouts, [time](const auto& blackout) {
+             return time >= blackout.first && time < blackout.second;
+           });
+  }
+  // The next instant at which it may open or close.
+  absl::Time edge_after(absl::Time time) const {
+    absl::Time next = absl::InfiniteFuture();
+    const auto add = [&](absl::Time edge) { next = edge > time ? std::min(next, edge) : next; };
+    for (const auto& [begin, end] : blackouts) {
+      if (time >= begin && time < end) return end;
+      add(begin);
+    }
+    const absl::CivilDay today = absl::ToCivilDay(time, zone);
+    for (const int minute : {from_minute, to_minute % kMinutesOfDay}) {
+      for (int day = -1; day <= 2; ++day) {
+        // A clock change may skip the minute, or show it twice.
+        const absl::TimeZone::TimeInfo shown = zone.At(absl::CivilMinute(today + day) + minute);
+        for (const absl::Time edge : {shown.pre, shown.trans, shown.post}) add(edge);
+      }
+    }
+    return next;
   }
 };
 
@@ -109,10 +134,29 @@ std::optional<std::size_t> weekday_of(std::string_view word) {
   return std::nullopt;
 }
 
+// Abseil silently takes UTC for a TZ that names no file, such as "CET-1CEST,M3.5.0,M10.5.0/3".
+Result<absl::TimeZone, std::string> local_zone() {
+  const absl::TimeZone zone = absl::LocalTimeZone();
+  if (zone != absl::UTCTimeZone()) return zone;
+  for (const int month : {1, 7}) {
+    const std::time_t time = absl::ToTimeT(absl::FromCivil(absl::CivilDay(2026, month, 1), zone));
+    std::tm shown{};
+    if (::localtime_r(&time, &shown) != nullptr && shown.tm_gmtoff != 0) {
+      return std::string("the local time zone cannot be read: let TZ name one, as Europe/Berlin");
+    }
+  }
+  return zone;
+}
+
+bool names_local_zone(std::string_view text) {
+  const std::string lower = in_lower_case(trimmed(text));
+  return lower.ends_with("local") || lower.ends_with("localtime");
+}
+
 // Abseil takes any path for a name, and the name comes from the store.
 Result<absl::TimeZone, std::string> zone_of(std::string_view name) {
   const std::string lower = in_lower_case(name);
-  if (lower == "local") return absl::LocalTimeZone();
+  if (lower == "local" || lower == "localtime") return local_zone();
   if (lower == "utc") return absl::UTCTimeZone();
   const bool plain =
       name.front() != '/' &&
@@ -228,60 +272,54 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
 
 struct Windows::Calendar {
   std::vector<Window> windows;
-  std::vector<Blackout> blackouts;
-  // The times of day at which something may open or close, each once.
-  std::vector<std::pair<absl::TimeZone, int>> edges;
+  bool always_open = false;
+  bool local = false;
 
-  void add_edge(absl::TimeZone zone, int minute) {
-    const std::pair edge(zone, minute % kMinutesOfDay);
-    if (std::ranges::find(edges, edge) == edges.end()) edges.push_back(edge);
+  // Null: all are closed.
+  const Window* open_at(absl::Time time) const {
+    const auto found = std::ranges::find_if(
+        windows, [time](const Window& window) { return window.is_open(time); });
+    return found == windows.end() ? nullptr : &*found;
   }
 
-  bool is_open(absl::Time time) const {
-    return std::ranges::any_of(windows, [&](const Window& window) {
-      return window.covers(time) && std::ranges::none_of(blackouts, [&](const Blackout& blackout) {
-               const absl::CivilDay day =
-                   absl::ToCivilDay(time, blackout.zone.value_or(window.zone));
-               return day >= blackout.first && day <= blackout.last;
-             });
-    });
-  }
-
-  // The instants in (from, from + 24 h] at which a clock shows an edge, or is changed; sorted.
-  std::vector<absl::Time> edges_after(absl::Time from) const {
-    std::vector<absl::Time> times;
-    const auto add = [&](absl::Time time) {
-      if (time > from && time <= from + absl::Hours(24)) times.push_back(time);
-    };
-    for (const auto& [zone, minute] : edges) {
-      const absl::CivilDay today = absl::ToCivilDay(from, zone);
-      for (int day = -1; day <= 2; ++day) {
-        const absl::TimeZone::TimeInfo shown = zone.At(absl::CivilMinute(today + day) + minute);
-        for (const absl::Time time : {shown.pre, shown.trans, shown.post}) add(time);
-      }
+  // Both return `limit` or a later time if nothing changes before it.
+  absl::Time closing(absl::Time time, absl::Time limit) const {
+    while (time < limit) {
+      const Window* window = open_at(time);
+      if (window == nullptr) break;
+      time = window->edge_after(time);
     }
-    std::ranges::sort(times);
-    times.erase(std::unique(times.begin(), times.end()), times.end());
-    return times;
+    return time;
+  }
+  absl::Time opening(absl::Time from, absl::Time limit) const {
+    for (const Window& window : windows) {
+      absl::Time time = from;
+      while (time < limit && !window.is_open(time)) time = window.edge_after(time);
+      limit = std::min(limit, time);
+    }
+    return limit;
   }
 };
 
 Result<Windows> Windows::parse(const std::vector<std::string>& windows,
                                const std::vector<std::string>& blackouts) {
   const auto calendar = std::make_shared<Calendar>();
+  std::vector<Blackout> days_off;
   Result<void> read = read_calendar_list("window", windows, window_of, calendar->windows);
-  if (read) read = read_calendar_list("blackout", blackouts, blackout_of, calendar->blackouts);
+  if (read) read = read_calendar_list("blackout", blackouts, blackout_of, days_off);
   if (!read) return read.error();
   if (windows.empty()) calendar->windows.emplace_back().weekdays.set();
-  for (const Window& window : calendar->windows) {
-    for (const int minute : {window.from_minute, window.to_minute}) {
-      calendar->add_edge(window.zone, minute);
-    }
-    for (const Blackout& blackout : calendar->blackouts) {
-      calendar->add_edge(blackout.zone.value_or(window.zone), 0);
+  for (Window& window : calendar->windows) {
+    window.blackouts.reserve(days_off.size());
+    for (const Blackout& days : days_off) {
+      const absl::TimeZone zone = days.zone.value_or(window.zone);
+      window.blackouts.emplace_back(absl::FromCivil(days.first, zone),
+                                    absl::FromCivil(days.last + 1, zone));
     }
   }
-  if (windows.empty() && blackouts.empty()) calendar->edges.clear();
+  calendar->always_open = windows.empty() && blackouts.empty();
+  calendar->local = std::ranges::any_of(windows, names_local_zone) ||
+                    std::ranges::any_of(blackouts, names_local_zone);
   return Windows(calendar);
 }
 
@@ -318,15 +356,16 @@ std::vector<std::string> Windows::split(std::string_view list) {
 }
 
 Windows::Span Windows::at(std::int64_t time_ms) const {
-  if (calendar_->edges.empty()) return {};
+  if (calendar_->always_open) return {};
   const absl::Time now = absl::FromUnixMillis(time_ms);
-  const bool open = calendar_->is_open(now);
-  for (int day = 0; day < (open ? kDaysToFindClosing : kDaysToFindOpening); ++day) {
-    for (const absl::Time edge : calendar_->edges_after(now + day * absl::Hours(24))) {
-      if (calendar_->is_open(edge) != open) return {open, absl::ToUnixMillis(edge)};
-    }
-  }
-  return {open, 0};
+  const bool open = calendar_->open_at(now) != nullptr;
+  const absl::Time limit = now + (open ? kDaysToFindClosing : kDaysToFindOpening) * absl::Hours(24);
+  const absl::Time change = open ? calendar_->closing(now, limit) : calendar_->opening(now, limit);
+  return {open, change < limit ? absl::ToUnixMillis(change) : 0};
+}
+
+bool Windows::is_local() const {
+  return calendar_->local;
 }
 
 std::string Windows::text(std::int64_t time_ms) const {

@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import subprocess
+import time
 
 from rig import BIN, PEERS, Rig, get
 
@@ -55,6 +56,39 @@ class OnConclaved(Rig):
         self.assertEqual(self.curl("/v1/pre-reboot", *HEADER), (405, "method_not_allowed"))
         self.assertEqual(self.curl("/v2/pre-reboot"), (404, "not_found"))
         self.assertEqual(self.ask("a" * 70000), (413, "bad_request"))
+
+    def test_windows_stops_and_zones(self) -> None:
+        self.serve("--long-poll", "1s", "--groups", "default")
+        self.do("rollout", "start", "other")
+        self.assertEqual(self.ask("a", "other"), (400, "unknown_group"))
+        self.do("rollout", "set", "default", "--limit", 3, "--zone-limit", 1)
+        east, west = "/zone/east/v1/pre-reboot", "/zone/west/v1/pre-reboot"
+        self.assertEqual([self.ask("a", path=east), self.ask("b", path=east), self.ask("b", path=west), self.back("b")],
+                         [OK, (423, "zone_full"), OK, OK])
+        hour = time.gmtime().tm_hour
+        self.do("rollout", "set", "default", "--window", f"{(hour + 3) % 24}:00-{(hour + 4) % 24}:00")
+        self.assertEqual([self.ask("b"), self.ask("a"), self.back("a"), self.ask("a")],
+                         [(423, "window_closed"), OK, OK, (423, "window_closed")])
+        self.do("rollout", "set", "default", "--window", "none", "--deadline", "1ms")
+        self.do("rollout", "hold", "default", "b")
+        self.assertEqual([self.ask("b"), self.ask("a"), self.ask("c")], [(423, "held"), OK, (423, "stopped")])
+        self.do("rollout", "release", "default", "a")
+        self.assertEqual(self.ask("a"), (409, "failed"))
+        self.do("rollout", "set", "default", "--deadline", 0)
+        self.do("rollout", "forgive", "default")
+        self.do("rollout", "run", "default", "--id", "p", "--state-dir", "p", "--reboot", "--", "true")
+        self.assertEqual([self.back("p"), self.ask("p")], [OK, (409, "other_machine")])
+        self.do("rollout", "abort", "default")
+        self.assertEqual(self.ask("c"), (409, "aborted"))
+
+    def test_a_full_store_takes_permits_back_and_gives_none(self) -> None:
+        self.serve("--long-poll", "0")
+        self.assertEqual(self.ask("a"), OK)
+        subprocess.run(["curl", "-sSf", "-d", '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":"1"}',
+                        f"http://{self.endpoints}/v3/maintenance/alarm"], stdout=self.log, check=True)
+        self.assertEqual([self.ask("a"), self.back("a"), self.ask("b")], [OK, OK, (503, "store_full")])
+        self.do("alarm", "disarm")
+        self.assertEqual(self.ask("b"), OK)
 
     def test_a_long_poll_and_an_outage(self) -> None:
         self.serve()

@@ -1,12 +1,15 @@
 """`conclave rollout` with pretend hosts, which have a directory and a boot id each."""
 import datetime
 import json
+import os
 import pathlib
 import re
 import shlex
 import shutil
 import subprocess
+import time
 from typing import Any
+from unittest import mock
 
 from rig import BIN, PEERS, Process, Rig
 
@@ -59,6 +62,20 @@ class Fleet(Rig):
 
 
 class OnConclaved(Fleet):
+    def zones(self, **clocks: tuple[int, int]) -> int:
+        """Time zones whose clocks show an hour at the returned time, which is soon, and are then moved by hours."""
+        change = int(time.time()) + 3
+        until = time.strftime("%Y %b %d %H:%M:%Su", time.gmtime(change))
+        source = ""
+        for name, (hour, moved) in clocks.items():
+            offset = (hour * 3600 - change + 43200) % 86400 - 43200
+            before, after = (f"{'-' if each < 0 else ''}{datetime.timedelta(seconds=abs(each))}"
+                             for each in (offset, offset + moved * 3600))
+            source += f"Zone {name} {before} - OLD {until}\n{after} - NEW\n"
+        subprocess.run(["/usr/sbin/zic", "-d", self.folder / "zones", "-"], input=source.encode(), check=True)
+        self.enterContext(mock.patch.dict(os.environ, TZDIR=str(self.folder / "zones")))
+        return change
+
     def stop_store(self) -> None:
         self.member.kill()
         self.member.wait()
@@ -236,6 +253,90 @@ class OnConclaved(Fleet):
         self.ends(self.host("a", NOTE, "--timeout", 0), 120)
         self.assertEqual((self.hosts(), self.lines()), ({"a": "due"}, []))
 
+    def test_a_command_that_never_began_waits_for_the_window_after_a_retry(self) -> None:
+        self.zones(Noon=(12, 0), Night=(0, 0))
+        self.order("start", "--version", "v1", "--window", "11:00-13:00 local")
+        os.environ["TZ"] = "Noon"
+        self.ends(self.conclave("rollout", "run", "up", "--id", "a", "--state-dir", "a", "--", "./missing"), 127)
+        self.order("retry", "a")
+        self.order("forgive")
+        os.environ["TZ"] = "Night"
+        self.ends(self.host("a", NOTE, "--resume"))
+        self.ends(self.host("a", NOTE, "--timeout", 0), 120)
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "due"}, []))
+
+    def test_windows_on_both_nights_of_a_clock_change(self) -> None:
+        change = self.zones(Spring=(2, 1), Autumn=(3, -1))
+        hosts = []
+        for zone, window in (("Spring", "02:30-05:00"), ("Autumn", "02:00-02:30")):
+            self.do("rollout", "start", zone, "--window", f"{window} {zone}")
+            hosts.append(self.conclave("rollout", "run", zone, "--state-dir", zone, "--", "sh", "-c", "date +%s >> ran"))
+        for host in hosts:
+            self.ends(host)
+        self.assertEqual([int(began) >= change for began in self.lines()], [True, True])
+        for window, hours in (("02:00-03:00 Spring", 23), ("01:00-02:30 Spring", 22), ("03:00-05:00 Autumn", 1)):
+            self.order("start", "--version", hours, "--window", window)
+            self.ends(self.host("a", NOTE, "--timeout", 0), 120)
+            self.assertEqual(self.state()["obstacles"][0]["until_ms"], (change + hours * 3600) * 1000)
+
+    def test_local_time_is_that_of_each_host(self) -> None:
+        self.zones(Noon=(12, 0), Night=(0, 0))
+        self.order("start", "--window", "11:00-13:00 local")
+        os.environ["TZ"] = "Night"
+        self.host("a")
+        os.environ["TZ"] = "CET-1CEST,M3.5.0,M10.5.0/3"
+        self.ends(self.host("b"), 1)
+        self.assertIn("the local time zone cannot be read", self.recent())
+        os.environ["TZ"] = "Noon"
+        self.ends(self.host("c"))
+        self.until("a host that waits", lambda: self.hosts() == {"a": "waiting"})
+        self.assertEqual(self.lines(), ["c "])
+
+    def test_the_largest_calendar(self) -> None:
+        today = datetime.date.today()
+        last = today + datetime.timedelta(days=700)
+        flags = [f"--window={hour:02}:{minute:02}-{hour:02}:{minute + 1:02}" for hour in range(20) for minute in range(5)]
+        flags += [f"--blackout=2001-01-01..{last - datetime.timedelta(days=days)}" for days in range(100)]
+        self.order("start", *flags)
+        self.assertIn(f"{last + datetime.timedelta(days=1)} 00:00 UTC", self.order("status"))
+
+    def test_a_full_zone_holds_up_no_other_and_status_tells_of_it(self) -> None:
+        self.order("start", "--version", "v1", "--limit", 3, "--zone-limit", 1)
+        hosts = [self.host("a", BLOCK, "--zone", "east")]
+        self.until("its start", self.lines)
+        hosts.append(self.host("b", NOTE, "--zone", "east"))
+        self.until("its wait", lambda: self.hosts().get("b") == "waiting")
+        self.ends(self.host("c", NOTE, "--zone", "west"))
+        self.assertRegex(self.order("status"), "admitted: the zones of all who wait are full(.|\n)*b in east.*its zone")
+        (self.folder / "go").touch()
+        for host in hosts:
+            self.ends(host)
+        self.assertEqual((self.lines(), self.obstacles()), (["a v1", "c v1", "b v1"], []))
+
+    def test_a_new_version_while_a_host_runs_the_last(self) -> None:
+        self.order("start", "--version", "v1")
+        old = self.host("a", f"{BLOCK}; exit 3")
+        self.until("its start", self.lines)
+        new = self.host("b")
+        self.until("its wait", lambda: self.hosts().get("b") == "waiting")
+        self.assertIn("full", json.dumps(json.loads(self.order("start", "--version", "v2", "-w", "json"))["obstacles"]))
+        (self.folder / "go").touch()
+        self.ends(old, 3)
+        self.ends(new)
+        self.ends(self.host("a"))
+        self.assertEqual((self.lines(), self.state()["failures"]), (["a v1", "b v2", "a v2"], 0))
+
+    def test_a_retry_of_the_part_after_the_reboot_needs_no_other_reboot(self) -> None:
+        line = f'if [ "$({CONCLAVE} checkpoint get)" ]; then test -e mended; else {CONCLAVE} checkpoint put 2; fi'
+        self.order("start", "--version", "v1", "--failure-budget", 2)
+        self.ends(self.host("a", line, "--reboot"))
+        self.boot("a")
+        self.ends(self.host("a", line, "--reboot"), 1)
+        (self.folder / "mended").touch()
+        self.order("retry", "a")
+        self.ends(self.host("a", line, "--reboot"))
+        self.assertEqual(self.hosts(), {"a": "done"})
+
     def test_a_wiped_store_gets_the_permit_back(self) -> None:
         self.order("start", "--version", "v1")
         host = self.host("a", BLOCK)
@@ -261,6 +362,9 @@ class OnConclaved(Fleet):
         for flag, value, named in (
                 ("--waves", "5,2", "2 follows 5"), ("--waves", "1,half", "half"), ("--limit", "0", "limit"),
                 ("--window", "02:00-03:00 Mars/Olympus", "Mars/Olympus"), ("--window", "", "--window"),
+                ("--window", "02:00-02:00", "never opens"), ("--blackout", "2001-01-01..2999-01-01", "never opens"),
+                ("--window", "Mon 02:00-03:00,14:00-15:00", "ambiguous"),
+                ("--window", "Mon 02:00-03:00, Tue 14:00-15:00 Europe/Berlin", "ambiguous"),
                 ("--window", "sixth Tue 02:00-03:00", "sixth"), ("--blackout", "2026-02-30", "2026-02-30"),
                 ("--on-overdue", "drop", "drop"), ("--on-overdue", "release", "deadline"),
                 ("--version", "", "--version"), ("--version", "v2\r", "--version")):
@@ -270,6 +374,8 @@ class OnConclaved(Fleet):
                 self.assertEqual(error.count("\n"), 1, error)
         self.order("set", status=123)
         self.order("set", "--version", "v2", status=1)
+        self.assertIn("has the version v1", self.order("start", "--limit", 6, status=1))
+        self.assertIn("--soak", self.order("start", "--version", "v2", "--soak", "30m", status=123))
         self.order("run", status=123)
         self.assertEqual(self.state(), before)
         self.ends(self.host("a"))
@@ -303,7 +409,8 @@ class Units(Fleet):
         words = [settings[word[2:-1]] if word.startswith("${") else word for word in shlex.split(line)]
         return self.start("/usr/bin/env", f"PATH={self.folder}/bin", f"CONCLAVE_ENDPOINTS={self.endpoints}", *words)
 
-    def test_a_pretend_reboot(self) -> None:
+    def setUp(self) -> None:
+        super().setUp()
         stand_ins = self.folder / "bin"
         stand_ins.mkdir()
         (stand_ins / "conclave").symlink_to(CONCLAVE)
@@ -314,8 +421,12 @@ class Units(Fleet):
               *) echo "$1" >> ran; [ "$1" = reboot ] || [ -e healthy ] ;;
             esac""")
         (stand_ins / "dnf").write_text("#!/bin/sh\n[ ! -e kernel ] || echo 'Reboot is required to use it.'\nexit 1")
-        for name in ("systemctl", "dnf"):
+        (stand_ins / "busctl").write_text("""#!/bin/sh
+            if [ -e inhibited ]; then echo 's "shutdown:sleep"'; else echo 's "sleep"'; fi""")
+        for name in ("systemctl", "dnf", "busctl"):
             (stand_ins / name).chmod(0o755)
+
+    def test_a_pretend_reboot(self) -> None:
         for cause in ("reboot-required", "kernel"):
             self.ends(self.unit("conclave-reboot", "ExecCondition"), 1)
             (self.folder / cause).touch()
@@ -324,9 +435,10 @@ class Units(Fleet):
         self.do("rollout", "start", "reboots")
         self.boot("a")
         self.ends(self.unit("conclave-reboot-done"))
-        (self.folder / "updating").touch()
-        self.ends(self.unit("conclave-reboot"), 75)
-        (self.folder / "updating").unlink()
+        for cause in ("updating", "inhibited"):
+            (self.folder / cause).touch()
+            self.ends(self.unit("conclave-reboot"), 75)
+            (self.folder / cause).unlink()
         self.assertEqual(self.lines(), [])
         self.ends(self.unit("conclave-reboot"))
         self.boot("a")
@@ -338,3 +450,14 @@ class Units(Fleet):
         self.ends(done)
         self.ends(self.conclave(*other))
         self.assertEqual(self.lines().count("reboot"), 1)
+
+    def test_a_retry_after_a_reboot_by_hand_frees_the_permit(self) -> None:
+        self.do("rollout", "start", "reboots")
+        self.boot("a")
+        self.ends(self.conclave("rollout", "run", "reboots", "--id", "a", "--state-dir", "a", "--boot-id-file", "a.boot",
+                                "--reboot", "--max-runtime", "100ms", "--", "sleep", 60), 124)
+        self.boot("a")
+        self.ends(self.unit("conclave-reboot-done"), 1)
+        self.do("rollout", "retry", "reboots", "a")
+        self.ends(self.unit("conclave-reboot-done"), 75)
+        self.assertEqual(json.loads(self.output("rollout", "status", "reboots", "-w", "json"))["hosts"], [])

@@ -88,6 +88,39 @@ TEST(RolloutWindows, FollowBothChangesOfTheClocks) {
   EXPECT_EQ(windows.at(kOctober25Ms).until_ms, kOctober25Ms + 4 * kHourMs);
 }
 
+// The zones change their clocks at midnight, by half an hour, backwards in summer, and by a day.
+TEST(RolloutWindows, TellExactlyWhenTheyOpenAndClose) {
+  constexpr std::int64_t kStepMs = 900'000;
+  struct Night {
+    std::string zone;
+    std::string day;
+    std::int64_t midnight_s;  // of that day, in UTC
+  };
+  for (const Night& night : {Night{"America/Havana", "2026-03-08", 1'772'928'000},
+                             Night{"America/Havana", "2026-11-01", 1'793'491'200},
+                             Night{"America/Santiago", "2026-04-05", 1'775'347'200},
+                             Night{"Australia/Lord_Howe", "2026-04-05", 1'775'347'200},
+                             Night{"Europe/Dublin", "2026-10-25", 1'792'886'400},
+                             Night{"Pacific/Apia", "2011-12-30", 1'325'203'200}}) {
+    for (const std::string times : {"00:00-00:30 ", "23:15-01:45 ", "01:45-24:00 "}) {
+      for (const auto& blackouts : {std::vector<std::string>{}, {night.day}}) {
+        const auto windows =
+            rollout::Windows::parse({times + night.zone, "01:00-01:30"}, blackouts).value();
+        std::int64_t time_ms = night.midnight_s * 1000 - 192 * kStepMs;
+        rollout::Windows::Span before = windows.at(time_ms);
+        for (int step = 0; step < 480; ++step) {
+          time_ms += kStepMs;
+          const rollout::Windows::Span span = windows.at(time_ms);
+          ASSERT_EQ(before.until_ms, span.open == before.open ? span.until_ms : time_ms)
+              << times << night.zone << " at " << time_ms;
+          ASSERT_GT(span.until_ms, time_ms);
+          before = span;
+        }
+      }
+    }
+  }
+}
+
 TEST(RolloutPlanCheck, RefusesBadInput) {
   EXPECT_FALSE((RolloutPlan{.windows = {"Mon 02:00-02:00"}}.check(0)));
   EXPECT_FALSE((RolloutPlan{.windows = {"Mon 02:00-03:00 Europe/Nowhere"}}.check(0)));
