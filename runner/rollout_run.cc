@@ -92,11 +92,15 @@ RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& 
                                  bool reboots, bool has_checkpoint) const {
   // A command that goes on from a checkpoint after its reboot will not reboot again.
   const bool booted = has_booted && has_checkpoint;
+  const Result<RolloutPermit> earlier = RolloutPermit::restore(permit);
+  const bool is_done = phase == Phase::ended && result.kind == RunKind::success && earlier &&
+                       given.repeats(*earlier);
   return {.permit = given.saved,
           .version = given.version,
           .machine = on_machine,
           .needs_reboot = reboots && !booted,
-          .has_booted = booted};
+          .has_booted = booted,
+          .phase = is_done ? Phase::ending : Phase::working};
 }
 
 std::string RolloutRun::encode() const {

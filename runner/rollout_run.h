@@ -56,7 +56,8 @@ struct RolloutRun {
 
   // Whether the checkpoint of this run serves the next permit, which is for `next_version`.
   bool leaves_checkpoint_for(const std::string& next_version) const;
-  // The run under the next permit. `has_checkpoint`: this run has left it one.
+  // The run under the next permit; `ending` at once if the store has only forgotten this one's
+  // success. `has_checkpoint`: this run has left it one.
   RolloutRun successor(const RolloutPermit& given, const std::string& on_machine, bool reboots,
                        bool has_checkpoint) const;
 

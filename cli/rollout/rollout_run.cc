@@ -154,6 +154,10 @@ class RolloutHostDriver {
     }
     run_ =
         run_.successor(given, setup_.request.machine, arguments_.is_set("reboot"), has_checkpoint);
+    if (run_.phase == RunPhase::ending) {
+      const Step end = record(true);
+      return signal == 0 ? end : Step(Outcome{.signal = signal});
+    }
     if (ready && signal == 0) return work();
     run_.give_back(ready ? "interrupted before it began" : ready.error().message);
     static_cast<void>(record(true));

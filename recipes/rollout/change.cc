@@ -197,17 +197,24 @@ void Change::record_late(const Holder& holder, const RolloutResult& result) {
 }
 
 Txn Change::txn() {
-  const auto compare = [this](const std::string& key, std::int64_t revision, bool planted) {
-    if (!admits_ || !planted) txn_.compares.push_back(modified_at(key, revision));
+  const auto compare = [this](const std::string& key, std::int64_t revision,
+                              const std::string& value, bool planted) {
+    if (admits_ && planted) return;
+    txn_.compares.push_back(modified_at(key, revision));
+    if (admits_ && revision != 0) txn_.compares.push_back(value_is(key, value));
   };
-  compare(keys_.plan, view_.plan_revision, CONCLAVE_PLANTED(plan_not_compared));
-  if (!view_.id.empty()) compare(Keys::of(keys_.records, view_.id), view_.record_revision, false);
+  compare(keys_.plan, view_.plan_revision, view_.plan_value, CONCLAVE_PLANTED(plan_not_compared));
+  if (!view_.id.empty()) {
+    txn_.compares.push_back(modified_at(Keys::of(keys_.records, view_.id), view_.record_revision));
+  }
   if (rewrites_tally_ || tally_ != view_.tally) {
-    compare(keys_.tally, view_.tally_revision, CONCLAVE_PLANTED(tally_not_compared));
+    compare(keys_.tally, view_.tally_revision, view_.tally_value,
+            CONCLAVE_PLANTED(tally_not_compared));
     put(keys_.tally, tally_.encode(round_));
   }
   if (admits_ || failures_ != view_.failures) {
-    compare(keys_.failures, view_.failures_revision, CONCLAVE_PLANTED(failures_not_compared));
+    compare(keys_.failures, view_.failures_revision, view_.failures_value,
+            CONCLAVE_PLANTED(failures_not_compared));
   }
   if (failures_ != view_.failures) put(keys_.failures, failures_.encode(round_));
   if (news_) put(keys_.news, encode_news(*news_));

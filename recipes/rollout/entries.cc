@@ -61,9 +61,11 @@ void take_entry(View& view, const Keys& keys, const KeyValue& kv) {
   } else if (kv.key == keys.tally) {
     view.tally = tally_in(kv.value, view.round());
     view.tally_revision = kv.mod_revision;
+    view.tally_value = kv.value;
   } else if (kv.key == keys.failures) {
     view.failures = Failures::decode(kv.value, view.round());
     view.failures_revision = kv.mod_revision;
+    view.failures_value = kv.value;
   } else if (kv.key == keys.ended) {
     view.ended_ms = number_in(fields_in(kv.value), "ended_ms");
   } else if (view.id.empty()) {
@@ -344,6 +346,7 @@ Result<View> View::read(const Keys& keys, const std::string& id, const TxnResult
     if (kv->key != keys.plan) continue;
     view.plan = StoredPlan::decode(kv->value);
     view.plan_revision = kv->mod_revision;
+    view.plan_value = kv->value;
     if (!view.plan) {
       return Error{Errc::corrupt, "the plan in " + keys.plan +
                                       " cannot be read: it is damaged, or of a later release"};
@@ -365,6 +368,13 @@ Result<RolloutPermit> RolloutPermit::restore(const std::string& saved) {
   const Result<rollout::Pin> pin = rollout::Pin::decode(saved);
   if (!pin) return pin.error();
   return pin->permit(true);
+}
+
+bool RolloutPermit::repeats(const RolloutPermit& earlier) const {
+  const Result<rollout::Pin> pin = rollout::Pin::decode(saved);
+  const Result<rollout::Pin> before = rollout::Pin::decode(earlier.saved);
+  return pin && before && !version.empty() && version == earlier.version &&
+         pin->holder.round == before->holder.round;
 }
 
 bool RolloutPermit::is_in_window(std::int64_t time_ms) const {

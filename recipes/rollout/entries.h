@@ -149,6 +149,8 @@ struct View {
   bool receipt = false;
   // The mod_revisions; 0: the key is absent.
   std::int64_t plan_revision = 0, tally_revision = 0, failures_revision = 0, record_revision = 0;
+  // As they are stored. A restored store may give a revision a second time, to another value.
+  std::string plan_value{}, tally_value{}, failures_value{};
 
   const Holder* own() const;
   std::int64_t round() const { return plan ? plan->round : 0; }

@@ -51,6 +51,9 @@ struct RolloutPermit {
   static Result<RolloutPermit> restore(const std::string& saved);
   // Whether a window of the plan, as it was at the admission, is open at this time since 1970.
   bool is_in_window(std::int64_t time_ms) const;
+  // Whether both are for the same start of a version. If the earlier one ended in success, the
+  // store was restored and has forgotten that: finish() this one as a success, and do no work.
+  bool repeats(const RolloutPermit& earlier) const;
 };
 
 // A permit, or why there is none.

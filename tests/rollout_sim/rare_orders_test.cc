@@ -54,5 +54,18 @@ TEST_F(RareRolloutOrders, ALowerBudgetCountsAFailureThatComesMeanwhile) {
   EXPECT_NE(view().failures.stop, "");
 }
 
+TEST_F(RareRolloutOrders, AnAdmissionFromBeforeARestoreDoesNotPassAPauseAtTheSameRevision) {
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+  const sim::ModelStore backup = store_;
+  ASSERT_TRUE(commit(made({.kind = Kind::resume})));
+  const View before = view("a");
+  Change late(keys_, before, kNowMs);
+  late.admit({.id = "a"}, "token");
+  store_ = backup;
+  ASSERT_TRUE(commit(made({.kind = Kind::pause})));
+  ASSERT_EQ(view().plan_revision, before.plan_revision);
+  EXPECT_FALSE(commit(late.txn()));
+}
+
 }  // namespace
 }  // namespace conclave::rollout

@@ -63,12 +63,14 @@ void RolloutProcess::take(const RolloutPermit& permit) {
   if (pin->holder.machine != disk_.request.machine) {
     checker_.fail(permit.id + " has got the permit of another machine");
   }
-  if (disk_.pin && disk_.pin->holder.round == pin->holder.round && !permit.version.empty() &&
-      disk_.result == RolloutResult{} && !disk_.shares_id &&
-      restores_when_told_ == checker_.restores()) {
-    checker_.fail(permit.id + " installs " + permit.version + " twice");
+  const bool is_done =
+      disk_.pin && disk_.result == RolloutResult{} && permit.repeats(disk_.pin->permit(true));
+  // A store that was told of the success, and not restored since, must know.
+  if (is_done && !disk_.shares_id && restores_when_told_ == checker_.restores()) {
+    checker_.fail(permit.id + " is admitted for " + permit.version + " twice");
   }
   disk_.pin = *pin;
+  if (is_done) return finish(false);
   disk_.result.reset();
   confirm();
 }
@@ -104,7 +106,8 @@ void RolloutProcess::end_work() {
 }
 
 void RolloutProcess::finish(bool then_asks) {
-  restores_when_told_ = checker_.restores();
+  // A store without the plan cannot be told, and another host may put the plan back at any time.
+  restores_when_told_ = checker_.known().plan ? checker_.restores() : -1;
   drive(rollout::KeepMachine(checker_.keys().name, disk_.pin.value(), disk_.result, false),
         [this, then_asks](const Result<RolloutAdmission>& answer) {
           const bool went_back = !answer && answer.error().code == Errc::mismatch;

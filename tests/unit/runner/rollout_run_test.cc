@@ -6,6 +6,8 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
+#include "conclave/rollout/entries.h"
+
 namespace conclave::runner {
 namespace {
 
@@ -98,6 +100,23 @@ TEST(RolloutRun, AnotherTryNeedsARebootUnlessItGoesOnFromACheckpointAfterOne) {
   run = RolloutRun::decode(run.encode()).value();
   EXPECT_TRUE(run.successor({}, "m", true, false).needs_reboot);
   EXPECT_FALSE(run.successor({}, "m", true, true).successor({}, "m", true, true).needs_reboot);
+}
+
+TEST(RolloutRun, ASuccessThatTheStoreHasForgottenIsNotRepeated) {
+  const auto permit_of = [](const std::string& version, std::int64_t round) {
+    return rollout::Pin{{.id = "a", .version = version, .token = "t", .round = round},
+                        {.round = round}}
+        .permit(false);
+  };
+  const auto next_phase = [&](const std::string& version, HostResult kind, std::int64_t round) {
+    const RolloutRun run{
+        .permit = permit_of(version, 1).saved, .phase = HostPhase::ended, .result = {kind}};
+    return run.successor(permit_of(version, round), "m", true, false).phase;
+  };
+  EXPECT_EQ(next_phase("v1", HostResult::success, 1), HostPhase::ending);
+  EXPECT_EQ(next_phase("v1", HostResult::success, 2), HostPhase::working);
+  EXPECT_EQ(next_phase("v1", HostResult::postponed, 1), HostPhase::working);
+  EXPECT_EQ(next_phase("", HostResult::success, 1), HostPhase::working);
 }
 
 TEST(RolloutRun, ACommandThatCannotStartHasNotBegun) {
