@@ -6,6 +6,8 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
+#include "conclave/rollout/entries.h"
+
 namespace conclave::runner {
 namespace {
 
@@ -89,6 +91,37 @@ TEST(RolloutRun, ACheckpointServesOnlyAnotherTryOfItsVersion) {
   run.version.clear();
   EXPECT_FALSE(run.leaves_checkpoint_for(""));
   EXPECT_FALSE(run_after(host_exit(0), false).leaves_checkpoint_for("v1"));
+}
+
+TEST(RolloutRun, AnotherTryNeedsARebootUnlessItGoesOnFromACheckpointAfterOne) {
+  RolloutRun run = run_after(host_exit(0), true);
+  EXPECT_TRUE(run.successor({}, "m", true, true).needs_reboot);
+  run.take_up({"second", 0}, true);
+  run = RolloutRun::decode(run.encode()).value();
+  EXPECT_TRUE(run.successor({}, "m", true, false).needs_reboot);
+  EXPECT_FALSE(run.successor({}, "m", true, true).successor({}, "m", true, true).needs_reboot);
+}
+
+TEST(RolloutRun, ASuccessThatTheStoreHasForgottenIsNotRepeated) {
+  const auto permit_of = [](const std::string& version, std::int64_t round) {
+    return rollout::Pin{{.id = "a", .version = version, .token = "t", .round = round},
+                        {.round = round}}
+        .permit(false);
+  };
+  const auto next_phase = [&](const std::string& version, HostResult kind, std::int64_t round) {
+    const RolloutRun run{
+        .permit = permit_of(version, 1).saved, .phase = HostPhase::ended, .result = {kind}};
+    return run.successor(permit_of(version, round), "m", true, false).phase;
+  };
+  EXPECT_EQ(next_phase("v1", HostResult::success, 1), HostPhase::ending);
+  EXPECT_EQ(next_phase("v1", HostResult::success, 2), HostPhase::working);
+  EXPECT_EQ(next_phase("v1", HostResult::postponed, 1), HostPhase::working);
+  EXPECT_EQ(next_phase("", HostResult::success, 1), HostPhase::working);
+}
+
+TEST(RolloutRun, ACommandThatCannotStartHasNotBegun) {
+  EXPECT_EQ(run_after({.error_number = ENOENT}, false).starts, 0);
+  EXPECT_EQ(run_after(host_exit(128 + SIGKILL), false).starts, 1);
 }
 
 TEST(RolloutRun, NoPartOfItsTextPassesForTheWhole) {
