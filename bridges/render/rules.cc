@@ -1,6 +1,7 @@
 #include "conclave/render/rules.h"
 
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 
 #include "conclave/base/bytes.h"
@@ -12,8 +13,24 @@ namespace {
 
 enum class OldLine : std::uint8_t { none, with_hole, with_value };
 
+// Any line may begin or end with blanks and signs: only a word tells one line from the others.
+bool has_word(std::string_view text) {
+  return std::ranges::any_of(text, [](unsigned char c) { return c >= 0x80 || std::isalnum(c); });
+}
+
+// For a hole without a word before it.
+OldLine line_by_its_end(const std::string& lines, const Hole& hole) {
+  const auto has = [&lines](const std::string& end) {
+    return lines.find(end + "\n") != lines.npos || lines.find(end + "\r") != lines.npos;
+  };
+  const std::string rest = hole.line.substr(hole.before.size());
+  if (!has_word(rest) || !has(rest)) return OldLine::none;
+  return has("\n" + hole.line) ? OldLine::with_hole : OldLine::with_value;
+}
+
 OldLine line_in(const std::string& old, const Hole& hole) {
   const std::string lines = "\n" + old + (old.ends_with('\n') ? "" : "\n");
+  if (!has_word(hole.before)) return line_by_its_end(lines, hole);
   const auto has = [&lines](const std::string& text) {
     return lines.find("\n" + text) != std::string::npos;
   };
@@ -85,12 +102,14 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
   const std::string text = old.value_or("");
   const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
   const bool loses_all = is_recorded && !record.had.empty() && filled.had.empty();
+  const bool loses_some = is_recorded && !std::ranges::includes(filled.had, record.had);
   for (const auto& [name, hole] : filled.lacked) {
     if (is_recorded && record.lacked.contains(name)) continue;
     const OldLine line =
         !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, hole);
     if (line == OldLine::with_hole) continue;
-    if (line == OldLine::none && (allows_missing || !loses_all)) continue;
+    const bool may_be_typo = loses_all || (loses_some && !has_word(hole.before));
+    if (line == OldLine::none && (allows_missing || !may_be_typo)) continue;
     std::string why = "value." + name + " in line " + std::to_string(hole.template_line);
     why += " of the template has no key";
     if (line == OldLine::with_value) why += ", and the file has a value there";

@@ -48,7 +48,8 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min);
 //   is any other                                          is written: the value may be optional
 //
 // The last four are for a file that has no record, or was made from another template.
-// * is written with `allows_missing`. Errors: refused, with the reason.
+// If no word stands before the hole, a line counts by the words that end it, and one lost value is
+// enough for *. * is written with `allows_missing`. Errors: refused, with the reason.
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record, bool allows_missing = false);
 

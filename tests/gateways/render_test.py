@@ -48,6 +48,15 @@ class Render(Rig):
         self.assertEqual(self.out.read_text(), "a=1\nb=")
         self.assertIn("value.b in line 2", self.recent())
 
+    def test_a_hole_that_begins_a_line_replaces_a_foreign_file(self) -> None:
+        (self.folder / "template").write_text("{{value.b}}\n{{value.a}}")
+        self.out.write_text("by hand")
+        self.do(*self.words)
+        self.assertEqual((self.out.read_text(), (self.folder / ".out.saved-1").read_text()), ("\n1", "by hand"))
+        self.assertIn("value.b in line 1", self.recent())
+        self.do("del", "app/a")
+        self.assertEqual((self.conclave(*self.words).wait(), self.out.read_text()), (1, "\n1"))
+
     def test_a_group_that_is_shut_out_stays_so(self) -> None:
         if os.geteuid() != 0:
             self.skipTest("only root can make another user's file")

@@ -286,6 +286,27 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
   EXPECT_TRUE(check_values(asked, "secret", {.had = {"pass"}}));
 }
 
+TEST(RenderRules, AHoleThatBeginsALineIsKnownByTheEndOfIt) {
+  const Values keys{{"user", "u"}};
+  const auto made = [&keys](const std::string& line) {
+    return filled("user {{value.user}}\n" + line + "\n", {.keys = &keys}).value();
+  };
+  for (const char* line :
+       {"{{value.a}}", "  {{value.a}};", "- \"{{value.a}}\"", "{{value.a}} db"}) {
+    EXPECT_TRUE(check_values(made(line), "by hand\n  x;\n- \"y\"\n", {})) << line;
+  }
+  const Filled host = made("{{value.a}} db");
+  EXPECT_FALSE(check_values(host, "10.0.0.1 db\r\n", {}));
+  EXPECT_TRUE(check_values(host, "user v\n db", {}));
+  const Filled bare = made("{{value.a}}");
+  EXPECT_FALSE(check_values(bare, "edited", {.had = {"a"}}));
+  const std::string own = "user u\n\nsecret\n";
+  EXPECT_TRUE(check_values(bare, own, {.digests = {digest_of(own)}, .had = {"user"}}));
+  const Record before_a_typo{.digests = {digest_of(own)}, .had = {"user", "aa"}};
+  EXPECT_FALSE(check_values(bare, own, before_a_typo));
+  EXPECT_TRUE(check_values(bare, own, before_a_typo, /*allows_missing=*/true));
+}
+
 TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
   const Record record{.digests = {digest_of("own")}};
   EXPECT_EQ(step_for("new", "new", {}), Step::keep);
