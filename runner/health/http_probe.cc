@@ -3,9 +3,11 @@
 #include <limits>
 #include <string>
 
+#include <boost/beast/core/string.hpp>
 #include <boost/beast/http/buffer_body.hpp>
 #include <boost/beast/http/parser.hpp>
 
+#include "conclave/base/text/text.h"
 #include "conclave/runner/health/probe_protocols.h"
 
 namespace conclave {
@@ -15,6 +17,7 @@ using AnswerParser = boost::beast::http::response_parser<boost::beast::http::buf
 
 // With one more read it stays below the 64 KiB of a field at which Beast throws.
 constexpr std::uint32_t kAnswerHeadBytesMax = 60'000;
+constexpr char kClosedWithinAnswer[] = "the connection was closed within the answer";
 
 std::string probe_request(const ProbeTarget& target) {
   std::string request = "GET " + target.path + " HTTP/1.1\r\nHost: " + target.authority() + "\r\n";
@@ -26,45 +29,77 @@ std::string probe_request(const ProbeTarget& target) {
   return request + (names_agent ? "" : "User-Agent: conclave\r\n") + "Connection: close\r\n\r\n";
 }
 
-// Takes the head of an answer from `input`, in the strict form that Beast reads. Health pages are
-// often shell scripts, which end lines with LF alone, or send a status line and nothing else.
-Result<std::string> take_answer_head(ProbeConnection& connection, std::string& input) {
-  std::string head;
+// What a check needs of the head of an answer. Health pages are often shell scripts, which end lines
+// with LF alone, leave out the empty line, or send a status line and nothing else. So Beast, which
+// is strict, gets only these lines.
+struct AnswerHead {
+  std::string status_line{};
+  std::string framing{};  // the header that tells where the body ends; empty: with the connection
+
+  void add(std::string_view line) {
+    const std::size_t colon = std::min(line.find(':'), line.size());
+    const std::string name(line.substr(0, colon));
+    const std::string value(trimmed(line.substr(std::min(colon + 1, line.size()))));
+    const bool is_number = !value.empty() && value.find_first_not_of("0123456789") == value.npos;
+    if (boost::beast::iequals(name, "transfer-encoding") ||
+        (boost::beast::iequals(name, "content-length") && is_number && framing.empty())) {
+      framing = name + ": " + value + "\r\n";
+    }
+  }
+
+  std::string for_beast() const {
+    const std::size_t blank = std::min(status_line.find(' '), status_line.size());
+    const std::string_view status = trimmed(std::string_view(status_line).substr(blank));
+    return "HTTP/1.1 " + std::string(status.substr(0, 3)) + " \r\n" + framing + "\r\n";
+  }
+};
+
+Result<AnswerHead> take_answer_head(ProbeConnection& connection, bool has_tls, std::string& input) {
+  AnswerHead head;
+  std::size_t bytes = 0;
   for (bool is_open = true;;) {
     const std::size_t end = input.find('\n');
-    if (head.size() + std::min(end, input.size()) > kAnswerHeadBytesMax ||
-        (head.empty() && std::min(end, input.size()) > 1024)) {
-      return Error{Errc::io, head.empty() ? "the answer is no HTTP" : "the head is too long"};
+    const bool is_first = bytes == 0;
+    if (bytes + std::min(end, input.size()) > (is_first ? 1024 : kAnswerHeadBytesMax)) {
+      return Error{Errc::io, is_first ? "the answer is no HTTP" : "the head is too long"};
     }
     if (end == std::string::npos) {
-      if (!is_open && !head.empty() && input.empty()) return head + "\r\n";
-      if (!is_open) return Error{Errc::io, "the connection was closed within the answer"};
-      const Result<bool> more = connection.receive(input);
+      if (!is_open && is_first) return Error{Errc::io, kClosedWithinAnswer};
+      if (!is_open) {
+        input.clear();
+        return head;
+      }
+      const bool is_unframed = !is_first && head.framing.empty();
+      const Result<bool> more = connection.receive(input, is_unframed && !has_tls);
       if (!more) return more.error();
       is_open = *more;
       continue;
     }
     std::string line = input.substr(0, end);
     input.erase(0, end + 1);
+    bytes += end + 1;
     if (line.ends_with('\r')) line.pop_back();
-    if (head.empty() && !line.starts_with("HTTP/")) return Error{Errc::io, "it answers " + line};
-    if (head.empty() && std::ranges::count(line, ' ') == 1) line += ' ';
-    head.append(line).append("\r\n");
+    if (is_first && !line.starts_with("HTTP/")) return Error{Errc::io, "it answers " + line};
     if (line.empty()) return head;
+    if (is_first) {
+      head.status_line = std::move(line);
+    } else {
+      head.add(line);
+    }
   }
 }
 
-Result<void> skip_answer_body(ProbeConnection& connection, AnswerParser& parser,
+Result<void> skip_answer_body(ProbeConnection& connection, bool has_tls, AnswerParser& parser,
                               std::string& input) {
   namespace http = boost::beast::http;
   boost::beast::error_code error;
   for (bool needs_more = input.empty(); !parser.is_done();) {
     if (needs_more) {
       if (input.size() > kAnswerHeadBytesMax) return Error{Errc::io, "the answer is no HTTP"};
-      const Result<bool> more = connection.receive(input);
+      const Result<bool> more = connection.receive(input, parser.need_eof() && !has_tls);
       if (!more) return more.error();
       if (!*more && parser.need_eof()) return {};
-      if (!*more) return Error{Errc::io, "the connection was closed within the answer"};
+      if (!*more) return Error{Errc::io, kClosedWithinAnswer};
     }
     char unread[4096];
     parser.get().body().data = unread;
@@ -83,21 +118,22 @@ Result<void> skip_answer_body(ProbeConnection& connection, AnswerParser& parser,
 Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target) {
   if (Result<void> sent = connection.send(probe_request(target)); !sent) return sent;
   for (std::string input;;) {
-    const Result<std::string> head = take_answer_head(connection, input);
+    const Result<AnswerHead> head = take_answer_head(connection, target.has_tls, input);
     if (!head) return head.error();
     AnswerParser parser;
     parser.header_limit(2 * kAnswerHeadBytesMax);
     parser.body_limit(std::numeric_limits<std::uint64_t>::max());
     boost::beast::error_code error;
-    parser.put(boost::asio::buffer(*head), error);
+    const std::string strict = head->for_beast();
+    parser.put(boost::asio::buffer(strict), error);
     if (error) return Error{Errc::io, "the answer is no HTTP: " + error.message()};
     const auto status = static_cast<int>(parser.get().result_int());
     if (status / 100 == 1 && status != 101) continue;  // the final answer follows
     const bool is_expected = std::ranges::any_of(target.statuses, [status](const auto& range) {
       return range.first <= status && status <= range.second;
     });
-    if (!is_expected) return Error{Errc::io, "it answers " + head->substr(0, head->find('\r'))};
-    return skip_answer_body(connection, parser, input);
+    if (!is_expected) return Error{Errc::io, "it answers " + head->status_line};
+    return skip_answer_body(connection, target.has_tls, parser, input);
   }
 }
 

@@ -12,6 +12,7 @@
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 
 #include "conclave/tls/tls_socket.h"
 
@@ -76,7 +77,7 @@ Result<void> ProbeConnection::send(std::string_view bytes) {
   return {};
 }
 
-Result<bool> ProbeConnection::receive(std::string& input) {
+Result<bool> ProbeConnection::receive(std::string& input, bool asks_for_end) {
   while (!has_ended_) {
     // Looked at first, since an endless answer never makes this wait.
     if (deadline_->has_passed()) {
@@ -91,7 +92,9 @@ Result<bool> ProbeConnection::receive(std::string& input) {
       has_received_ = true;
       return true;
     }
-    if (!has_ended_) deadline_->wait(socket_->fd(), POLLIN);
+    if (has_ended_) break;
+    if (asks_for_end) ::shutdown(socket_->fd(), SHUT_WR);
+    deadline_->wait(socket_->fd(), POLLIN);
   }
   if (has_received_) return false;
   const std::string why = tls_reason();

@@ -44,7 +44,9 @@ class ProbeConnection {
 
   Result<void> send(std::string_view bytes);
   // Appends some bytes to `input`. Returns false if the other side has closed the connection.
-  Result<bool> receive(std::string& input);
+  // `asks_for_end`: before it waits, it closes its own half. A server that keeps a connection until
+  // its client leaves, as netcat does, then closes the other half.
+  Result<bool> receive(std::string& input, bool asks_for_end = false);
 
  private:
   std::unique_ptr<Socket> socket_;

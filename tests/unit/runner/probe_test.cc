@@ -68,6 +68,33 @@ TEST(Probe, JudgesByTheStatus) {
   EXPECT_EQ(verdict_on(""), "the connection was closed without an answer");
 }
 
+TEST(Probe, TakesWhatShellScriptsAnswer) {
+  for (const char* answer :
+       {"HTTP/1.1 200 OK\nSat Dec 26 02:43:16\n", "HTTP/1.1 200 OK\nfine", "HTTP/2 200\n\n",
+        "HTTP/1.1 200 OK\n Content Type : a\nContent-Length: \n\nfine",
+        "HTTP/1.1 200 OK\nContent-Length: 9\nTransfer-Encoding: chunked\n\n0\r\n\r\n"}) {
+    EXPECT_EQ(verdict_on(answer), "") << answer;
+  }
+  EXPECT_NE(verdict_on("HTTP/1.1 fine\n\n"), "");
+  EXPECT_NE(verdict_on("HTTP/1.1 200 OK\ncontent-length: 4\nfine"), "");
+}
+
+TEST(Probe, EndsAnAnswerWithoutALengthAsNetcatExpects) {
+  for (const std::string text : {"HTTP/1.1 200 OK\n", "HTTP/1.1 200 OK\n\nfine\n"}) {
+    const auto netcat = Acceptor::bind({"http", "127.0.0.1", 0}).value();
+    const auto answer = [&text](int, int connection) {
+      const UniqueFd peer(connection);
+      static_cast<void>(::send(connection, text.data(), text.size(), MSG_NOSIGNAL));
+      pollfd source{connection, POLLRDHUP, 0};
+      ::poll(&source, 1, 60'000);
+    };
+    netcat->start(answer).value();
+    EXPECT_EQ(fault_at("http://" + netcat->url().address()), "") << text;
+    EXPECT_TRUE(
+        fault_at("http://" + FixedAnswer(text, true).address(), 100ms).ends_with("in time"));
+  }
+}
+
 TEST(Probe, NeedsTheWholeAnswerInTime) {
   const std::string ok = "HTTP/1.1 200 OK\r\n";
   const std::string chunked = ok + "Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n";
