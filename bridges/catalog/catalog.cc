@@ -82,8 +82,9 @@ std::uint64_t Catalog::index_of(const Query& query) const {
 }
 
 bool Catalog::is_current(const Query& query) const {
-  // A higher index than any of this catalog is of another store.
-  return index_of(query) <= query.index && query.index <= index_;
+  // A higher index than any of this catalog is of another store. But a bridge that has started at
+  // this revision gives the next odd one, and a client that asks both in turn must come to rest.
+  return index_of(query) <= query.index && query.index <= (index_ | 1U);
 }
 
 http::Response Catalog::answer(const Query& query) {

@@ -99,6 +99,7 @@ TEST(Catalog, BridgesUnderstandEachOtherButARestartMakesClientsRead) {
   Catalog second({});
   second.show(view_of(6, {}));  // without what the first one shows as missing
   EXPECT_FALSE(second.is_current(following(first, "/v1/health/service/web")));
+  EXPECT_TRUE(first.is_current(following(second, "/v1/health/service/web"))) << "or it spins";
   first.show(view_of(9, all));
   Catalog third({});
   third.show(view_of(8, all));
