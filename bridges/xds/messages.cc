@@ -1,9 +1,11 @@
 #include "conclave/xds/messages.h"
 
+#include <charconv>
 #include <map>
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/xds/envoy.pb.h"
 
 namespace conclave::xds {
@@ -27,6 +29,7 @@ constexpr std::uint32_t kDiscoveryByEds = 3;
 constexpr std::uint32_t kHealthy = 1;
 
 constexpr std::uint32_t kConnectTimeoutSeconds = 2;
+constexpr std::string_view kHexPrefix = "conclave-hex:";
 
 // Protobuf merges messages that follow each other, so this is a response with one resource.
 std::string as_resource(Type type, const google::protobuf::MessageLite& message) {
@@ -42,9 +45,35 @@ void use_this_stream(wire::ConfigSource& source) {
   source.set_resource_api_version(kApiV3);
 }
 
-wire::Cluster cluster_of(const std::string& service) {
+// gRPC's C core, and so Python, writes the cluster of a route into JSON without escaping it. Such a
+// service gets a cluster with its name in hexadecimal digits.
+std::string cluster_for_route(const std::string& service) {
+  if (service.find_first_of("\"\\") == service.npos && !service.starts_with(kHexPrefix)) {
+    return service;
+  }
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string name(kHexPrefix);
+  for (const unsigned char byte : service) name += {kDigits[byte / 16], kDigits[byte % 16]};
+  return name;
+}
+
+std::string service_of_cluster(const std::string& name) {
+  if (!name.starts_with(kHexPrefix)) return name;
+  std::string service;
+  for (std::size_t at = kHexPrefix.size(); at + 2 <= name.size(); at += 2) {
+    unsigned char byte = 0;
+    std::from_chars(name.data() + at, name.data() + at + 2, byte, 16);
+    service += static_cast<char>(byte);
+  }
+  return is_utf8(service) && cluster_for_route(service) == name ? service : name;
+}
+
+wire::Cluster cluster_of(const std::string& name) {
   wire::Cluster cluster;
-  cluster.set_name(service);
+  cluster.set_name(name);
+  if (const std::string service = service_of_cluster(name); service != name) {
+    cluster.mutable_eds_cluster_config()->set_service_name(service);
+  }
   cluster.set_type(kDiscoveryByEds);
   use_this_stream(*cluster.mutable_eds_cluster_config()->mutable_eds_config());
   cluster.mutable_connect_timeout()->set_value(kConnectTimeoutSeconds);
@@ -75,7 +104,7 @@ wire::RouteConfiguration route_of(const std::string& service) {
   host.add_domains("*");
   auto& route = *host.add_routes();
   route.mutable_match()->set_prefix("");
-  route.mutable_route()->set_cluster(service);
+  route.mutable_route()->set_cluster(cluster_for_route(service));
   return configuration;
 }
 

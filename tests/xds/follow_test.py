@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.parse
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -88,6 +89,13 @@ def play() -> None:
         for tls in [], ["--client-cacert", "ca", "--client-cert", "cert", "--client-key", "key"]:
             Path("envoy.json").write_bytes(conclave("xds", "--listen", bridge, "--bootstrap", "envoy", *tls))
             subprocess.run([CLIENT, "bootstrap", "envoy.json"], check=True)
+    for service in 'a "b\\<c>', "conclave-hex:22":
+        conclave("put", f"+svc/{service}/c/instance", f"address={at['c']}")
+        client = start(CLIENT, "client", "xds:///" + urllib.parse.quote(service), output="odd")
+        wait(f"a call to {service}", lambda: Path("odd").read_text().startswith("ok c\n"))
+        client.kill()
+        client.wait()
+        Path("odd").unlink()
     start(CLIENT, "client", "xds:///web", output="calls")
     comes_to("a", "b")
     begin = len(calls())
