@@ -20,6 +20,11 @@ constexpr std::int64_t kUdpBytesMax = 65'507;
 constexpr std::size_t kTcpBytesMax = 65'535;
 // In an answer, the name is a pointer to that of the question.
 constexpr std::size_t kPointerBytes = 2;
+// Enough for a question with padding and a signature. The time and memory in which ldns reads a
+// record grow with the square of its length: seconds and gigabytes for one full datagram.
+constexpr std::size_t kQueryBytesMax = 1232;
+// The time in which ldns compresses a name grows with the cube of its labels.
+constexpr std::uint8_t kCompressedLabelsMax = 16;
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
 using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
@@ -74,6 +79,10 @@ ldns_rdf* name_data(const std::string& name) {
 }
 ldns_rdf* number_data(std::uint16_t number) {
   return ldns_native2rdf_int16(LDNS_RDF_TYPE_INT16, number);
+}
+
+bool has_several_questions(std::string_view query) {
+  return query[4] != 0 || static_cast<unsigned char>(query[5]) > 1;
 }
 
 // The reply to a malformed message: its id and an error code.
@@ -148,6 +157,7 @@ class DnsZone::Reply {
   bool asks_for(Record::Type type) const {
     const ldns_rr_type asked = ldns_rr_get_type(&question());
     if (type == Record::Type::cname) {
+      if (!ldns_pkt_rd(packet_.get()) && !zone_.options_.has_aliases_for_all) return false;
       return asked == LDNS_RR_TYPE_A || asked == LDNS_RR_TYPE_AAAA || asked == LDNS_RR_TYPE_CNAME;
     }
     if (asked == LDNS_RR_TYPE_ANY) return true;
@@ -163,6 +173,8 @@ class DnsZone::Reply {
       ldns_rdf* const name = has_answers() ? nullptr : name_data(record.target);
       if (name == nullptr) return true;
       answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_CNAME, {name});
+      // The name has SRV records, too. A resolver that kept the alias would look for them there.
+      ldns_rr_set_ttl(answer.get(), 0);
     } else if (record.type != Record::Type::srv) {
       answer = make_address(owner, record.address);
     } else {
@@ -236,6 +248,16 @@ class DnsZone::Reply {
   }
 
   std::string encode_packet() const {
+    if (ldns_pkt_qdcount(packet_.get()) > 0 &&
+        ldns_dname_label_count(ldns_rr_owner(&question())) > kCompressedLabelsMax) {
+      const std::unique_ptr<ldns_buffer, decltype(&ldns_buffer_free)> plain(
+          ldns_buffer_new(kUdpBytesMin), ldns_buffer_free);
+      if (ldns_pkt2buffer_wire_compress(plain.get(), packet_.get(), nullptr) == LDNS_STATUS_OK &&
+          ldns_buffer_position(plain.get()) <= size_max_) {
+        return {reinterpret_cast<const char*>(ldns_buffer_begin(plain.get())),
+                ldns_buffer_position(plain.get())};
+      }
+    }
     std::uint8_t* bytes = nullptr;
     std::size_t size = 0;
     if (ldns_pkt2wire(&bytes, packet_.get(), &size) != LDNS_STATUS_OK) return {};
@@ -359,6 +381,7 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
 
 std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_view client) {
   if (query.size() < kHeaderBytes || (static_cast<unsigned char>(query[2]) & 0x80) != 0) return {};
+  if (query.size() > kQueryBytesMax || has_several_questions(query)) return format_error(query);
   ldns_pkt* parsed = nullptr;
   if (ldns_wire2pkt(&parsed, reinterpret_cast<const std::uint8_t*>(query.data()), query.size()) !=
           LDNS_STATUS_OK ||

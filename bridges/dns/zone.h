@@ -27,6 +27,10 @@ struct DnsOptions {
   std::vector<std::string> name_servers{};
   // Those of ns.<domain>, 4 or 16 bytes each.
   std::vector<std::string> own_addresses{};
+  // Whether a query that asks for no recursion gets CNAMEs, too. It is that of a resolver to which
+  // the domain is delegated. Such a one asks for A before any other type (RFC 9156), and follows
+  // the alias: so its clients do not find the SRV records of that name.
+  bool has_aliases_for_all = false;
 
   // Errors: invalid_argument, with the flag that is wrong.
   Result<void> check() const;

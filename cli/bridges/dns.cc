@@ -23,6 +23,7 @@ Result<DnsOptions> options_of(const Arguments& arguments) {
   options.domain = arguments.text("domain");
   options.zone = arguments.text("zone");
   options.name_servers = arguments.list("name-server");
+  options.has_aliases_for_all = arguments.is_set("cname-always");
   options.udp_bytes_max = arguments.number("max-udp-size");
   const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.duration("ttl"));
   if (ttl != arguments.duration("ttl") || ttl > std::chrono::hours(24)) {

@@ -131,6 +131,8 @@ constexpr Flag kDnsFlags[] = {
      .kind = FlagKind::text,
      .help = "the servers to which the domain is delegated (without it: ns.DOMAIN, this one)",
      .is_list = true},
+    {.name = "cname-always",
+     .help = "CNAMEs also where the domain is delegated; ask for SRV at _SERVICE._tcp then"},
     kListenMetricsFlag,
     kCopyFlag,
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},

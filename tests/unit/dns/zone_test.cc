@@ -104,6 +104,7 @@ class DnsZoneTest : public ::testing::Test {
     if (ldns_pkt_get_rcode(packet) == LDNS_RCODE_REFUSED) records = {"refused"};
     const ldns_rr_list* answer = ldns_pkt_answer(packet);
     for (std::size_t i = 0; i < ldns_rr_list_rr_count(answer); ++i) {
+      ttl_seconds_ = ldns_rr_ttl(ldns_rr_list_rr(answer, i));
       char* text = ldns_rr2str(ldns_rr_list_rr(answer, i));
       std::string record = text;
       std::free(text);
@@ -133,6 +134,7 @@ class DnsZoneTest : public ::testing::Test {
   std::size_t bytes_ = 0;
   bool truncated_ = false;
   std::size_t additional_ = 0;
+  std::uint32_t ttl_seconds_ = 0;  // of the last record
 };
 
 TEST_F(DnsZoneTest, HasWhatGetsRequests) {
@@ -153,6 +155,41 @@ TEST_F(DnsZoneTest, HasAliasesNameServersAndUnderscores) {
               ElementsAre("CNAME c.example.org."));
   EXPECT_THAT(ask("example.internal", LDNS_RR_TYPE_NS), ElementsAre("NS ns.example.internal."));
   EXPECT_THAT(ask("one_host.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.9.9.9"));
+}
+
+TEST_F(DnsZoneTest, NoResolverKeepsAnAliasInPlaceOfTheSrvRecords) {
+  EXPECT_THAT(ask("c.web-api.example.internal", LDNS_RR_TYPE_SRV),
+              ElementsAre("SRV 0 25600 82 c.example.org."));
+  EXPECT_EQ(ttl_seconds_, 5U);
+  ask("c.web-api.example.internal", LDNS_RR_TYPE_A);
+  EXPECT_EQ(ttl_seconds_, 0U);
+  std::string without_recursion = query("c.web-api.example.internal", LDNS_RR_TYPE_A);
+  without_recursion[2] = 0;
+  for (const bool for_all : {false, true}) {
+    DnsZone zone({.domain = "example.internal", .has_aliases_for_all = for_all}, 1);
+    zone.show(some_services());
+    EXPECT_EQ(zone.answer(without_recursion, true).at(7), for_all ? 1 : 0) << "answers";
+  }
+}
+
+TEST_F(DnsZoneTest, CostlyQueriesDoNotReachTheLibrary) {
+  const std::string plain = query("web-api.example.internal", LDNS_RR_TYPE_A);
+  std::string with_text = plain + std::string("\0\0\x10\0\1\0\0\0\0\x10\0", 11);
+  with_text.append(0x1000, '\0');
+  with_text[11] = 1;
+  std::string twice = plain + std::string("\xc0\x0c\0\1\0\1", 6);
+  twice[5] = 2;
+  for (const std::string& costly : {with_text, twice}) {
+    const std::string reply = zone_.answer(costly, true, client_);
+    ASSERT_EQ(reply.size(), 12U);
+    EXPECT_EQ(reply[3], LDNS_RCODE_FORMERR);
+  }
+  std::string deep;
+  for (int i = 0; i < 118; ++i) deep += "a.";
+  deep += "example.internal";
+  EXPECT_THAT(ask(deep, LDNS_RR_TYPE_A), ElementsAre("no such name"));
+  const std::string reply = zone_.answer(query(deep, LDNS_RR_TYPE_A), true, client_);
+  EXPECT_NE(reply.find("example"), reply.rfind("example")) << "it is not compressed";
 }
 
 TEST_F(DnsZoneTest, SaysWhatItHasNot) {
