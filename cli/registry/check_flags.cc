@@ -1,13 +1,16 @@
 #include "conclave/cli/registry/check_flags.h"
 
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "conclave/base/text/text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/repeated_command.h"
 #include "conclave/runner/health/probe.h"
 
@@ -93,11 +96,34 @@ Result<void> run_check_line(GuardedCommand& line, Duration timeout, const std::s
   return Error{Errc::io, "the check has ended with " + std::to_string(status)};
 }
 
+bool names_a_program(const std::string& word) {
+  if (word.find('/') != word.npos) return ::access(word.c_str(), X_OK) == 0;
+  const char* const path = ::secure_getenv("PATH");
+  for (std::string_view rest = path != nullptr ? path : ""; !rest.empty();) {
+    std::string file(rest.substr(0, rest.find(':')));
+    rest.remove_prefix(std::min(file.size() + 1, rest.size()));
+    if (::access(file.append("/").append(word).c_str(), X_OK) == 0) return true;
+  }
+  return false;
+}
+
+// What looks like an address of an unknown kind is a shell line if it can succeed as one.
+bool is_check_address(std::string_view text) {
+  if (!ProbeTarget::is_address(text)) return false;
+  text = trimmed(text);
+  if (text.starts_with("http") || text.starts_with("tcp:") || ProbeTarget::parse(text)) return true;
+  return text.find("||") == text.npos && text.find("; ") == text.npos &&
+         !names_a_program(std::string(text.substr(0, text.find_first_of(" \t"))));
+}
+
 Result<HealthCheck::Check> line_check(const Invocation& invocation, const std::string& text) {
-  if (trimmed(text).empty()) {
+  // Blanks, as of "$PROGRAM $FLAGS", are a shell line; but they must not make a leader.
+  const bool is_blank = trimmed(text).empty();
+  if (text.empty() || (is_blank && invocation.arguments.verb->name != "register")) {
     return wrong_check_flag("check",
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");
   }
+  if (is_blank) say("--check is blank, and so always succeeds");
   auto line =
       GuardedCommand::prepare({"/bin/sh", "-c", text}, {.repeated = true}, invocation.command_line);
   if (!line) return line.error();
@@ -115,7 +141,7 @@ Result<std::optional<HealthCheck>> prepare_health_check(const Invocation& invoca
   const Result<HealthCheck::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
   const std::string what = arguments.text("check");
-  const bool is_address = ProbeTarget::is_address(what);
+  const bool is_address = is_check_address(what);
   const Result<ProbeTarget> target = is_address ? ProbeTarget::parse(what) : ProbeTarget{};
   if (!target) return wrong_check_flag("check", ": " + target.error().message);
   if (const auto good = refuse_flags_without_effect(arguments, *target); !good) return good.error();

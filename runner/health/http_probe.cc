@@ -29,9 +29,9 @@ std::string probe_request(const ProbeTarget& target) {
   return request + (names_agent ? "" : "User-Agent: conclave\r\n") + "Connection: close\r\n\r\n";
 }
 
-// What a check needs of the head of an answer. Health pages are often shell scripts, which end lines
-// with LF alone, leave out the empty line, or send a status line and nothing else. So Beast, which
-// is strict, gets only these lines.
+// What a check needs of the head of an answer. Health pages are often shell scripts, which end
+// lines with LF alone, leave out the empty line, or send a status line and nothing else. So Beast,
+// which is strict, gets only these lines.
 struct AnswerHead {
   std::string status_line{};
   std::string framing{};  // the header that tells where the body ends; empty: with the connection

@@ -53,6 +53,17 @@ class Serving(Rig):
                 self.assertFalse(self.is_served(verb, port, None, has_tls=False))
                 self.assertTrue(self.is_served(verb, port, "ours"))
 
+    def test_a_shell_line_may_look_like_an_address(self) -> None:
+        self.start_store(BIN / "conclaved")
+        (self.folder / "db:1").mkdir()
+        (self.folder / "db:1/ready").symlink_to("/bin/true")
+        for number, check in enumerate(("db:1/ready", "redis://db || true", " ")):
+            self.conclave("register", "web", f"127.0.0.7:{number + 1}", "--check", check)
+        self.until("health", lambda: self.conclave("discover", "web").wait() == 0
+                   and len(self.output("discover", "web", "-w", "addr").split()) == 3)
+        for wrong in "db:1/absent", "redis://db", "":
+            self.assertEqual(self.conclave("register", "web", "127.0.0.7:9", "--check", wrong).wait(), 123)
+
     def test_dns_is_healthy_once_it_has_a_view(self) -> None:
         [member] = self.start_store(BIN / "conclaved").values()
         self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
