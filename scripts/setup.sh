@@ -11,7 +11,7 @@
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
 #   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7
-#   scripts/setup.sh long     also, for the long tests, xDS clients in Go and, with micromamba, Traefik and Prometheus
+#   scripts/setup.sh long     also, for the long tests, xDS clients in Go and, with micromamba, more gateways
 set -euo pipefail
 cd "$(dirname "$0")/.."
 current_etcd=3.7.4
@@ -96,9 +96,10 @@ build_current_etcd() {
 
 get_gateways() {
   local prefix=$peers_dir/conda
-  if [ -x "$prefix/bin/traefik" ] && [ -x "$prefix/bin/prometheus" ]; then return; fi
-  if ! command -v micromamba >/dev/null || ! micromamba create -y -q -p "$prefix" -c conda-forge traefik prometheus; then
-    echo "setup: no Traefik and Prometheus from micromamba: their tests will be skipped"
+  if [ -x "$prefix/bin/traefik" ] && [ -x "$prefix/bin/prometheus" ] && [ -x "$prefix/bin/caddy" ]; then return; fi
+  if ! command -v micromamba >/dev/null ||
+    ! micromamba create -y -q -p "$prefix" -c conda-forge traefik prometheus caddy; then
+    echo "setup: no Traefik, Prometheus and Caddy from micromamba: their tests will be skipped"
   fi
 }
 

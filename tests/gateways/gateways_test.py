@@ -13,6 +13,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 class Gateways(Rig):
     drain = "3s"
+    drops_at_reloads = False
 
     def setUp(self) -> None:
         super().setUp()
@@ -27,7 +28,8 @@ class Gateways(Rig):
         page = (HERE / "../../docs/gateways.md").read_text()
         [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", page, re.S)
         ports = {**self.bridge_ports, "8080": self.port()}
-        (self.folder / name).write_text(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda port: str(ports[port[0]]), text))
+        text = re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=\n:))\d+", lambda port: str(ports[port[0]]), text)
+        (self.folder / name).write_text(text)
         return ports["8080"]
 
     def backend(self, name: str, weight: int = 90) -> Process:
@@ -58,7 +60,7 @@ class Gateways(Rig):
         backends = {"a": self.backend("a"), "b": self.backend("b", 10)}
         reached("a")
         reached("b")
-        for port in gateways:  # a gateway may favour a new backend until its round is over
+        for port in gateways:  # for 100 ms after a reload, nginx's old worker still takes requests
             self.until(f"9:1 through {port}", lambda: 20 <= [get(port, "/")[1] for _ in range(300)].count("b") <= 40)
         self.until("targets", lambda: targets() == 2 * jobs)
         failures: list[tuple[float, float, int, int, str]] = []
@@ -101,6 +103,9 @@ class Gateways(Rig):
         self.until("targets", lambda: targets() == 2 * jobs)
         stop.set()
         print(f"{len(served)} requests, {len(failures)} failed", file=sys.stderr)
+        if self.drops_at_reloads:
+            self.assertLess(len(failures), len(served) / 100)
+            failures = [each for each in failures if not each[4].startswith(("RemoteDisconnected", "ConnectionReset"))]
         self.assertEqual([each for each in failures if each[1] < killed_at or each[0] > dead_at], [], self.recent())
 
 
@@ -131,3 +136,18 @@ class Conda(Gateways):
             file.write("global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
         self.start(programs / "traefik", "--configFile=traefik.yml")
         self.endure([port], self.prometheus(programs / "prometheus", 2), 2)
+
+    def test_caddy(self) -> None:
+        programs = PEERS / "../../conda/bin"
+        if not (programs / "caddy").exists():
+            self.skipTest("there is no Caddy: see scripts/setup.sh")
+        self.drain, self.drops_at_reloads = "3s", True
+        port = self.configure("Caddyfile")
+        file = self.folder / "Caddyfile"
+        file.write_text(f"{{\nadmin 127.0.0.1:{self.port()}\ndefault_bind 127.0.0.1\n}}\n{file.read_text()}")
+        self.do("render", "caddy-upstreams", "upstreams", "--service", "web", "--once")
+        self.start("/usr/bin/env", "XDG_CONFIG_HOME=.", "XDG_DATA_HOME=.", programs / "caddy", "run")
+        self.until("Caddy", lambda: get(port, "/")[0] != 0)
+        self.bridge_words.append(("render", "caddy-upstreams", "upstreams", "--service", "web", "--min", 1,
+                                  "--exec", f"{programs}/caddy reload"))
+        self.endure([port], self.prometheus(programs / "prometheus", 1), 1)
