@@ -142,13 +142,12 @@ void ElectionChecker::on_revision() {
   const Picture before =
       std::exchange(picture_, Picture::of(keys_, server_.store().revision(), queue, own));
   for (const Place& place : picture_.queue) {
-    const bool has_lost_lease = ended_leases_.contains(place.kv.lease) && !place.entry;
-    if (has_lost_lease || place.kv.value.starts_with("foreign")) strangers_.insert(place.kv.key);
+    if (place.kv.value.starts_with("foreign")) {
+      strangers_.insert(place.kv.key);
+    } else if (!place.entry) {
+      fail(place.kv.value + " has a key without an entry");
+    }
   }
-  for (const auto& [lease, expires_at] : leases_) {
-    if (!has_lease(lease)) ended_leases_.insert(lease);
-  }
-  leases_ = server_.store().leases();
   for (const Place& place : before.queue) {
     if (picture_.find(place.kv.key) == nullptr) on_removed(place, before);
   }

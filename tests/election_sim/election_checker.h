@@ -100,8 +100,6 @@ class ElectionChecker {
   std::optional<election::Mark> request_;  // pending, to whichever leader
   // Sets of keys in the queue.
   std::set<std::string> excused_;
-  // Foreign keys, and those that a late grant and a late put have made after the end of their
-  // session. These have no entry, and look like those of a user who has no right to one.
   std::set<std::string> strangers_;
   std::set<std::string> led_;
   std::set<std::string> promoted_;
@@ -112,8 +110,6 @@ class ElectionChecker {
   std::map<std::string, std::int64_t> stopped_for_;
   // For each head: who could be given the turn all the while, with the lowest rank it has shown.
   std::map<std::string, std::map<std::string, election::Rank>> rivals_;
-  std::map<LeaseId, Instant> leases_;  // at the last revision
-  std::set<LeaseId> ended_leases_;
   int preemptions_in_a_row_ = 0;  // in which a changing rank took part
   Instant head_since_{};
   std::vector<std::string> violations_;

@@ -178,6 +178,9 @@ void CandidateMachine::enter() {
   turn.nonce = (std::uint64_t{link.id} << 32) | ++entries_;
   turn.only_if_free = config_.only_if_free;
   turn.deadline = config_.deadline;
+  // A late grant can bring back the lease of an ended session, and a late request then the key.
+  // Without its entry that would pass for a stranger's, whom others follow at once.
+  if (writer_) turn.enters_with = writer_->entry_key();
   key_ = session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce);
   seat_ = Seat::waiting;
   resumes_ = false;
@@ -200,8 +203,9 @@ void CandidateMachine::on_turn(Moment moment, const Result<Fence>& turn) {
   }
   seat_ = Seat::out;
   const Error& error = turn.error();
-  // not_held: the turn has gone to somebody behind it.
-  if (error.code == Errc::session_lost) {
+  // mismatch: the entry is gone. not_held: the turn has gone to somebody behind it.
+  if (error.code == Errc::mismatch && writer_) writer_->doubt();
+  if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
     enter_at_ = moment.now + kPauseAfterLoss;
   } else if (error.code != Errc::not_held || !(takes_part_ || config_.stays)) {
     enter_at_ = moment.now + kPauseAfterRefusal;

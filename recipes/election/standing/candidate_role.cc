@@ -182,7 +182,6 @@ void CandidateMachine::follow() {
   if (!config_.follows || picture == nullptr || role_ != Role::idle || ending_) return;
   const Place* leader = picture->acting_leader();
   // The key of its own last session, or of the process that ran here before it, is no leader.
-  // Late requests may have made such a key again, without its entry.
   const bool is_self = leader != nullptr && leader->kv.value == config_.value &&
                        (leader->kv.key == key_ ||
                         (leader->entry ? leader->entry->process.host == config_.process.host

@@ -90,6 +90,10 @@ void TurnMachine::send_enter(Instant now) {
     txn.compares.push_back(std::move(free));
     txn.failure.emplace_back(read_predecessor(seat, 0));
   }
+  if (!config_.enters_with.empty()) {
+    txn.compares.push_back(created_at(config_.enters_with, 0));
+    txn.compares.back().relation = Compare::Relation::greater;
+  }
   send(now, std::move(txn));
 }
 
@@ -180,7 +184,8 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
   const Reads pages = reads_at(answer, seats_.size());
   if (plain_entry_ || pages.empty()) {
     if (uncertain_) remove_own_keys();
-    return end(kMalformed);
+    if (config_.enters_with.empty()) return end(kMalformed);
+    return end({Errc::mismatch, config_.enters_with + " is gone"});
   }
   for (std::size_t i = 0; i < seats_.size(); ++i) {
     if (find_ahead(seats_[i], page_of(pages[i])) == nullptr) continue;

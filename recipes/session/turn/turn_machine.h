@@ -27,6 +27,7 @@ struct TurnConfig {
   Instant deadline = Instant::max();  // of the wait
   bool shared = false;                // a reader; `value` has to say so (turn_key.h)
   std::vector<std::string> also{};    // further names, to be held together with `name`
+  std::string enters_with{};          // if set: ends with mismatch unless this key exists
 
   // `name` and `also`, each once.
   std::vector<std::string> names() const;

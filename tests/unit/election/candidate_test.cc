@@ -5,6 +5,9 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/election/standing/entries.h"
+#include "conclave/session/store_calls.h"
+
 #include "tests/support/local_store.h"
 #include "tests/support/process.h"
 
@@ -70,6 +73,21 @@ TEST_F(CandidateTest, AFailedDemotionCancelsAHandOverAndIsRepeated) {
   works = true;
   EXPECT_TRUE(comes_to_lead(a));
   EXPECT_FALSE(b.leads());
+}
+
+TEST_F(CandidateTest, ACandidateNeverEntersWithoutItsEntry) {
+  const Candidate a = stand("a");
+  const Candidate b = stand("b");
+  const std::string key = Election::list(store_, "db").value().contenders.at(1).key;
+  Txn both;
+  both.success = {Delete{.key = election::Keys("db").entry_of(key)}, Delete{.key = key}};
+  ASSERT_TRUE(session::commit(store_, both));
+  ElectionStatus status;
+  ASSERT_TRUE(wait_until([&] {
+    status = Election::status(store_, "db").value();
+    return status.candidates.size() == 2;
+  }));
+  EXPECT_TRUE(status.candidates.back().takes_part);
 }
 
 TEST_F(CandidateTest, ABetterCandidatePreempts) {
