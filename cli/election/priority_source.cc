@@ -25,7 +25,8 @@ Result<PrioritySource> PrioritySource::prepare(const Invocation& invocation) {
   // The line inherits the standard output that its guardian was forked with.
   ::dup2(write_end.get(), STDOUT_FILENO);
   auto line = GuardedCommand::prepare({"/bin/sh", "-c", invocation.arguments.text("priority-from")},
-                                      {.repeated = true}, invocation.command_line);
+                                      {.repeated = true, .outlasts_readers = true},
+                                      invocation.command_line);
   ::dup2(own_output.get(), STDOUT_FILENO);
   if (!line) return line.error();
   return PrioritySource(*std::move(line), std::move(read_end),

@@ -99,7 +99,8 @@ Result<HealthCheck::Check> line_check(const Invocation& invocation, const std::s
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");
   }
   auto line =
-      GuardedCommand::prepare({"/bin/sh", "-c", text}, {.repeated = true}, invocation.command_line);
+      GuardedCommand::prepare({"/bin/sh", "-c", text}, {.repeated = true, .outlasts_readers = true},
+                              invocation.command_line);
   if (!line) return line.error();
   return HealthCheck::Check(
       [line = std::make_shared<GuardedCommand>(*std::move(line)),

@@ -16,7 +16,8 @@ namespace {
   // If the parent ended before prctl(), the kernel will not send the signal, so the child ends
   // itself.
   if (::getppid() == parent && ::dup2(output, STDOUT_FILENO) >= 0 &&
-      ::dup2(log, STDERR_FILENO) >= 0) {
+      ::dup2(log, STDERR_FILENO) >= 0 &&
+      ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >= 0) {
     ::execv(arguments[0], arguments);
   }
   constexpr int kCannotRun = 127;

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -14,10 +15,21 @@
 namespace conclave {
 namespace {
 
+void discard_if_unread(int output) {
+  pollfd sink{output, POLLOUT, 0};
+  if (::poll(&sink, 1, 0) < 0 || sink.revents == POLLOUT || sink.revents == POLLNVAL) return;
+  const UniqueFd nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  ::dup2(nowhere.get(), output);
+}
+
 [[noreturn]] void become(const std::vector<std::string>& command, const CommandSetting& setting,
                          int failure_fd, pid_t guardian) {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != guardian) ::_exit(127);
+  if (setting.outlasts_readers) {
+    discard_if_unread(STDOUT_FILENO);
+    discard_if_unread(STDERR_FILENO);
+  }
   for (const auto& [name, value] : setting.environment) {
     ::setenv(name.c_str(), value.c_str(), 1);  // NOLINT(concurrency-mt-unsafe): one thread
   }

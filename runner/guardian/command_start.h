@@ -20,6 +20,7 @@ struct CommandSetting {
   std::vector<std::pair<std::string, std::string>> environment;  // beside this process's own
   // 0: a new group, which gets the terminal.
   pid_t process_group = 0;
+  bool outlasts_readers = false;  // see GuardOptions
 };
 
 // Forks and runs `command` (looked up in PATH), with no signal blocked. If this process is killed,

@@ -108,18 +108,9 @@ void GuardedCommand::terminate() {
   send(message);
 }
 
-// A stopped guardian keeps no deadline and passes no signal on, so it is continued.
-void GuardedCommand::wake_guardian() const {
-  siginfo_t state{};
-  const auto id = static_cast<id_t>(guardian_);
-  if (::waitid(P_PID, id, &state, WSTOPPED | WNOHANG) == 0 && state.si_pid == guardian_) {
-    ::kill(guardian_, SIGCONT);
-  }
-}
-
 std::optional<CommandEnd> GuardedCommand::poll_end() {
   if (end_) return end_;
-  wake_guardian();
+  continue_if_stopped(guardian_);
   char bytes[256];
   ssize_t size = 0;
   // If the guardian ends before it has read the last extension, the kernel reports ECONNRESET once,

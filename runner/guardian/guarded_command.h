@@ -77,7 +77,6 @@ class GuardedCommand {
         strangers_(std::move(strangers)) {}
   // Returns 0, or the errno with which the message could not be sent.
   int send(const ToGuardian& message);
-  void wake_guardian() const;
 
   UniqueFd connection_;
   pid_t guardian_ = -1;

@@ -33,7 +33,7 @@ class Guardian {
   Guardian(UniqueFd connection, pid_t job, std::vector<std::string> command,
            const GuardOptions& options)
       : connection_(std::move(connection)),
-        job_(job),
+        shared_group_(options.repeated && is_terminal_job(job) ? job : 0),
         command_(std::move(command)),
         options_(options),
         terminal_(job) {}
@@ -88,8 +88,8 @@ class Guardian {
   Signalled signal_family(int signal) const {
     Signalled signalled = signal_descendants(signal);
     if (signalled.reached || signalled.out_of_reach) return signalled;
-    if (options_.repeated && command_ended_) return signalled;
-    const pid_t addressee = options_.repeated ? pid_ : -pid_;
+    if (shared_group_ != 0 && command_ended_) return signalled;
+    const pid_t addressee = shared_group_ != 0 ? pid_ : -pid_;
     signalled.reached = ::kill(addressee, signal) == 0;
     if (!signalled.reached && errno == EPERM) signalled.out_of_reach = pid_;
     if (signal == SIGTERM) ::kill(addressee, SIGCONT);
@@ -189,7 +189,7 @@ class Guardian {
       return;
     }
     if (asks_for_end(signal)) end_.signal = signal;
-    const pid_t addressee = options_.repeated ? pid_ : -pid_;
+    const pid_t addressee = shared_group_ != 0 ? pid_ : -pid_;
     if (::kill(addressee, signal) != 0 && errno == EPERM) {
       tell_in_passing("conclave: " + command_.front() +
                       " runs as another user and does not get signal " + std::to_string(signal));
@@ -254,10 +254,11 @@ class Guardian {
       end_.cause = EndCause::deadline;
       report();
     }
-    const CommandStart started = start_command(
-        command_,
-        {.environment = message.environment, .process_group = options_.repeated ? job_ : 0},
-        terminal_);
+    const CommandStart started = start_command(command_,
+                                               {.environment = message.environment,
+                                                .process_group = shared_group_,
+                                                .outlasts_readers = options_.outlasts_readers},
+                                               terminal_);
     if (started.pid < 0) {
       end_.error_number = started.error_number;
       report();
@@ -269,7 +270,10 @@ class Guardian {
   UniqueFd connection_;
   UniqueFd signals_;
   UniqueFd timer_;
-  pid_t job_;  // the keeper's process group
+  // The keeper's process group, if the command joins it; otherwise 0. It joins only for the sake of
+  // a terminal: when a child of another group ends in a group that no shell controls, and a member
+  // is stopped, the kernel sends them all SIGHUP.
+  pid_t shared_group_;
   std::vector<std::string> command_;
   GuardOptions options_;
   TerminalLoan terminal_;

@@ -14,9 +14,12 @@ namespace conclave {
 struct GuardOptions {
   // Processes that the command leaves behind run on; otherwise the guardian names and ends them.
   bool leave_running = false;
-  // The command runs many times, one after another, as a part of the keeper's own job: it stays in
-  // that process group, reads from its terminal and is suspended with it.
+  // The command runs many times, one after another. If the keeper is a terminal's job, the command
+  // is a part of it: it stays in that process group, reads from the terminal and is suspended too.
   bool repeated = false;
+  // Standard output or error that is closed or full at the start is replaced by /dev/null: a hook
+  // or a check must not die or hang at its first `echo`.
+  bool outlasts_readers = false;
   // The command is ended this long after its start: SIGTERM and, 2 s later, SIGKILL. 0: never.
   Duration max_runtime{};
 };

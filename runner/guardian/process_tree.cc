@@ -65,6 +65,14 @@ bool adopt_orphans() {
   return ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
 }
 
+void continue_if_stopped(pid_t child) {
+  siginfo_t state{};
+  const auto id = static_cast<id_t>(child);
+  if (::waitid(P_PID, id, &state, WSTOPPED | WNOHANG) == 0 && state.si_pid == child) {
+    ::kill(child, SIGCONT);
+  }
+}
+
 std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
   if (!has_own_proc()) return {};
   std::vector<ProcessLine> processes;

@@ -12,6 +12,9 @@ namespace conclave {
 // twice and starting a session of its own. Works on Linux only. False: the kernel refuses.
 bool adopt_orphans();
 
+// Continues that child if it has been stopped: a stopped guardian keeps no deadline.
+void continue_if_stopped(pid_t child);
+
 // All descendants of this process in which a thread still runs, according to one pass over /proc,
 // but for those in `spared` and their descendants. The pass may miss a process that is forked
 // meanwhile, so repeat it until none is left if all must be found. Finds none if /proc is missing,

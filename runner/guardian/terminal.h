@@ -4,6 +4,10 @@
 
 namespace conclave {
 
+// Whether a terminal deals with that process group of this session: a shell runs it as a job, or
+// it has the terminal as its standard input.
+bool is_terminal_job(pid_t group);
+
 // Lends the terminal on standard input, if there is one and this job has it, to the command's
 // process group, so that the command can read from it and gets ^C and ^Z itself. Gives it back
 // afterwards.

@@ -1,14 +1,13 @@
 #include "conclave/runner/hooks/guarded_hooks.h"
 
 #include <cerrno>
-#include <csignal>
 #include <system_error>
 
 #include <poll.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/runner/guardian/process_tree.h"
 #include "conclave/runner/hooks/hook_guardian.h"
 
 namespace conclave::runner {
@@ -81,12 +80,7 @@ void GuardedHooks::pass_signal(int signal) {
 
 std::optional<GuardedHooks::News> GuardedHooks::next() {
   if (is_gone()) return std::nullopt;
-  // A stopped guardian keeps no deadline, so it is continued.
-  siginfo_t state{};
-  if (::waitid(P_PID, static_cast<id_t>(guardian_), &state, WSTOPPED | WNOHANG) == 0 &&
-      state.si_pid == guardian_) {
-    ::kill(guardian_, SIGCONT);
-  }
+  continue_if_stopped(guardian_);
   char bytes[256];
   ssize_t size = 0;
   do {

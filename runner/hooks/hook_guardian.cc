@@ -146,7 +146,8 @@ class HookGuardian {
                                                        : setting_.on_demote;
     if (line.empty()) return machine_.on_end(BootClock::now(), job, true);
     auto hook = GuardedCommand::prepare(
-        {"/bin/sh", "-c", line}, {.leave_running = setting_.guard.leave_running}, command_line_);
+        {"/bin/sh", "-c", line},
+        {.leave_running = setting_.guard.leave_running, .outlasts_readers = true}, command_line_);
     if (!hook) return on_hook_end({});
     hook->start(kHookWithoutDeadline, BootClock::now() + kHookWithoutDeadline,
                 job == HookJob::follow ? of_leader_ : of_term_);

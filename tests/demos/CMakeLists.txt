@@ -1,12 +1,11 @@
 # The demos judge themselves: their exit status is 0 only if every step came about and no promise was
 # broken. They run conclaved and conclave, which lie beside them.
-# Each in a session of its own: the kernel may hang up a whole process group that has a stopped member.
-add_test(NAME master_slave_demo COMMAND setsid -w $<TARGET_FILE:master_slave>)
-add_test(NAME os_upgrade_demo COMMAND setsid -w $<TARGET_FILE:os_upgrade>)
-add_test(NAME api_gateway_demo COMMAND setsid -w $<TARGET_FILE:api_gateway> --nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
+add_test(NAME master_slave_demo COMMAND $<TARGET_FILE:master_slave>)
+add_test(NAME os_upgrade_demo COMMAND $<TARGET_FILE:os_upgrade>)
+add_test(NAME api_gateway_demo COMMAND $<TARGET_FILE:api_gateway> --nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
 set_tests_properties(master_slave_demo os_upgrade_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 120)
 
-add_test(NAME master_slave_redis COMMAND setsid -w $<TARGET_FILE:master_slave> --redis ${CONCLAVE_PEERS_DIR})
+add_test(NAME master_slave_redis COMMAND $<TARGET_FILE:master_slave> --redis ${CONCLAVE_PEERS_DIR})
 set_tests_properties(master_slave_redis PROPERTIES
   LABELS processes TIMEOUT 300 SKIP_REGULAR_EXPRESSION "The act with Redis is skipped")
 add_test(NAME master_slave_without_redis COMMAND master_slave --redis ${CMAKE_CURRENT_SOURCE_DIR})

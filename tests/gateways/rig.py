@@ -44,7 +44,6 @@ class Rig(unittest.TestCase):
             self.skipTest(f"there is no {words[0]}: see scripts/setup.sh")
         stdout = self.enterContext(open(self.folder / output, "wb")) if output else self.log
         process = subprocess.Popen([str(word) for word in words], cwd=self.folder, stdin=subprocess.DEVNULL,
-                                   process_group=0,  # or the kernel may hang up the whole group of a stopped one
                                    stdout=stdout, stderr=self.log)
         self.addCleanup(process.wait)
         # A killed nginx would leave its workers.
