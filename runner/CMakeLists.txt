@@ -3,7 +3,7 @@ conclave_batch(health conclave_runner_health health/grpc_probe.cc health/health_
   health/probe.cc health/probe_connection.cc)
 conclave_batch(rollout_host conclave_runner_rollout rollout_files.cc rollout_run.cc)
 conclave_batch(hooks conclave_runner_hooks hooks/guarded_hooks.cc hooks/heir_socket.cc hooks/hook_guardian.cc
-  hooks/hook_machine.cc)
+  hooks/candidacy_end.cc hooks/hook_machine.cc)
 conclave_room(runner
   SOURCES guardian/command_start.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc guardian/terminal.cc

@@ -14,6 +14,7 @@
 
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "conclave/cli/election/candidacy_flags.h"
 #include "conclave/cli/election/election_operator.h"
@@ -26,6 +27,7 @@
 #include "conclave/cli/turns/turn_wait.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/registry/entries.h"
+#include "conclave/runner/hooks/candidacy_end.h"
 
 namespace conclave::cli {
 namespace {
@@ -102,18 +104,15 @@ class Candidacy {
         client_(client),
         printer_(printer),
         name_(arguments.operands.at(0)),
-        what_("the leadership " + name_text(name_)),
-        is_healthy_(!processes.check),
-        has_rank_(!processes.priority) {}
+        what_("the leadership " + name_text(name_)) {}
 
   Outcome run(election::CandidateConfig config, const session::SessionConfig& sessions,
-              bool inherits_demotion, const Signals& signals) {
-    if (inherits_demotion) {
+              const Signals& signals) {
+    if (config.inherits_demotion) {
       tell("an earlier process has left a demotion undone; standing once it has succeeded");
-      inherits_ = owes_demotion_ = true;
+      owes_demotion_ = true;
       processes_.hooks.adopt_demotion(hook_variables(arguments_, {}));
     }
-    config.healthy = is_fit_ = is_healthy_ && has_rank_ && !inherits_;
     core_ = std::make_shared<election::CandidateCore>(client_, std::move(config), sessions,
                                                       election::draw_candidate_seed());
     post([listener = listener()](auto& core) { core.start(listener); });
@@ -173,9 +172,9 @@ class Candidacy {
     if (!processes_.check) return {};
     return processes_.check->start([this](HealthCount::State state, const std::string& failure) {
       inbox_->post([this, state, failure] {
-        is_healthy_ = state == HealthCount::State::healthy;
-        tell_fitness();
-        tell(is_healthy_ ? "healthy" : "not healthy: " + failure);
+        const bool is_healthy = state == HealthCount::State::healthy;
+        post([is_healthy](auto& core) { core.set_healthy(is_healthy); });
+        tell(is_healthy ? "healthy" : "not healthy: " + failure);
       });
     });
   }
@@ -191,19 +190,10 @@ class Candidacy {
   // On the thread of the ranking.
   Result<void> read_rank(const std::stop_token& stop) {
     const Result<std::int64_t> number = processes_.priority.value().read(stop);
-    inbox_->post([this, rank = number ? election::Rank(*number) : election::Rank()] {
-      post([rank](auto& core) { core.set_rank(rank); });
-      has_rank_ = true;
-      tell_fitness();
-    });
+    const election::Rank rank = number ? election::Rank(*number) : election::Rank();
+    post([rank](auto& core) { core.set_rank(rank); });
     if (!number) return number.error();
     return {};
-  }
-
-  void tell_fitness() {
-    const bool is_fit = is_healthy_ && has_rank_ && !inherits_;
-    if (std::exchange(is_fit_, is_fit) == is_fit) return;
-    post([is_fit](auto& core) { core.set_healthy(is_fit); });
   }
 
   void on_order(const election::Order& order, const std::shared_ptr<session::Claim>& turn) {
@@ -241,13 +231,13 @@ class Candidacy {
     }
     if (news.report != Report::demoted) return;
     turn_.reset();
-    inherits_ = owes_demotion_ = false;
-    tell_fitness();
+    owes_demotion_ = false;
   }
 
-  // The store is not asked, since this thread has renewals to pass on.
+  // Waits neither for the store nor for a reader, since this thread has renewals to pass on.
   void print_term() const {
-    if (!arguments_.command.empty() || !turn_) return;
+    pollfd output{STDOUT_FILENO, POLLOUT, 0};
+    if (!arguments_.command.empty() || !turn_ || ::poll(&output, 1, 0) == 0) return;
     etcdserverpb::RangeResponse reply;
     reply.mutable_header()->set_revision(term_.fence.revision);
     auto* kv = reply.add_kvs();
@@ -292,31 +282,38 @@ class Candidacy {
   }
 
   Outcome outcome(const election::Finished& finished) const {
-    if (owes_demotion_ && arguments_.has("on-demote")) {
-      remark(is_unguarded_ ? "--on-demote has not run: the service may still act as the leader"
-                           : "--on-demote has not succeeded; hook-guardian goes on repeating it");
-      return {.status = 1};
-    }
-    if (has_failed_) return {.status = 1};
-    const bool stays = arguments_.is_set("stay");
-    if (!finished.last_term) {
-      if (signal_ != 0) return {.signal = stays ? 0 : signal_};
+    using Kind = runner::CandidacyEnd::Kind;
+    const runner::CandidacyEnd end =
+        runner::end_of({.last_term = finished.last_term,
+                        .owes_demotion = owes_demotion_ && arguments_.has("on-demote"),
+                        .guardian_failed = has_failed_,
+                        .stays = arguments_.is_set("stay"),
+                        .has_command = !arguments_.command.empty(),
+                        .command_started = command_end_.started,
+                        .command_ended_itself = has_work_ended_,
+                        .signal = signal_});
+    if (end.kind == Kind::wait_failed) {
       const Error error = of_store(finished.error.value_or(Error{Errc::cancelled, "cancelled"}));
       if (error.code == Errc::permission_denied) return {.status = fail(with_rights(error))};
       return {.status = wait_failed(arguments_, what_, error,
                                     [&] { return obstacle_in_queue(client_, name_, what_); })};
     }
-    if (finished.error) remark(what_ + " ends with its lease only: " + finished.error->message);
-    const bool has_command = !arguments_.command.empty();
-    if (has_work_ended_ || (signal_ != 0 && !stays && command_end_.started)) {
+    if (finished.last_term && finished.error) {
+      remark(what_ + " ends with its lease only: " + finished.error->message);
+    }
+    if (end.kind == Kind::of_command) {
       Holding holding;
       holding.what = what_;
       return outcome_of(command_end_, holding, arguments_.command.front());
     }
-    const election::StopReason reason = *finished.last_term;
-    if (signal_ != 0 || (reason == election::StopReason::hand_over && !has_command)) return {};
-    if (arguments_.is_set("quiet")) remark("gave up " + what_ + ": " + stop_reason_text(reason));
-    return {.status = reason == election::StopReason::promotion_failed ? 1 : runner::kLostStatus};
+    if (end.kind == Kind::undemoted) {
+      remark(is_unguarded_ ? "--on-demote has not run: the service may still act as the leader"
+                           : "--on-demote has not succeeded; hook-guardian goes on repeating it");
+    }
+    if (end.kind == Kind::gave_up && arguments_.is_set("quiet")) {
+      remark("gave up " + what_ + ": " + stop_reason_text(finished.last_term.value()));
+    }
+    return end.outcome;
   }
 
   const Arguments& arguments_;
@@ -327,11 +324,6 @@ class Candidacy {
   std::string what_;
   std::shared_ptr<CandidacyInbox> inbox_ = std::make_shared<CandidacyInbox>();
   std::shared_ptr<election::CandidateCore> core_;
-
-  bool is_healthy_;
-  bool has_rank_;
-  bool inherits_ = false;  // an earlier process's demotion is due
-  bool is_fit_ = false;    // what the core knows of these three
 
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   election::Order term_;
@@ -395,15 +387,15 @@ int run_candidacy(const Invocation& invocation) {
     auto client = Client::connect(std::move(*options));
     if (!client) return {.status = fail(client.error())};
     StopOnSignal waiting(signals);
-    const bool inherits =
+    config->inherits_demotion =
         !setting->on_demote.empty() &&
         runner::take_over_demotion(setting->identity, StopEvent(waiting.token()).fd());
     if (const auto signal = waiting.finish()) {
-      if (inherits) processes->hooks.adopt_demotion(hook_variables(arguments, {}));
+      if (config->inherits_demotion) processes->hooks.adopt_demotion(hook_variables(arguments, {}));
       return {.signal = *signal};
     }
     return Candidacy(arguments, *processes, *client, **printer)
-        .run(*std::move(config), *sessions, inherits, signals);
+        .run(*std::move(config), *sessions, signals);
   }();
   if (outcome.signal != 0) die_by(outcome.signal);
   return outcome.status;

@@ -83,6 +83,8 @@ Result<election::CandidateConfig> candidate_config_of(const Arguments& arguments
       .rank = is_changing ? election::Rank() : election::Rank(arguments.number("priority")),
       .changing = is_changing,
       .preempts = arguments.is_set("preempt"),
+      .healthy = !arguments.has("check"),
+      .awaits_rank = is_changing,
       .stays = arguments.is_set("stay"),
       .follows = arguments.has("on-follower") || arguments.has("register"),
       .needs_entry = true,

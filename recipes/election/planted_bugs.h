@@ -32,6 +32,10 @@ struct PlantedBugs {
   bool announces_unpromoted = false;
   // The demotion begins while the leader is still announced.
   bool demotes_announced = false;
+  // A candidate stands while the demotion that an earlier process has left is still due.
+  bool ignores_inherited_demotion = false;
+  // The lease of a lost session is revoked before the demotion.
+  bool revokes_undemoted = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -25,6 +25,11 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
     guardian_.emplace(world_, executor_, checker_, state_, faults_, ttl,
                       [this](Report what) { executor_.post([this, what] { report(what); }); });
     pass_on_renewals(ttl / 50);
+    state_.config.inherits_demotion = world_.chance(1, 8);
+    if (state_.config.inherits_demotion) guardian_->adopt_demotion();
+  }
+  if (state_.config.awaits_rank) {
+    world_.after(world_.between(0ms, 200ms), [this] { set_rank(state_.config.rank); });
   }
   core_ = std::make_shared<election::CandidateCore>(client_, state_.config, sessions,
                                                     world_.random().next());
@@ -33,12 +38,6 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
   listener.waiting = [this](const std::string& key) {
     if (state_.term && state_.term->key != key) {
       checker_.fail(state_.config.value + " stands before its demotion has succeeded");
-    }
-  };
-  listener.trouble = [this](const Error& error) {
-    // A late answer from before a wipe ends a session as suddenly as the wipe itself.
-    if (state_.term && error.message.starts_with("another cluster answers")) {
-      checker_.excuse(state_.term->key);
     }
   };
   listener.finished = [this](const election::Finished& finished) {
@@ -67,6 +66,7 @@ void CandidateProcess::set_healthy(bool healthy) {
 void CandidateProcess::set_rank(election::Rank rank) {
   executor_.post([this, rank] {
     state_.config.rank = rank;
+    state_.config.awaits_rank = false;
     core_->set_rank(rank);
   });
 }
@@ -107,7 +107,7 @@ void CandidateProcess::report(Report what) {
   if (what == Report::demoted) {
     state_.term.reset();
     state_.stop.reset();
-    state_.promoted = state_.demotion_failed = false;
+    state_.promoted = state_.demotion_failed = state_.config.inherits_demotion = false;
     turn_.reset();
   }
   core_->on_report(what);

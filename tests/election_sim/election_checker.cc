@@ -24,14 +24,15 @@ void ElectionChecker::fail(const std::string& what) {
   violations_.push_back("at " + std::to_string(at / 1ms) + " ms: " + what);
 }
 
-std::vector<const KeyValue*> ElectionChecker::keys_below(std::string_view prefix) const {
-  std::vector<const KeyValue*> found;
-  const auto& all = server_.store().keys();
-  for (auto it = all.lower_bound(std::string(prefix));
-       it != all.end() && it->first.starts_with(prefix); ++it) {
-    found.push_back(&it->second);
+Picture ElectionChecker::picture_of(const ModelStore& store) const {
+  std::vector<KeyValue> queue;
+  std::vector<KeyValue> own;
+  for (const auto& [key, kv] : store.keys()) {
+    if (key.starts_with(keys_.queue)) queue.push_back(kv);
+    if (key.starts_with(keys_.root)) own.push_back(kv);
   }
-  return found;
+  std::ranges::sort(queue, {}, &KeyValue::create_revision);
+  return Picture::of(keys_, store.revision(), queue, own);
 }
 
 const ServiceState* ElectionChecker::in_term(const std::string& key) const {
@@ -50,7 +51,7 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
   if (order.kind == Order::Kind::stop) return on_stop(service, order.reason);
   if (order.kind == Order::Kind::wait) return;
   if (service.term) return fail("the demotion of " + who + " is skipped");
-  if (!was_wiped_ && order.fence.revision < service.last_fence) {
+  if (!was_restored_ && order.fence.revision < service.last_fence) {
     fail(who + " goes back to an earlier leader");
   }
   if (order.kind == Order::Kind::lead) return on_lead(service, order);
@@ -65,6 +66,8 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
 void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
   const std::string& who = service.config.value;
   if (!service.config.healthy) fail(who + " is promoted although it is not healthy");
+  if (service.config.awaits_rank) fail(who + " is promoted before its priority is known");
+  if (service.config.inherits_demotion) fail(who + " is promoted with an inherited demotion due");
   if (!picture_.is_head(order.key) && !excused_.contains(order.key)) {
     fail(who + " is promoted without the turn");
   }
@@ -118,11 +121,30 @@ void ElectionChecker::on_hand_over(const std::string& successor, const Result<Ha
   if (leader.value != successor || !acts) fail("the hand-over to " + successor + " is not true");
 }
 
-void ElectionChecker::on_wipe() {
-  for (const Place& place : picture_.queue) excuse(place.kv.key);
-  picture_ = {};
-  request_.reset();
-  was_wiped_ = true;
+// Nobody can warn a leader whose turn the backup does not have, so another may lead beside it: but
+// no longer than its lease would have lasted.
+void ElectionChecker::on_restore(const ModelStore& backup) {
+  const Picture before = std::exchange(picture_, picture_of(backup));
+  note_request(backup);
+  rivals_.clear();
+  was_restored_ = true;
+  if (before.queue.empty()) return;
+  const KeyValue& head = before.queue.front().kv;
+  if (picture_.is_head(head.key)) return;
+  ++tally["turns lost with the store"];
+  excuse(head.key);
+  const Instant expiry = std::max(server_.store().expires_at(head.lease), server_.world().now());
+  server_.world().at(expiry, [this, key = head.key] { check_stopped(key); });
+}
+
+void ElectionChecker::check_stopped(const std::string& key) {
+  excused_.erase(key);
+  for (const ServiceState& service : services_) {
+    const bool is_awake = &service == in_term(key) && service.awake_at < server_.world().now();
+    if (service.acts_on == key || (is_awake && !service.stop)) {
+      fail(service.config.value + " acts as leader for longer than its TTL after a restore");
+    }
+  }
 }
 
 void ElectionChecker::check() {
@@ -132,15 +154,7 @@ void ElectionChecker::check() {
 }
 
 void ElectionChecker::on_revision() {
-  std::vector<KeyValue> queue;
-  std::vector<KeyValue> own;
-  std::ranges::transform(keys_below(keys_.queue), std::back_inserter(queue),
-                         [](const KeyValue* kv) { return *kv; });
-  std::ranges::transform(keys_below(keys_.root), std::back_inserter(own),
-                         [](const KeyValue* kv) { return *kv; });
-  std::ranges::sort(queue, {}, &KeyValue::create_revision);
-  const Picture before =
-      std::exchange(picture_, Picture::of(keys_, server_.store().revision(), queue, own));
+  const Picture before = std::exchange(picture_, picture_of(server_.store()));
   for (const Place& place : picture_.queue) {
     if (place.kv.value.starts_with("foreign")) {
       strangers_.insert(place.kv.key);
@@ -156,10 +170,14 @@ void ElectionChecker::on_revision() {
   }
   note_rivals();
   if (picture_.request_revision == before.request_revision) return;
-  const KeyValue* stored = server_.store().find(keys_.request);
+  note_request(server_.store());
+  if (request_) on_request(*request_);
+}
+
+void ElectionChecker::note_request(const ModelStore& store) {
+  const KeyValue* stored = store.find(keys_.request);
   request_ = stored != nullptr ? Mark::decode(stored->value) : std::nullopt;
   if (request_ && !request_->outcome.empty()) request_.reset();
-  if (request_) on_request(*request_);
 }
 
 // A key goes under a service that may still be the master only if nothing else is left: its lease

@@ -60,10 +60,10 @@ class ElectionChecker {
   void on_acting(const ServiceState& service, const std::string& key);
   void on_promoted(const std::string& key) { promoted_.insert(key); }
   void on_hand_over(const std::string& successor, const Result<HandOver>& result);
-  // The key is about to go without a warning, by an operator or with its cluster.
+  // The key is about to go without a warning, by an operator.
   void excuse(const std::string& key) { excused_.insert(key); }
-  // The store is about to begin anew, and its revisions with it.
-  void on_wipe();
+  // Another cluster is about to take the store's place, with the data of `backup`.
+  void on_restore(const ModelStore& backup);
   // After each event of the world.
   void check();
   // Long after the last fault.
@@ -86,14 +86,16 @@ class ElectionChecker {
   void note_rivals();
   void check_registry();
   void check_preemptors(const ServiceState& leader);
-  std::vector<const KeyValue*> keys_below(std::string_view prefix) const;
+  void check_stopped(const std::string& key);
+  election::Picture picture_of(const ModelStore& store) const;
+  void note_request(const ModelStore& store);
   const ServiceState* in_term(const std::string& key) const;
   bool is_announced(const election::Announcement& announcement) const;
   bool has_lease(LeaseId lease) const;
 
   ModelServer& server_;
   bool smooth_;
-  bool was_wiped_ = false;
+  bool was_restored_ = false;
   election::Keys keys_{kElectionName};
   std::deque<ServiceState> services_;
   election::Picture picture_;

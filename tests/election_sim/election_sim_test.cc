@@ -31,7 +31,8 @@ TEST(ElectionSimulation, HoldsUnderFaults) {
   for (const char* what :
        {"terms", "terms resumed", "turns passed", "preemptions", "hand-overs", "hand-overs at once",
         "hand-overs cancelled", "hand-overs past a stranger", "leaders followed",
-        "foreign leaders followed", "candidates finished", "demotions left to the guardian"}) {
+        "foreign leaders followed", "candidates finished", "demotions left to the guardian",
+        "turns lost with the store"}) {
     EXPECT_GT(sum[what], 0) << what;
   }
   for (int reason = 0; reason < 6; ++reason) {
@@ -57,6 +58,8 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
       {&election::planted_bugs.follows_unpromoted, "whose promotion has not succeeded"},
       {&election::planted_bugs.announces_unpromoted, "announced before its promotion"},
       {&election::planted_bugs.demotes_announced, "demoted while it is announced"},
+      {&election::planted_bugs.ignores_inherited_demotion, "an inherited demotion due"},
+      {&election::planted_bugs.revokes_undemoted, "is too late"},
       {&runner::planted_bugs.failed_demotion_counts, "skips a demotion"},
       {&runner::planted_bugs.demotes_on_order_only, "is too late"},
       {&runner::planted_bugs.demotion_outlasts_deadline, "outlasts its deadline"}};

@@ -37,6 +37,7 @@ enum class Mishap : std::uint8_t {
   restart,
   full,
   revoke,
+  restore,
   wipe,
 };
 
@@ -120,6 +121,7 @@ class ElectionSimulation {
           candidate->set_rank(world_.chance(1, 10) ? std::nullopt : draw_rank());
         }
       } else if (ending_ || world_.chance(1, 2)) {
+        configs_[i].awaits_rank = configs_[i].changing;
         auto process =
             std::make_unique<CandidateProcess>(server_, checker_, faults_, weather_, configs_[i]);
         candidate = process.get();
@@ -185,6 +187,8 @@ class ElectionSimulation {
         if (world_.chance(1, 2)) hand_over();
         return world_.after(world_.between(0ms, 60ms),
                             [this] { fill_store(server_, world_.between(50ms, 5s)); });
+      case Mishap::restore:
+        return restore(server_.store());
       case Mishap::wipe:
         return wipe();
     }
@@ -228,11 +232,19 @@ class ElectionSimulation {
     static_cast<void>(server_.store().revoke(head.lease));
   }
 
-  // Another cluster, an empty one, takes the place of the store.
-  void wipe() {
+  // Another cluster soon takes the place of the store.
+  void restore(const ModelStore& backup) {
     if (!world_.chance(1, 4)) return;
-    checker_.on_wipe();
-    wipe_store(server_, false);
+    world_.after(world_.between(1ms, 3s), [this, backup] {
+      checker_.on_restore(backup);
+      restore_store(server_, backup, false);
+    });
+  }
+
+  void wipe() {
+    ModelStore empty;
+    empty.on_change = server_.store().on_change;
+    restore(empty);
   }
 
   void erase(const std::string& key) {

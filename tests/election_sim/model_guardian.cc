@@ -28,8 +28,13 @@ void ModelGuardian::order(const election::Order& order, Instant valid_until) {
   if (order.kind == Kind::lead) {
     own_key_ = order.key;
     valid_until_ = valid_until;
+    has_deadline_ = true;
     machine_.lead(clock_.now(), valid_until);
   } else if (order.kind == Kind::stop) {
+    if (order.reason == election::StopReason::lost && clock_.now() + kill_margin_ < valid_until_) {
+      has_deadline_ = false;
+      state_.demotes_on.clear();
+    }
     machine_.stop(clock_.now(), order.reason);
   } else {
     leader_key_ = order.key;
@@ -42,6 +47,12 @@ void ModelGuardian::extend(Instant valid_until) {
   if (valid_until <= valid_until_) return;
   valid_until_ = valid_until;
   machine_.extend(clock_.now(), valid_until);
+  act();
+}
+
+void ModelGuardian::adopt_demotion() {
+  state_.undemoted = true;
+  machine_.adopt_demotion(clock_.now());
   act();
 }
 
@@ -109,7 +120,9 @@ void ModelGuardian::start(HookJob kind) {
     state_.follows.clear();
   }
   const bool is_first = kind == HookJob::demote && std::exchange(awaits_demotion_, false);
-  if (is_first && clock_.now() + kill_margin_ < valid_until_) state_.demotes_on = own_key_;
+  if (is_first && has_deadline_ && clock_.now() + kill_margin_ < valid_until_) {
+    state_.demotes_on = own_key_;
+  }
   note_acting();
   const std::uint64_t fails = kind == HookJob::promote  ? faults_.promotion_fails
                               : kind == HookJob::demote ? faults_.demotion_fails

@@ -22,6 +22,7 @@ class ModelGuardian {
 
   void order(const election::Order& order, Instant valid_until);
   void extend(Instant valid_until);
+  void adopt_demotion();
   void abandon();
   // With the whole machine.
   void crash();
@@ -48,6 +49,7 @@ class ModelGuardian {
   Duration kill_margin_;
   runner::HookMachine machine_;
   Instant valid_until_{};
+  bool has_deadline_ = false;  // the demotion of a turn that is lost has only its time-out
   Instant armed_for_ = Instant::max();
   std::string own_key_;
   std::string leader_key_;

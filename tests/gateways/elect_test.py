@@ -1,6 +1,8 @@
 """`conclave elect` with hooks, checks and the registry, on real processes."""
+import fcntl
 import os
 import pathlib
+import pty
 import shutil
 import signal
 import subprocess
@@ -155,6 +157,14 @@ class OnConclaved(Candidates):
         self.until("no number", lambda: "priority last" in self.ask("elect", "db", "--list").stdout)
         self.assertEqual(self.events(f"{B} lead"), [])
 
+    def test_a_master_that_was_started_twice_is_no_replica(self) -> None:
+        leader, _ = self.pair()
+        self.stand(B)
+        self.sees(f"{B} follow {A}", 2)
+        leader.terminate()
+        self.serves("db", B)
+        self.serves("db-replica")
+
     def test_a_command_runs_in_each_term(self) -> None:
         self.pair("--", "sh", "-c", 'echo "$CONCLAVE_VALUE command runs" >> events; exec sleep 600')
         self.do("elect", "db", "--hand-over", B)
@@ -168,6 +178,41 @@ class OnConclaved(Candidates):
                          "sleep 600 & echo demoted")
         self.assertEqual((ended.returncode, ended.stdout), (1, "demoted\n"))
         self.assertIn("left processes behind", ended.stderr)
+
+    def test_checks_do_not_hang_up_a_group_with_a_stopped_member(self) -> None:
+        group = self.start("/usr/bin/setsid", "sh", "-c", 'sleep 600 & kill -STOP $!; echo $! > stopped; exec "$@"',
+                           "sh", BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", A,
+                           "--check", "echo check runs >> events", "--check-interval", "50ms")
+        self.addCleanup(os.killpg, group.pid, signal.SIGKILL)
+        self.until("checks", lambda: len(self.events("check")) >= 5 or group.poll() is not None)
+        self.assertIsNone(group.poll())
+        self.assertIn(") T ", pathlib.Path("/proc", (self.folder / "stopped").read_text().strip(), "stat").read_text())
+
+    def test_a_check_reads_from_the_terminal(self) -> None:
+        keyboard, terminal = (self.enterContext(open(end, "r+b", buffering=0)) for end in pty.openpty())
+        self.start("/usr/bin/setsid", "sh", "-c", f'exec "$@" < {os.ttyname(terminal.fileno())}', "sh",
+                   BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", A, "--check-timeout", "1m",
+                   "--check", "read line && echo $line >> events")
+        keyboard.write(b"typed\n")
+        self.sees("typed")
+
+    def test_hooks_and_checks_do_without_a_reader_of_their_output(self) -> None:
+        for value, is_closed in ((A, True), (B, False)):
+            reader, writer = (self.enterContext(open(end, mode, buffering=0))
+                              for end, mode in zip(os.pipe(), ("rb", "wb")))
+            writer.write(bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+            if is_closed:
+                reader.close()
+            leader = subprocess.Popen(
+                [BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", value, "--check", "echo PONG",
+                 "--register", "db", "--on-leader", "echo promoting && sh hook lead",
+                 "--on-demote", "echo demoting && sh hook demote"], cwd=self.folder, stdout=writer, stderr=self.log)
+            self.addCleanup(leader.wait)
+            self.addCleanup(leader.kill)
+            self.serves("db", value)
+            leader.terminate()
+            self.assertEqual(leader.wait(60), 0, self.recent())
+            self.sees(f"{value} demote {value}")
 
     def test_a_demotion_outlasts_its_process_and_passes_to_the_next(self) -> None:
         leader = self.stand(A)
@@ -237,6 +282,7 @@ class OnEtcd(OnConclaved):
 class FaultsOnConclaved(Candidates):
     """Each waits for leases to end."""
     ttl = 5
+    restorer = BIN / "conclave"
 
     def test_a_killed_leader_is_demoted(self) -> None:
         self.pair()[0].kill()
@@ -274,6 +320,51 @@ class FaultsOnConclaved(Candidates):
         self.until("a leader", lambda: self.ask("discover", "db", "-w", "addr").stdout)
         self.until("a follower", lambda: self.ask("discover", "db-replica", "-w", "addr").stdout)
 
+    def restore(self) -> None:
+        """From the file `backup`, with the member's own flags."""
+        flags = cast(list[str], self.member.args)
+        self.member.kill()
+        self.member.wait()
+        shutil.rmtree(self.folder / flags[flags.index("--data-dir") + 1])
+        kept = ("--name", "--data-dir", "--initial-advertise-peer-urls", "--initial-cluster")
+        words = [word for flag in kept for word in (flag, flags[flags.index(flag) + 1])]
+        self.assertEqual(self.start(self.restorer, "snapshot", "restore", "backup", *words).wait(), 0, self.recent())
+        self.start(*flags)
+
+    def test_a_restored_store_passes_the_turn_on_after_the_demotion(self) -> None:
+        self.ttl = 120
+        self.pair()
+        self.do("snapshot", "save", "backup")
+        keys = self.ask("get", "db/", "--prefix", "--keys-only").stdout
+        self.touch(f"{A}.demote.hangs")
+        for _ in range(30):  # or the restored etcd could have caught up before a candidate reconnects
+            self.do("put", "later", "x")
+        self.do("put", "+elect/db/s/later", "x")
+        self.restore()
+        self.sees(f"{A} demote begins")
+        self.until("a new key", lambda: self.ask("get", "db/", "--prefix", "--keys-only").stdout not in ("", keys)
+                   and B in self.ask("get", "db/", "--prefix").stdout)
+        self.assertEqual(self.events(f"{B} lead"), [])
+        self.remove(f"{A}.demote.hangs")
+        self.serves("db", B)
+        self.serves("db-replica", A)
+        self.assert_one_at_a_time()
+
+    def test_a_backup_from_an_earlier_term(self) -> None:
+        self.ttl = 120
+        self.pair()
+        self.do("snapshot", "save", "backup")
+        for _ in range(30):
+            self.do("put", "later", "x")
+        self.do("elect", "db", "--hand-over", B)
+        self.serves("db-replica", A)
+        self.restore()
+        self.sees(f"{B} demote {B}")
+        self.until("a third term", lambda: len(self.events(f"{A} lead {A}") + self.events(f"{B} lead {B}")) == 3)
+        self.until("a leader and a follower", lambda: sorted("".join(
+            self.ask("discover", name, "-w", "addr").stdout for name in ("db", "db-replica")).split()) == [A, B])
+        self.assertEqual(self.ask("get", "db/", "--prefix", "--keys-only").stdout.count("db/"), 2)
+
     def interrupt(self, step: str, victim: str, how: signal.Signals) -> None:
         """A hand-over from A to B, while the hook `step` runs."""
         processes = dict(zip((A, B), self.pair()), store=self.member)
@@ -309,3 +400,4 @@ class FaultsOnConclaved(Candidates):
 
 class FaultsOnEtcd(FaultsOnConclaved):
     store = PEERS / "etcd"
+    restorer = PEERS / "etcdctl"

@@ -36,7 +36,10 @@ CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::Sess
       machine_(with_sessions(std::move(config), true)),
       opens_sessions_(true),
       sessions_(sessions),
-      random_(seed) {}
+      random_(seed) {
+  // The machine revokes it, once the service is demoted.
+  sessions_.leave_lost_lease = true;
+}
 
 CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config)
     : Driver(session->store()),
@@ -105,6 +108,10 @@ void CandidateCore::report(OpenSession) {
   session_->open(opened);
 }
 
+void CandidateCore::report(const CloseSession& close) {
+  if (session_) session_->close(close.reason, [session = session_](const Result<void>&) {});
+}
+
 void CandidateCore::on_opened(const Result<void>& opened) {
   if (!opened) {
     session_.reset();
@@ -123,8 +130,6 @@ void CandidateCore::on_session_lost(const Error& reason) {
   on_turn_lost_.reset();
   turn_.reset();
   session_watch_.reset();
-  // Its lease may still exist, and keep the key in the queue.
-  if (opens_sessions_) session_->close(reason, [session = session_](const Result<void>&) {});
   session_.reset();
   machine_.on_session_lost(present(), reason);
 }

@@ -52,6 +52,7 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   void before_answer();
 
   void report(OpenSession);
+  void report(const CloseSession& close);
   void report(Enter enter);
   void report(Leave);
   void report(const Order& order);

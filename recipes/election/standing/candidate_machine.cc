@@ -34,6 +34,7 @@ void CandidateMachine::advance(Moment moment) {
   if (demerit_until_ && has_come(now, *demerit_until_)) demerit_until_.reset();
   keep_session(moment);
   steer_role(moment);
+  end_former_sessions(now);
   read(now);
   steer_seat(moment);
   publish(moment);
@@ -97,6 +98,19 @@ void CandidateMachine::keep_session(Moment moment) {
   actions_.emplace_back(OpenSession{});
 }
 
+// The store may still have the key of the term, which keeps the others back until the demotion.
+void CandidateMachine::end_former_sessions(Instant now) {
+  const bool has_stopped = role_ == Role::idle || role_ == Role::failing;
+  if (!has_stopped && !CONCLAVE_PLANTED(revokes_undemoted)) return;
+  if (const std::optional<LeaseId> lease = std::exchange(lost_lease_, std::nullopt)) {
+    actions_.emplace_back(machine::SendRevoke{*lease, now + machine::kRequestTimeout});
+  }
+  if (went_back_) {
+    actions_.emplace_back(
+        CloseSession{{Errc::session_lost, "the store has gone back, as after a restore"}});
+  }
+}
+
 void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
   opening_ = false;
   if (link) {
@@ -117,6 +131,10 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
 }
 
 void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
+  // Of those that are lost during a demotion only the first has a key.
+  if (config_.opens_sessions && link_ && !lost_lease_) lost_lease_ = link_->lease;
+  went_back_ = false;
+  read_revision_ = 0;
   link_.reset();
   writer_.reset();
   sending_ = false;
@@ -131,9 +149,15 @@ void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
   advance(moment);
 }
 
+bool CandidateMachine::is_fit() const {
+  const bool inherits = config_.inherits_demotion && !CONCLAVE_PLANTED(ignores_inherited_demotion);
+  return config_.healthy && !config_.awaits_rank && !inherits && !ending_ && !went_back_;
+}
+
 std::string CandidateMachine::hindrance() const {
-  if (role_ == Role::failing) return "its demotion fails";
+  if (role_ == Role::failing || config_.inherits_demotion) return "its demotion fails";
   if (!config_.healthy) return "not healthy";
+  if (config_.awaits_rank) return "its priority is not known yet";
   return {};
 }
 
@@ -143,7 +167,7 @@ const Picture* CandidateMachine::own_picture() const {
 }
 
 void CandidateMachine::steer_seat(Moment moment) {
-  const bool fit = config_.healthy && !ending_;
+  const bool fit = is_fit();
   switch (seat_) {
     case Seat::out: {
       const bool is_free =
@@ -181,7 +205,10 @@ void CandidateMachine::enter() {
   // A late grant can bring back the lease of an ended session, and a late request then the key.
   // Without its entry that would pass for a stranger's, whom others follow at once.
   if (writer_) turn.enters_with = writer_->entry_key();
-  key_ = session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce);
+  const std::string former_key =
+      std::exchange(key_, session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce));
+  // The last key may have gone by a restore; a write finds that out.
+  if (writer_ && keys_.entry_of(former_key) == writer_->entry_key()) writer_->doubt();
   seat_ = Seat::waiting;
   resumes_ = false;
   actions_.emplace_back(Enter{std::move(turn)});
@@ -361,6 +388,9 @@ void CandidateMachine::on_get(Moment moment, std::uint64_t request,
       leave();
     }
   }
+  if (const Picture* picture = reader_.picture(); picture != nullptr && config_.opens_sessions) {
+    if (picture->revision < std::exchange(read_revision_, picture->revision)) went_back_ = true;
+  }
   advance(moment);
 }
 
@@ -372,6 +402,7 @@ void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
   }
   if (!writer_ || request != writer_request_) return;
   if (answer) answered_ = true;
+  const std::int64_t written_at = writer_->revision();
   if (const Result<void> written = writer_->on_txn(moment.now, request, answer); !written) {
     if (written.error().code == Errc::permission_denied && !config_.needs_entry && !answered_) {
       takes_part_ = false;
@@ -381,6 +412,8 @@ void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
     } else {
       refused(written.error());
     }
+  } else if (writer_->has_entry() && writer_->revision() < written_at) {
+    went_back_ = config_.opens_sessions;
   }
   advance(moment);
 }
@@ -390,6 +423,7 @@ void CandidateMachine::on_watch(Moment moment, machine::WatchId watch, const Wat
   if (watch != kAnnouncementWatch) {
     const Result<void> heard = reader_.on_watch(moment.now, watch, notice);
     if (!heard) refused(heard.error());
+    if (writer_ && notice.kind == Kind::compacted) writer_->doubt();
   } else if (writer_ && notice.kind != Kind::created && notice.kind != Kind::progress) {
     // A user who may only write the key goes without the watch.
     if (notice.kind == Kind::failed && !machine::is_transient(notice.error.code)) return;
@@ -407,6 +441,7 @@ void CandidateMachine::on_timer(Moment moment) {
 
 void CandidateMachine::set_rank(Moment moment, Rank rank) {
   if (std::exchange(config_.rank, rank) != rank) config_.changing = true;
+  config_.awaits_rank = false;
   advance(moment);
 }
 

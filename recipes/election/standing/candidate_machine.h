@@ -28,6 +28,9 @@ struct CandidateConfig {
   bool preempts = false;
   Duration patience = std::chrono::seconds(2);  // see Preemption
   bool healthy = true;
+  bool awaits_rank = false;  // it stands only after the first set_rank()
+  // An earlier process has left a demotion undone; it stands only after Report::demoted.
+  bool inherits_demotion = false;
   bool opens_sessions = true;  // otherwise it has one, and ends with it
   bool stays = false;          // it stands again after a term
   bool follows = false;        // it is told who leads
@@ -44,7 +47,10 @@ struct CandidateConfig {
 
 // What the machine asks of its host, each with the function that takes the result.
 struct OpenSession {};  // on_opened(), and later on_session_lost()
-struct Enter {          // on_waiting(), on_turn(), and later on_turn_lost()
+struct CloseSession {   // on_session_lost()
+  Error reason;
+};
+struct Enter {  // on_waiting(), on_turn(), and later on_turn_lost()
   session::TurnConfig turn;
 };
 struct Leave {};  // on_left(); nothing else of that turn is told any more
@@ -59,9 +65,9 @@ struct Finished {
   bool demotion_due = false;
   std::string entry_key{};  // for the host to remove
 };
-using CandidateAction =
-    std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch, machine::StopWatch,
-                 OpenSession, Enter, Leave, Order, Trouble, Finished>;
+using CandidateAction = std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch,
+                                     machine::StopWatch, machine::SendRevoke, OpenSession,
+                                     CloseSession, Enter, Leave, Order, Trouble, Finished>;
 
 // All decisions of a candidate that takes part: when it stands, passes the turn on, leads, stops,
 // hands over, follows and preempts. Each input changes the state, and advance() then does whatever
@@ -92,6 +98,8 @@ class CandidateMachine {
   void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& answer);
   void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
   void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
+  // A lease that was not revoked expires.
+  void on_revoke(Moment, const Result<void>&) {}
   // Also starts it.
   void on_timer(Moment moment);
 
@@ -109,6 +117,7 @@ class CandidateMachine {
   // candidate_machine.cc: session, queue and entry
   void advance(Moment moment);
   void keep_session(Moment moment);
+  void end_former_sessions(Instant now);
   void steer_seat(Moment moment);
   void enter();
   void decide(Moment moment);
@@ -124,6 +133,7 @@ class CandidateMachine {
   // Whether `when` has come; if not, the machine wakes then.
   bool has_come(Instant now, Instant when);
   bool may_send(Instant now) { return !sending_ && has_come(now, send_at_); }
+  bool is_fit() const;
   std::string hindrance() const;
   Rank rank() const { return demerit_until_ ? std::nullopt : config_.rank; }
   const Picture* own_picture() const;
@@ -158,6 +168,11 @@ class CandidateMachine {
   bool answered_ = false;     // the store has answered the writer in this session
   std::string told_;          // the last trouble
   std::string watched_announcement_;
+  // The store is a backup with the same cluster id. It has this session's lease, and perhaps its
+  // keys of earlier terms, which nothing but the session's end would remove.
+  bool went_back_ = false;
+  std::int64_t read_revision_ = 0;     // of this session's latest picture
+  std::optional<LeaseId> lost_lease_;  // of the term that is being demoted
 
   Seat seat_ = Seat::out;
   std::uint32_t entries_ = 0;

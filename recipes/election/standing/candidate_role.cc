@@ -50,7 +50,7 @@ bool CandidateMachine::is_asked() const {
 
 // The most urgent one.
 std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
-  if (seat_ != Seat::holding) return StopReason::lost;
+  if (seat_ != Seat::holding || went_back_) return StopReason::lost;
   if (!moment.session_valid() || has_come(moment.now, moment.valid_until - config_.stop_margin)) {
     return StopReason::out_of_time;
   }
@@ -123,6 +123,7 @@ void CandidateMachine::on_report(Moment moment, Report report) {
       }
       break;
     case Report::demoted:
+      config_.inherits_demotion = false;
       if (role_ != Role::idle) on_demoted(now);
       break;
     case Report::followed:
@@ -180,12 +181,15 @@ void CandidateMachine::answer_request(Instant now) {
 void CandidateMachine::follow() {
   const Picture* picture = reader_.picture();
   if (!config_.follows || picture == nullptr || role_ != Role::idle || ending_) return;
+  if (went_back_) return;
   const Place* leader = picture->acting_leader();
   // The key of its own last session, or of the process that ran here before it, is no leader.
   const bool is_self = leader != nullptr && leader->kv.value == config_.value &&
                        (leader->kv.key == key_ ||
                         (leader->entry ? leader->entry->process.host == config_.process.host
                                        : !keys_.entry_of(leader->kv.key).empty()));
+  // If it was started twice, the other process has promoted its service.
+  if (is_self) is_follower_ = false;
   if (leader == nullptr || is_self) {
     if (std::exchange(followed_, std::nullopt)) actions_.emplace_back(Order{});
     return;
@@ -219,7 +223,7 @@ Shown CandidateMachine::shown() const {
   if (leads && seat_ == Seat::holding) {
     return {.role = Shown::Role::leader, .key = key_, .fence = fence_, .ready = ready_.encode()};
   }
-  const bool serves = role_ == Role::idle && is_follower_ && config_.healthy && !ending_;
+  const bool serves = role_ == Role::idle && is_follower_ && is_fit();
   if (serves && !config_.as_follower.key.empty()) return {.role = Shown::Role::follower};
   return {};
 }
