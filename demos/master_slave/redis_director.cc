@@ -139,10 +139,7 @@ void RedisDirector::dismiss() {
 
 bool RedisDirector::boot(const Machine& machine) {
   // It starts as a replica of nobody: only the election makes a master.
-  // It has a session of its own, because the kernel thaws the stopped members of an orphaned
-  // process group, as this one is under a test runner.
-  const std::vector<std::string> redis = {"/usr/bin/setsid",
-                                          programs_ + "/redis-server",
+  const std::vector<std::string> redis = {programs_ + "/redis-server",
                                           "--bind 127.0.0.1",
                                           "--port " + machine.port,
                                           "--replicaof 127.0.0.1 0",
@@ -159,7 +156,7 @@ bool RedisDirector::boot(const Machine& machine) {
       "REDIS_PORT=" + machine.port,
       play::own_directory() + "/conclave", "--endpoints", machine.relay_address,
       "elect", "db", machine.address(), "--stay", "--ttl", "8", "--register", "db",
-      "--check", "redis-cli -e -p $REDIS_PORT ping", "--fall", "2", "--check-timeout", "3s",
+      "--check", "./check.sh", "--fall", "2", "--check-timeout", "3s",
       "--priority-from", "./offset.sh",
       "--on-leader", "./promote.sh", "--on-follower", "./follow.sh", "--on-demote", "./demote.sh"};
   // clang-format on
@@ -223,7 +220,6 @@ bool RedisDirector::count_losses(const std::string& step) {
 }
 
 int run_relay(const std::string& target) {
-  ::setsid();  // it gets frozen, like Redis: see boot()
   const conclave::Result<play::LineServer> server = play::LineServer::listen();
   if (!server) {
     std::fprintf(stderr, "master_slave: %s\n", server.error().message.c_str());
