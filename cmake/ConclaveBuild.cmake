@@ -98,3 +98,13 @@ function(conclave_test name)
   endif()
   set_tests_properties(${name} PROPERTIES TIMEOUT ${TEST_TIMEOUT} LABELS "${TEST_LABELS}")
 endfunction()
+
+# conclave_python_test(NAME LABEL module[.Class] …): tests in this folder, on tests/support/rig.py.
+# One whose program is missing says that it is skipped.
+function(conclave_python_test name label)
+  add_test(NAME ${name} COMMAND python3 -B -m unittest -v ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set(environment CONCLAVE_BIN=$<TARGET_FILE_DIR:conclave> CONCLAVE_PEERS=${CONCLAVE_PEERS_DIR}
+      PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support)
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 600 SKIP_REGULAR_EXPRESSION "OK \\(skipped="
+    ENVIRONMENT "${environment}")
+endfunction()

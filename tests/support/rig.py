@@ -1,4 +1,4 @@
-"""Real processes on free ports, for the tests of the bridges."""
+"""Real processes on free ports, for the tests in Python."""
 import http.client
 import os
 import pathlib
