@@ -73,7 +73,7 @@ void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
   }
   const bool resumes = !led_.insert(order.key).second;
   ++tally[resumes ? "terms resumed" : "terms"];
-  if (resumes || given_.contains(order.key)) return;
+  if (resumes || given_.contains(order.key) || !checks_ranks) return;
   for (const auto& [key, rank] : rivals_[order.key]) {
     if (rank > service.config.rank) fail(who + " takes the turn although a better one waits");
   }
@@ -148,6 +148,9 @@ void ElectionChecker::check_stopped(const std::string& key) {
 }
 
 void ElectionChecker::check() {
+  for (const auto& [lease, expires_at] : server_.store().leases()) {
+    if (expires_at <= server_.world().now()) expired_.insert(lease);
+  }
   if (server_.store().revision() == picture_.revision) return;
   on_revision();
   check_registry();
@@ -194,6 +197,9 @@ void ElectionChecker::on_removed(const Place& place, const Picture& before) {
   if (!has_lease(place.kv.lease)) {
     const bool is_awake = service != nullptr && service->awake_at < server_.world().now();
     if (is_awake && !service->stop) fail(who + " still acts as leader when its lease ends");
+    if (!expired_.contains(place.kv.lease) && service != nullptr && !service->demotion_failed) {
+      fail(who + " revokes its lease before its demotion");
+    }
     return;
   }
   if (who.starts_with("foreign")) return fail(who + " is displaced, though it takes no part");

@@ -74,6 +74,7 @@ class ElectionChecker {
   const std::vector<std::string>& violations() const { return violations_; }
   // Counts that prove that a run has tested something.
   std::map<std::string, int> tally;
+  bool checks_ranks = true;
   int unused_sessions_lost = 0;  // for RecipeProcess; candidates open their own sessions
 
  private:
@@ -114,6 +115,7 @@ class ElectionChecker {
   std::map<std::string, std::map<std::string, election::Rank>> rivals_;
   int preemptions_in_a_row_ = 0;  // in which a changing rank took part
   Instant head_since_{};
+  std::set<LeaseId> expired_;  // the store ends them within a second
   std::vector<std::string> violations_;
 };
 

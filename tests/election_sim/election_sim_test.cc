@@ -44,11 +44,13 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
   struct Case {
     bool* bug;
     std::string violation;
+    bool checks_ranks = true;  // false: that milder violation would mostly come first
   };
   const std::vector<Case> cases{
       {&election::planted_bugs.ignores_priority, "a better one waits"},
       {&election::planted_bugs.passes_given_turn, "passes on a turn it was given"},
-      {&election::planted_bugs.leads_after_unanswered_pass, "loses the turn before its demotion"},
+      {&election::planted_bugs.leads_after_unanswered_pass, "loses the turn before its demotion",
+       false},
       {&election::planted_bugs.displaces_strangers, "though it takes no part"},
       {&election::planted_bugs.preempts_operators_choice, "undoes an operator's hand-over"},
       {&election::planted_bugs.preempts_without_end, "round and round"},
@@ -59,7 +61,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
       {&election::planted_bugs.announces_unpromoted, "announced before its promotion"},
       {&election::planted_bugs.demotes_announced, "demoted while it is announced"},
       {&election::planted_bugs.ignores_inherited_demotion, "an inherited demotion due"},
-      {&election::planted_bugs.revokes_undemoted, "is too late"},
+      {&election::planted_bugs.revokes_undemoted, "revokes its lease"},
       {&runner::planted_bugs.failed_demotion_counts, "skips a demotion"},
       {&runner::planted_bugs.demotes_on_order_only, "is too late"},
       {&runner::planted_bugs.demotion_outlasts_deadline, "outlasts its deadline"}};
@@ -68,7 +70,8 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
     bool found = false;
     for (std::uint64_t seed = 1; seed <= 2000 && !found; ++seed) {
       const std::vector<std::string> violations =
-          run_election_simulation(seed, {.settles = false}).violations;
+          run_election_simulation(seed, {.settles = false, .checks_ranks = cases[i].checks_ranks})
+              .violations;
       found = !violations.empty() && violations[0].find(cases[i].violation) != std::string::npos;
       if (found) RecordProperty("seed_of_bug_" + std::to_string(i), static_cast<int>(seed));
     }

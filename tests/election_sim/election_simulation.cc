@@ -79,11 +79,12 @@ class ElectionSimulation {
     }
   }
 
-  ElectionOutcome run(bool settles) {
+  ElectionOutcome run(const ElectionRun& how) {
+    checker_.checks_ranks = how.checks_ranks;
     tend_candidates();
     schedule_mishap();
     advance(kElectionFaults);
-    if (!settles) return {checker_.violations(), checker_.tally};
+    if (!how.settles) return {checker_.violations(), checker_.tally};
     ending_ = true;
     faults_ = {};
     weather_ = {};
@@ -271,7 +272,7 @@ class ElectionSimulation {
 }  // namespace
 
 ElectionOutcome run_election_simulation(std::uint64_t seed, ElectionRun how) {
-  return ElectionSimulation(seed, how.traces).run(how.settles);
+  return ElectionSimulation(seed, how.traces).run(how);
 }
 
 }  // namespace conclave::sim

@@ -15,6 +15,7 @@ struct ElectionOutcome {
 struct ElectionRun {
   bool traces = false;  // prints each change of the store
   bool settles = true;  // otherwise it ends with the faults
+  bool checks_ranks = true;  // that the best candidate takes the turn
 };
 
 // A whole run: candidates, operators and foreign contenders under faults, and then a time without

@@ -37,10 +37,10 @@ void CandidateMachine::advance(Moment moment) {
   end_former_sessions(now);
   read(now);
   steer_seat(moment);
+  follow();
   publish(moment);
   finish_withdrawal(now);
   answer_request(now);
-  follow();
   preempt(now);
   reader_.move_actions(actions_);
   if (ending_ && seat_ == Seat::out && (role_ == Role::idle || role_ == Role::failing)) {
