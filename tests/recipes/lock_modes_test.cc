@@ -32,6 +32,8 @@ using namespace std::chrono_literals;
 
 class LockModesTest : public ::testing::Test {
  protected:
+  void expect_no_thread_for(int contenders);
+
   void SetUp() override {
     const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
     if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
@@ -97,8 +99,10 @@ TEST_F(LockModesTest, ATokenOutlastsItsSessionAndIsListed) {
   EXPECT_TRUE(list_locks(*client_).value().queues.empty());
 }
 
-// Each kind of wait, 10,000 in all. Only 1,000 are contenders, since each costs a synced write.
-TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
+// Each kind of wait: `contenders` in queues, and 9,000 for a leader or a view.
+void LockModesTest::expect_no_thread_for(int contenders) {
+  const int permits = contenders / 10;
+  const int locks = (contenders - permits) / 2;
   // gRPC starts and ends threads for its timers as it likes, whatever waits.
   const auto threads = [] {
     int count = 0;
@@ -125,19 +129,32 @@ TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
     if (!result && result.error().code == Errc::cancelled) ++*cancelled;
   };
   const AsyncOptions options{.stop = stop.get_token()};
-  for (int i = 0; i < 100; ++i) semaphore.async_acquire({.stop = options.stop}, count);
-  for (int i = 0; i < 450; ++i) election.async_campaign("other", options, count);
-  for (int i = 0; i < 450; ++i) mutex.async_acquire(options, count);
+  for (int i = 0; i < permits; ++i) semaphore.async_acquire({.stop = options.stop}, count);
+  for (int i = 0; i < locks; ++i) election.async_campaign("other", options, count);
+  for (int i = 0; i < locks; ++i) mutex.async_acquire(options, count);
   for (int i = 0; i < 4500; ++i) observer.async_next(options, count);
   for (int i = 0; i < 4500; ++i) directory.async_next(directory.view(), options, count);
   const auto queued = [&] {
     return client_->get({.key = "n/", .range_end = "n0", .count_only = true}).value().count;
   };
-  ASSERT_TRUE(test::wait_until([&] { return queued() == 451; }, 120s));
+  ASSERT_TRUE(test::wait_until([&] { return queued() == locks + 1; }, 120s)) << queued();
   EXPECT_LE(threads(), before);
   EXPECT_EQ(*cancelled, 0);
   stop.request_stop();
-  EXPECT_TRUE(test::wait_until([&] { return *cancelled == 10'000 && queued() == 1; }, 120s));
+  EXPECT_TRUE(
+      test::wait_until([&] { return *cancelled == contenders + 9'000 && queued() == 1; }, 120s))
+      << *cancelled;
+  EXPECT_TRUE(lock.valid());
+}
+
+// Each contender costs a synced write.
+TEST_F(LockModesTest, TenThousandWaitsAddNoThread) {
+  expect_no_thread_for(1'000);
+}
+
+// Under the label `long`.
+TEST_F(LockModesTest, DISABLED_TenThousandContendersAddNoThread) {
+  expect_no_thread_for(10'000);
 }
 
 // Under the label `long`.
