@@ -12,7 +12,7 @@ namespace conclave::lease {
 
 // Counts the holders of locks and leaderships, and the clients that wait for one. A client waits
 // with a key <name>/<lease in hex> that is attached to that lease. The keys of Conclave's own
-// clients have a suffix after the lease.
+// clients have a suffix after the lease, and a detached lock's has moved to another lease.
 class LockQueues {
  public:
   void attached(std::int64_t lease, std::string_view key) {
@@ -39,7 +39,10 @@ class LockQueues {
     if (slash == std::string_view::npos || slash == 0) return {};
     std::uint64_t number = 0;
     const auto read = std::from_chars(key.data() + slash + 1, key.data() + key.size(), number, 16);
-    const bool is_contender = read.ec == std::errc() && number == static_cast<std::uint64_t>(lease);
+    const bool is_contender =
+        read.ec == std::errc() &&
+        (number == static_cast<std::uint64_t>(lease) ||
+         key.substr(static_cast<std::size_t>(read.ptr - key.data())).starts_with("+lock-"));
     return is_contender ? key.substr(0, slash) : std::string_view();
   }
 

@@ -57,6 +57,8 @@ TEST(Lessor, CountsLocksAndWhoWaits) {
   lessor.detach(0x1a, "lock/1a");
   EXPECT_EQ(lessor.locks().held(), 2U);
   EXPECT_EQ(lessor.locks().waiting(), 0U);
+  lessor.attach(0x3c, "detached/1a+lock-7");
+  EXPECT_EQ(lessor.locks().held(), 3U);
   ASSERT_TRUE(lessor.revoke(0x2b));
   ASSERT_TRUE(lessor.revoke(0x3c));
   EXPECT_EQ(lessor.locks().held(), 0U);
