@@ -60,10 +60,10 @@ class ElectionChecker {
   void on_acting(const ServiceState& service, const std::string& key);
   void on_promoted(const std::string& key) { promoted_.insert(key); }
   void on_hand_over(const std::string& successor, const Result<HandOver>& result);
-  // The key is about to go without a warning, by an operator or with its cluster.
+  // The key is about to go without a warning, by an operator.
   void excuse(const std::string& key) { excused_.insert(key); }
-  // The store is about to begin anew, and its revisions with it.
-  void on_wipe();
+  // Another cluster is about to take the store's place, with the data of `backup`.
+  void on_restore(const ModelStore& backup);
   // After each event of the world.
   void check();
   // Long after the last fault.
@@ -74,6 +74,7 @@ class ElectionChecker {
   const std::vector<std::string>& violations() const { return violations_; }
   // Counts that prove that a run has tested something.
   std::map<std::string, int> tally;
+  bool checks_ranks = true;
   int unused_sessions_lost = 0;  // for RecipeProcess; candidates open their own sessions
 
  private:
@@ -86,22 +87,22 @@ class ElectionChecker {
   void note_rivals();
   void check_registry();
   void check_preemptors(const ServiceState& leader);
-  std::vector<const KeyValue*> keys_below(std::string_view prefix) const;
+  void check_stopped(const std::string& key);
+  election::Picture picture_of(const ModelStore& store) const;
+  void note_request(const ModelStore& store);
   const ServiceState* in_term(const std::string& key) const;
   bool is_announced(const election::Announcement& announcement) const;
   bool has_lease(LeaseId lease) const;
 
   ModelServer& server_;
   bool smooth_;
-  bool was_wiped_ = false;
+  bool was_restored_ = false;
   election::Keys keys_{kElectionName};
   std::deque<ServiceState> services_;
   election::Picture picture_;
   std::optional<election::Mark> request_;  // pending, to whichever leader
   // Sets of keys in the queue.
   std::set<std::string> excused_;
-  // Foreign keys, and those that a late grant and a late put have made after the end of their
-  // session. These have no entry, and look like those of a user who has no right to one.
   std::set<std::string> strangers_;
   std::set<std::string> led_;
   std::set<std::string> promoted_;
@@ -112,10 +113,9 @@ class ElectionChecker {
   std::map<std::string, std::int64_t> stopped_for_;
   // For each head: who could be given the turn all the while, with the lowest rank it has shown.
   std::map<std::string, std::map<std::string, election::Rank>> rivals_;
-  std::map<LeaseId, Instant> leases_;  // at the last revision
-  std::set<LeaseId> ended_leases_;
   int preemptions_in_a_row_ = 0;  // in which a changing rank took part
   Instant head_since_{};
+  std::set<LeaseId> expired_;  // the store ends them within a second
   std::vector<std::string> violations_;
 };
 
