@@ -19,3 +19,5 @@ conclave_program(conclave-bench SOURCES main.cc LINKS conclave_bench)
 add_dependencies(conclave-bench conclave)
 target_compile_definitions(conclave-bench PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+
+conclave_program(lock-load SOURCES locks/lock_load.cc LINKS conclave_client conclave_lock conclave_semaphore)
