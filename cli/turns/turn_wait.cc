@@ -9,6 +9,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/session/session_core.h"
 
 namespace conclave::cli {
 namespace {
@@ -81,6 +82,7 @@ Result<Session> TurnWait::open(Client& client) {
     auto session = Session::open(client, options, stop_);
     if (session) {
       if (told_away && !quiet_) remark("the store is back; queueing for " + what_);
+      session->core()->relax_while_waiting();
       return session;
     }
     const Error& error = session.error();
@@ -90,6 +92,15 @@ Result<Session> TurnWait::open(Client& client) {
     if (!told_away && !quiet_) remark("the store is away (" + error.message + "); waiting for it");
     told_away = after_outage_ = true;
     std::this_thread::sleep_for(kPause);
+  }
+}
+
+// Waits for the renewal that gives a new holder its whole validity, or for the session's end.
+void TurnWait::catch_up(const Session& session) const {
+  Duration pause = std::chrono::microseconds(250);
+  while (session.core()->is_catching_up() && !stop_.stop_requested()) {
+    std::this_thread::sleep_for(pause);
+    pause = std::min<Duration>(pause + pause / 4, kPause);
   }
 }
 

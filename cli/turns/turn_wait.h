@@ -69,6 +69,7 @@ class TurnWait {
       auto session = open(client);
       if (!session) return session.error();
       Result<Turn> turn = take(client, *session, terms());
+      if (turn) catch_up(*session);
       if (turn && (!is_usable || is_usable(*turn))) {
         return Won<Turn>{std::move(*session), std::move(*turn)};
       }
@@ -86,6 +87,7 @@ class TurnWait {
   bool over() const;
   Result<Session> open(Client& client);
   WaitTerms terms() const;
+  void catch_up(const Session& session) const;
   bool starts_over(const Error& error);
   bool waits_for_room(const Error& error);
   static Error lost_at_once();

@@ -66,6 +66,7 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
   std::vector<std::string> names = options.also;
   names.insert(names.begin(), name);
   session::TurnConfig config = locks::lock_config(names, options.label, options.shared);
+  config.needs_new_key = true;  // see detached_lease_of()
   const auto turn = wait == nullptr
                         ? session::try_turn(session.core(), std::move(config))
                         : session::wait_for_turn(session.core(), std::move(config), *wait);

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <variant>
 
@@ -20,17 +21,48 @@ using session::RemoveKey;
 using session::Waiting;
 using session::WatchId;
 
+namespace {
+
+constexpr Duration kUnwatchedLimit = std::chrono::milliseconds(100);
+
+}  // namespace
+
 void PermitMachine::watch(WatchId id, Watch watch, std::int64_t after) {
   std::string& watched = watched_[id];
   // Keep an existing watch on this key: it has missed no events.
   if (watched == watch.key) return;
   watched = watch.key;
   watch.start_revision = after + 1;
+  watch.seen_revision = after;
   actions_.emplace_back(StartWatch{id, std::move(watch)});
 }
 
 void PermitMachine::stop_watch(WatchId id) {
   if (watched_.erase(id) > 0) actions_.emplace_back(StopWatch{id});
+}
+
+void PermitMachine::watch_ahead(const Obstacle& obstacle, std::int64_t after) {
+  if (obstacle.first.empty()) return stop_watch(kAhead);
+  Watch ahead{.key = obstacle.first, .range_end = obstacle.end, .no_put = true};
+  behind_waiters_ |= obstacle.end.empty();
+  // In a long queue a kept watch would bring every release until this session is first again.
+  if (settled_ || behind_waiters_) return watch(kAhead, std::move(ahead), after);
+  following_ = true;
+  actions_.emplace_back(session::Follow{std::move(ahead), after});
+}
+
+void PermitMachine::stop_following() {
+  if (std::exchange(following_, false)) actions_.emplace_back(session::StopFollowing{});
+}
+
+void PermitMachine::settle(Instant now) {
+  settled_ = true;
+  settle_at_ = Instant::max();
+  if (phase_ == Phase::holding) {
+    return watch(kOwnKey, {.key = requests_.holder_key()}, seen_revision_);
+  }
+  // The next reading starts the watches.
+  if (!pending_ && retry_at_ == Instant::max()) look(now);
 }
 
 void PermitMachine::sleep(Instant now, const Reading& seen, const Obstacle& obstacle) {
@@ -39,43 +71,43 @@ void PermitMachine::sleep(Instant now, const Reading& seen, const Obstacle& obst
   }
   config_.terms->store_full = false;
   if (woken_revision_ > seen.revision) return look(now);
-  if (obstacle.first.empty()) {
-    stop_watch(kAhead);
-  } else {
-    Watch ahead;
-    ahead.key = obstacle.first;
-    ahead.range_end = obstacle.end;
-    ahead.no_put = true;
-    watch(kAhead, std::move(ahead), seen.revision);
-  }
+  // A new limit, unlike a deleted key of its own, may be what it waits for.
+  if (obstacle.limit && !settled_) settle_at_ = std::min(settle_at_, now + kUnwatchedLimit);
+  watch_ahead(obstacle, seen.revision);
   const std::string& own = level_ == Level::zone ? requests_.zone_key() : requests_.gate_key();
-  if (level_ != Level::outside) watch(kOwnKey, {.key = own}, seen.revision);
+  if (level_ != Level::outside && settled_) watch(kOwnKey, {.key = own}, seen.revision);
   if (late_gate_ && level_ == Level::zone) {
     watch(kLateGate, {.key = requests_.gate_key()}, seen.revision);
   } else {
     stop_watch(kLateGate);
   }
-  if (obstacle.limit && !CONCLAVE_PLANTED(sleep_through_new_limit)) {
+  if (obstacle.limit && settled_ && !CONCLAVE_PLANTED(sleep_through_new_limit)) {
     watch(kLimit, {.key = requests_.keys().limit}, seen.revision);
   } else {
     stop_watch(kLimit);
   }
   const std::string reported = obstacle.why + obstacle.first;
   if (reported != std::exchange(obstacle_, reported)) {
-    actions_.emplace_back(Waiting{obstacle.first});
+    actions_.emplace_back(Waiting{obstacle.first, /*far=*/!obstacle.limit});
   }
 }
 
 void PermitMachine::on_watch(Moment moment, WatchId id, const WatchNotice& notice) {
   if (!underway() && phase_ != Phase::holding) return;
+  const bool followed = id == session::kFollowed;
+  if (followed && !following_) return;
   switch (notice.kind) {
     case WatchNotice::Kind::created:
+      // A kept watch that began after the reading may have missed the release.
+      if (followed && notice.revision > seen_revision_) break;
+      return;
     case WatchNotice::Kind::progress:
       return;
     case WatchNotice::Kind::events:
       // The last read already included this change.
       if (notice.revision <= seen_revision_) return;
       woken_revision_ = std::max(woken_revision_, notice.revision);
+      if (admit_on_events(moment, notice.events)) return;
       break;
     case WatchNotice::Kind::compacted:
       stop_watch(id);
@@ -102,7 +134,7 @@ void PermitMachine::grant(Moment moment, std::int64_t create_revision, std::int6
   overdue_at_ = Instant::max();
   seen_revision_ = revision;
   for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate}) stop_watch(id);
-  watch(kOwnKey, {.key = requests_.holder_key()}, revision);
+  settle_at_ = moment.now + session::kBriskHold;
   actions_.emplace_back(Granted{{create_revision}});
 }
 
@@ -227,6 +259,7 @@ RemoveKey PermitMachine::removal_of_holder(RunEnd run_end) const {
 void PermitMachine::end(Error error) {
   phase_ = Phase::ended;
   retry_at_ = Instant::max();
+  stop_following();
   for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate}) stop_watch(id);
   overdue_at_ = Instant::max();
   actions_.emplace_back(Ended{std::move(error)});
@@ -239,6 +272,7 @@ void PermitMachine::on_timer(Moment moment) {
     return leave(answered_ ? Error{Errc::timed_out, "the wait for " + name + " timed out"}
                            : Error{Errc::unavailable, last_error_.message});
   }
+  if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
   if (pending_ || moment.now < std::min(retry_at_, overdue_at_)) return;
   overdue_at_ = Instant::max();
   if (phase_ == Phase::holding) {
@@ -252,8 +286,8 @@ std::vector<session::ClaimAction> PermitMachine::take_actions() {
 }
 
 Instant PermitMachine::timer() const {
-  if (underway()) return std::min({retry_at_, config_.deadline, overdue_at_});
-  return phase_ == Phase::holding ? retry_at_ : Instant::max();
+  if (underway()) return std::min({retry_at_, config_.deadline, overdue_at_, settle_at_});
+  return phase_ == Phase::holding ? std::min(retry_at_, settle_at_) : Instant::max();
 }
 
 }  // namespace conclave::semaphore

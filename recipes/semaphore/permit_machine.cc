@@ -25,6 +25,7 @@ using session::WatchId;
 namespace {
 
 constexpr Duration kRetryWhileFull = std::chrono::seconds(1);
+constexpr std::size_t kMostLeftHolders = 32;
 
 const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
 
@@ -66,12 +67,15 @@ void PermitMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a permit is asked for once");
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
+  settle_at_ = moment.now + session::kBriskWait;
   look(moment.now);
 }
 
 void PermitMachine::send(Instant now, Asked asked, Txn txn) {
   retry_at_ = Instant::max();
   overdue_at_ = Instant::max();  // recomputed from the response
+  full_.reset();
+  stop_following();
   pending_ = true;
   asked_ = asked;
   ++request_;
@@ -276,13 +280,33 @@ void PermitMachine::decide_at_gate(Moment moment, const Reading& seen, const Sto
   }
   if (!has_room(limit, seen.holders, demand)) {
     const std::string& holders = requests_.keys().holders;
+    // A holder that has gone may have failed, and only a read shows that.
+    if (limit.limit.failure_budget == 0 || CONCLAVE_PLANTED(admit_before_counting)) full_ = seen;
     return sleep(moment.now, seen,
                  {.why = "is full", .first = holders, .end = prefix_end(holders), .limit = true});
   }
   admit(moment, seen, limit);
 }
 
-void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit& limit) {
+bool PermitMachine::admit_on_events(Moment moment, const std::vector<Event>& events) {
+  std::optional<Reading> seen = std::exchange(full_, std::nullopt);
+  // Stores allow 128 compares in a transaction.
+  if (!seen || !seen->limit || events.size() > kMostLeftHolders) return false;
+  const StoredLimit limit = *seen->limit;
+  std::vector<std::string> left;
+  for (const Event& event : events) {
+    const auto holder = std::ranges::find(seen->holders, event.kv.key, &Holder::key);
+    if (event.type != Event::Type::erase || holder == seen->holders.end()) continue;
+    left.push_back(holder->key);
+    seen->holders.erase(holder);
+  }
+  if (!has_room(limit, seen->holders, config_.demand)) return false;
+  admit(moment, *seen, limit, left);
+  return true;
+}
+
+void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit& limit,
+                          const std::vector<std::string>& left) {
   has_run_ = !config_.demand.id.empty() || limit.limit.failure_budget > 0;
   const auto earlier = std::ranges::find(seen.runs, requests_.run_id(), &Run::id);
   earlier_run_.reset();
@@ -296,7 +320,9 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   if (level_ == Level::outside) {
     return send(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, times));
   }
-  send(moment.now, Asked::admission, requests_.admit(seen, limit, times));
+  send(moment.now, Asked::admission,
+       left.empty() ? requests_.admit(seen, limit, times)
+                    : requests_.admit_after(left, seen, limit, times));
 }
 
 void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& earlier) {

@@ -45,7 +45,9 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 //   first of a zone that has room stands there, so a zone at its cap does not delay the others.
 // - Whoever waits watches the next older waiter and its own key. The first of a zone watches the
 //   deletions of the zone's holders, the first at the gate those of all. So a release wakes two at
-//   most, however long the queue is. An event never decides: it makes the contender look again.
+//   most, however long the queue is. An event never decides: it makes the contender look again
+//   or, if no failures are counted, try an admission that compares what the event has shown.
+// - Until it settles (claim_machine.h) it watches only what is ahead of it.
 // - If an answer does not come, the contender reads the state, to see whether it has been admitted.
 // - The first at the gate counts the runs that have failed, and freezes the semaphore when its
 //   budget is spent. The first of a zone counts the zone's holders that are overdue.
@@ -106,7 +108,10 @@ class PermitMachine final : public session::ClaimMachine {
   void decide_outside(session::Moment moment, const Reading& seen);
   void decide_in_zone(session::Moment moment, const Reading& seen, const StoredLimit& limit);
   void decide_at_gate(session::Moment moment, const Reading& seen, const StoredLimit& limit);
-  void admit(session::Moment moment, const Reading& seen, const StoredLimit& limit);
+  // `left`: holders that have gone since the reading.
+  void admit(session::Moment moment, const Reading& seen, const StoredLimit& limit,
+             const std::vector<std::string>& left = {});
+  bool admit_on_events(session::Moment moment, const std::vector<Event>& events);
   void own_keys_gone(session::Moment moment);
   void take_up(session::Moment moment, const Reading& seen, const Holder& earlier);
   bool asked_for_permit() const;
@@ -124,6 +129,9 @@ class PermitMachine final : public session::ClaimMachine {
   void sleep(Instant now, const Reading& seen, const Obstacle& obstacle);
   void watch(session::WatchId id, Watch watch, std::int64_t after);
   void stop_watch(session::WatchId id);
+  void watch_ahead(const Obstacle& obstacle, std::int64_t after);
+  void stop_following();
+  void settle(Instant now);
 
   void leave(Error error);
   void remove_own_keys();
@@ -151,6 +159,13 @@ class PermitMachine final : public session::ClaimMachine {
   std::int64_t seen_revision_ = 0;                   // of the last reading
   std::int64_t woken_revision_ = 0;                  // of the last event
   std::string obstacle_{};                           // Obstacle::first, as last reported
+
+  bool settled_ = false;
+  Instant settle_at_ = Instant::max();
+  bool following_ = false;
+  bool behind_waiters_ = false;  // it has waited for another waiter
+  // The reading by which it waits at the gate, if only the holders are in its way.
+  std::optional<Reading> full_{};
 
   std::uint64_t request_ = 0;
   Asked asked_ = Asked::look;

@@ -257,6 +257,14 @@ Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
   return or_look(Level::gate, std::move(compares), std::move(writes));
 }
 
+Txn PermitRequests::admit_after(const std::vector<std::string>& left, const Reading& seen,
+                                const StoredLimit& limit, const HoldTimes& times) const {
+  Txn txn = admit(seen, limit, times);
+  for (const std::string& key : left) txn.compares.push_back(absent(key));
+  txn.compares.push_back(no_key_in(gate_key_ + '\0', prefix_end(keys_.gate)));
+  return txn;
+}
+
 Txn PermitRequests::take_over(const Holder& earlier, Run run, const HoldTimes& times) const {
   run.info = demand_.info;
   // Rewrite the run because its deadline may have moved. A contender that is about to count it as

@@ -67,6 +67,10 @@ class PermitRequests {
   Txn go_to_gate(const Reading& seen) const;
   Txn leave_gate(const Reading& seen) const;
   Txn admit(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
+  // The same after events have shown that the holders `left` have gone since the reading, which
+  // lacks them. It compares that they have, and that no older waiter has come to the gate.
+  Txn admit_after(const std::vector<std::string>& left, const Reading& seen,
+                  const StoredLimit& limit, const HoldTimes& times) const;
   // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
   // guarded by the old key then have no effect.
   Txn take_over(const Holder& earlier, Run run, const HoldTimes& times) const;

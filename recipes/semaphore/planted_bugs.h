@@ -28,6 +28,8 @@ struct PlantedBugs {
   bool forget_late_requests = false;
   // Holders that died are not counted as failures.
   bool forget_the_dead = false;
+  // The first waiter takes the place of a holder that has gone without reading how its run ended.
+  bool admit_before_counting = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

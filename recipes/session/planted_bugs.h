@@ -45,6 +45,24 @@ struct PlantedBugs {
   bool set_drops_all_on_loss = false;
   // A cancelled wait calls its handler, but its claim goes on.
   bool cancel_only_answers = false;
+  // A waiter takes the turn when the key next to it goes, although older ones are left.
+  bool predecessor_stands_for_all = false;
+  // A waiter judges by events although it has read only the nearest keys.
+  bool follows_part_of_queue = false;
+  // A waiter takes the turn in the middle of a revision, which goes on to delete its own key.
+  bool judges_single_events = false;
+  // A waiter relies on a watch that began after its read.
+  bool follower_overlooks_gap = false;
+  // A waiter takes the deletion of an earlier key of the same name for that of its predecessor.
+  bool follower_gets_old_events = false;
+  // A holder that began without a watch never opens one.
+  bool holder_never_watches = false;
+  // A key is used again although a request that creates it may be under way.
+  bool reuses_uncertain_key = false;
+  // A contender takes an earlier contender's key, which a restore has brought back, for its own.
+  bool adopts_earlier_key = false;
+  // A waiter that gets its turn does not make up for the renewals that it has left out.
+  bool new_holder_stays_relaxed = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -10,6 +10,7 @@ SessionCore::SessionCore(Store& store, SessionConfig config, std::uint64_t seed)
     : Driver(store),
       random_(seed),
       machine_(config, Random(random_.next())),
+      watches_(store),
       valid_until_ns_(Instant::min().time_since_epoch().count()),
       jeopardy_at_ns_(Instant::min().time_since_epoch().count()) {}
 
@@ -46,6 +47,7 @@ void SessionCore::before_actions() {
   lease_ = machine_.lease();
   jeopardy_at_ns_ = machine_.jeopardy_at().time_since_epoch().count();
   valid_until_ns_ = machine_.valid_until().time_since_epoch().count();
+  catching_up_ = machine_.is_catching_up();
 }
 
 void SessionCore::report(const Opened&) {
@@ -71,6 +73,7 @@ void SessionCore::end(const Error& reason) {
   // The store deletes the keys with the lease, and then rejects delayed requests that use it.
   for (const auto& [id, remover] : removers_) remover->stop();
   removers_.clear();
+  watches_.clear();
   for (const auto& member : std::exchange(members_, {})) member->on_session_lost(reason);
   lost_.request_stop();
 }
@@ -88,7 +91,23 @@ void SessionCore::dismiss(const std::shared_ptr<SessionMember>& member) {
   std::erase(members_, member);
 }
 
-void SessionCore::remove_key(RemoveKey what, std::function<void(bool found)> removed) {
+std::uint64_t SessionCore::borrow_nonce() {
+  if (spare_nonces_.empty()) return draw_nonce();
+  const std::uint64_t nonce = spare_nonces_.back();
+  spare_nonces_.pop_back();
+  return nonce;
+}
+
+void SessionCore::change_need(RenewalNeed from, RenewalNeed to) {
+  low_needs_ += int{to == RenewalNeed::low} - int{from == RenewalNeed::low};
+  full_needs_ += int{to == RenewalNeed::full} - int{from == RenewalNeed::full};
+  const bool relaxed = may_relax_ && low_needs_ > 0 && full_needs_ == 0;
+  if (ended_ || relaxed == machine_.is_relaxed()) return;
+  machine_.set_relaxed(executor().now(), relaxed);
+  run();
+}
+
+void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> removed) {
   if (ended_) return;
   const std::uint64_t id = ++last_remover_;
   const auto remover = std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed),

@@ -16,6 +16,7 @@
 #include "conclave/session/session_machine.h"
 #include "conclave/session/turn/claim_machine.h"
 #include "conclave/session/turn/entry_gate.h"
+#include "conclave/session/turn/kept_watches.h"
 #include "conclave/session/turn/key_remover.h"
 #include "conclave/store/store.h"
 
@@ -32,6 +33,10 @@ class SessionMember {
  protected:
   ~SessionMember() = default;
 };
+
+// How much a claim depends on frequent renewals. One that is far back in a queue has no work that
+// an outage would interrupt.
+enum class RenewalNeed : std::uint8_t { none, low, full };
 
 // Runs a SessionMachine, and removes keys for the session's members. No call blocks.
 //
@@ -54,8 +59,13 @@ class SessionCore : public machine::Driver<SessionCore> {
   void check_cluster();
   // Removes the key, and retries for as long as the session lives. Calls `removed` (may be empty)
   // once, when the store acknowledges the removal, or never if the session ends first.
-  void remove_key(RemoveKey what, std::function<void(bool found)> removed);
+  void remove_key(RemoveKey what, std::function<void(Removed)> removed);
   std::uint64_t draw_nonce() { return random_.next(); }
+  // A nonce that was returned, or else a new one. A store keeps each deleted key until it is
+  // compacted, and etcd walks them all in each read of the queue.
+  std::uint64_t borrow_nonce();
+  void return_nonce(std::uint64_t nonce) { spare_nonces_.push_back(nonce); }
+  void change_need(RenewalNeed from, RenewalNeed to);
   Moment moment() const {
     return {executor().now(), machine_.valid_until(), executor().wall_clock_ms()};
   }
@@ -63,7 +73,12 @@ class SessionCore : public machine::Driver<SessionCore> {
   void enlist(std::shared_ptr<SessionMember> member);
   void dismiss(const std::shared_ptr<SessionMember>& member);
   EntryGate& gate() { return gate_; }
+  KeptWatches& watches() { return watches_; }
 
+  // From now on the session renews only every third of its TTL while all its claims are far back in
+  // their queues. It catches up when one is not: until then its validity is shorter than usual.
+  void relax_while_waiting() { may_relax_ = true; }
+  bool is_catching_up() const { return catching_up_.load() && valid(); }
   LeaseId lease() const { return lease_.load(); }
   SessionState state() const;
   bool valid() const { return state() != SessionState::lost; }
@@ -90,10 +105,16 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::uint64_t last_remover_ = 0;
   std::vector<std::shared_ptr<SessionMember>> members_;  // in the order in which they began
   EntryGate gate_;
+  KeptWatches watches_;
+  std::vector<std::uint64_t> spare_nonces_;
+  int low_needs_ = 0;
+  int full_needs_ = 0;
 
   // Read by any thread.
   std::atomic<LeaseId> lease_ = 0;
   std::atomic<bool> ended_ = false;
+  std::atomic<bool> may_relax_ = false;
+  std::atomic<bool> catching_up_ = false;
   std::atomic<Duration::rep> valid_until_ns_;
   std::atomic<Duration::rep> jeopardy_at_ns_;
   std::stop_source lost_;

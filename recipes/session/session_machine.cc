@@ -62,6 +62,13 @@ void SessionMachine::send_renew(Instant now) {
   next_send_ = now + ttl / 12;
 }
 
+void SessionMachine::set_relaxed(Instant now, bool relaxed) {
+  relaxed_ = relaxed;
+  if (relaxed || phase_ != Phase::open || CONCLAVE_PLANTED(new_holder_stays_relaxed)) return;
+  next_send_ = std::min(next_send_, renewal_due_);
+  catching_up_ = renewal_due_ <= now;
+}
+
 void SessionMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   if (cluster_id == 0 || cluster_id == cluster_id_) return;
   if (phase_ == Phase::opening) cluster_id_ = cluster_id;
@@ -104,7 +111,9 @@ void SessionMachine::acknowledge(Instant now, Instant sent_at, Duration ttl) {
   valid_until_ = valid_until;
   jeopardy_at_ = std::min(counted_from + ttl / 2, valid_until);
   const Duration interval = config_.renew_interval > 0s ? config_.renew_interval : ttl / 3;
-  next_send_ = std::min(counted_from + interval, valid_until);
+  renewal_due_ = counted_from + interval;
+  catching_up_ = false;
+  next_send_ = std::min(relaxed_ ? counted_from + ttl / 3 : renewal_due_, valid_until);
   if (phase_ == Phase::opening) {
     if (now >= valid_until_) return send_renew(now);
     phase_ = Phase::open;

@@ -73,6 +73,9 @@ class SessionMachine {
   // once and then revokes the lease.
   void close(Instant now, Error reason);
 
+  // A relaxed session renews every third of the TTL, whatever renew_interval is.
+  void set_relaxed(Instant now, bool relaxed);
+
   // To be called before each answer, with the id of the cluster that gave it; 0: not known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_grant(Instant now, const Result<Grant>& answer);
@@ -88,6 +91,9 @@ class SessionMachine {
   Instant valid_until() const { return valid_until_; }
   // The session is in jeopardy from this instant on, unless it is renewed before.
   Instant jeopardy_at() const { return jeopardy_at_; }
+  bool is_relaxed() const { return relaxed_; }
+  // It was relaxed, and the renewal that renew_interval asks for has not been acknowledged yet.
+  bool is_catching_up() const { return catching_up_; }
 
  private:
   void draw_lease();
@@ -112,6 +118,9 @@ class SessionMachine {
   Instant valid_until_ = Instant::min();
   Instant jeopardy_at_ = Instant::min();
   Instant next_send_ = Instant::max();
+  Instant renewal_due_ = Instant::max();  // by renew_interval
+  bool relaxed_ = false;
+  bool catching_up_ = false;
   Duration granted_ttl_{};
   std::vector<SessionAction> actions_;
 };

@@ -40,7 +40,7 @@ endif()
 # The same sources with the planted bugs, which the shipped library does not contain.
 set(session ${CMAKE_SOURCE_DIR}/recipes/session)
 conclave_test(planted_bugs_test
-  SOURCES planted_bugs_test.cc lock_modes/modes_simulation.cc lock_modes/modes_test.cc
+  SOURCES planted_bugs_test.cc handover_test.cc lock_modes/modes_simulation.cc lock_modes/modes_test.cc
           ${CMAKE_SOURCE_DIR}/recipes/lock/token_call.cc ${CMAKE_SOURCE_DIR}/recipes/lock/token_machine.cc
           ${CMAKE_SOURCE_DIR}/recipes/machine/mirror.cc ${CMAKE_SOURCE_DIR}/recipes/machine/wait_list.cc
           ${session}/turn/claim.cc ${session}/turn/claim_wait.cc ${session}/fence.cc ${session}/fields.cc
@@ -48,8 +48,9 @@ conclave_test(planted_bugs_test
           ${session}/turn/queue_place.cc ${session}/store_calls.cc
           ${session}/session_core.cc ${session}/session_machine.cc ${session}/turn/turn.cc
           ${session}/turn/turn_key.cc ${session}/turn/turn_machine.cc
+          ${session}/turn/kept_watches.cc ${session}/turn/turn_watching.cc
           ${session}/turn/async_wait.cc ${session}/holding.cc ${session}/key_part.cc ${session}/session.cc
-  LINKS lock_simulation conclave_election
+  LINKS lock_simulation conclave_election conclave_semaphore
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(planted_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)

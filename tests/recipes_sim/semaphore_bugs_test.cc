@@ -1,10 +1,13 @@
 #include <cstdint>
 #include <iostream>
+#include <memory>
 
 #include <gtest/gtest.h>
 
+#include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/planted_bugs.h"
 
+#include "tests/recipes_sim/recipe_process.h"
 #include "tests/recipes_sim/semaphore_simulation.h"
 
 // Proves that the simulation finds bugs: each of these is found, and without one there is nothing
@@ -70,6 +73,48 @@ TEST(SemaphoreBugs, ForgetLateRequests) {
 
 TEST(SemaphoreBugs, ForgetTheDead) {
   EXPECT_NE(first_finding({.forget_the_dead = true}), 0U);
+}
+
+class TwoPermits final : public RecipeProcess {
+ public:
+  using RecipeProcess::RecipeProcess;
+
+  // Whether a waiter gets in after the death of a holder has spent the failure budget.
+  bool is_admitted_after_a_death(ModelServer& server) {
+    has_session();
+    pass_time();
+    const auto holder = ask();
+    const auto waiter = ask();
+    EXPECT_TRUE(holder->valid());
+    EXPECT_TRUE(server.store().txn({.success = {Delete{.key = holder->key()}}}));
+    pass_time();
+    return waiter->valid();
+  }
+
+ private:
+  void pass_time() {
+    const Instant end = world_.now() + std::chrono::milliseconds(200);
+    while (world_.step(end)) {
+    }
+  }
+  std::shared_ptr<session::Claim> ask() {
+    const SemaphoreLimit limit{.total = {1}, .failure_budget = 1};
+    auto permit = semaphore::make_permit(session_, {.demand = {.name = "s", .limit = limit}});
+    permit->start([](const Result<void>&) {}, nullptr);
+    pass_time();
+    return permit;
+  }
+};
+
+TEST(SemaphoreBugs, AdmitBeforeCounting) {
+  for (const bool planted : {true, false}) {
+    semaphore::planted_bugs = {.admit_before_counting = planted};
+    World world(1);
+    ModelServer server(world);
+    int sessions_lost = 0;
+    TwoPermits process(server, {}, /*calm=*/true, sessions_lost);
+    EXPECT_EQ(process.is_admitted_after_a_death(server), planted);
+  }
 }
 
 }  // namespace

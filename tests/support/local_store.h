@@ -105,6 +105,7 @@ class LocalStore final : public Store {
                                      std::function<void(const WatchNotice&)> sink) override {
     auto state = std::make_shared<State>(State{std::move(watch), std::move(sink), 0});
     state->next = state->watch.start_revision;
+    state->announces = state->next == 0;
     if (state->next == 0) state->next = model_.revision() + 1;
     watches_.push_back(state);
     post_deliveries();
@@ -116,6 +117,7 @@ class LocalStore final : public Store {
     Watch watch;
     std::function<void(const WatchNotice&)> sink;
     std::int64_t next;
+    bool announces = false;  // that it begins at the present
   };
   struct Handle final : WatchHandle {
     explicit Handle(std::shared_ptr<State> kept) : state(std::move(kept)) {}
@@ -140,6 +142,10 @@ class LocalStore final : public Store {
     });
   }
   void deliver(State& state) {
+    if (std::exchange(state.announces, false)) {
+      post_deliveries();
+      return state.sink({.kind = WatchNotice::Kind::created, .revision = state.next - 1});
+    }
     WatchNotice notice;
     notice.revision = model_.revision();
     notice.events = model_.events(state.watch, state.next, model_.revision());

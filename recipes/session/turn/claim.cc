@@ -10,15 +10,18 @@ constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
 
 }  // namespace
 
-Claim::Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine)
+Claim::Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys)
     : Driver(session->store()),
       session_(std::move(session)),
-      make_machine_(std::move(make_machine)) {}
+      make_machine_(std::move(make_machine)),
+      returns_nonce_(reuses_keys) {}
 
 void Claim::start(Done done, std::function<void()> waiting) {
   wait_done_ = std::move(done);
   waiting_ = std::move(waiting);
-  machine_ = make_machine_(session_->lease(), session_->draw_nonce());
+  nonce_ = returns_nonce_ ? session_->borrow_nonce() : session_->draw_nonce();
+  machine_ = make_machine_(session_->lease(), nonce_);
+  set_need(RenewalNeed::full);
   key_ = machine_->key();
   outlives_session_ = machine_->outlives_session();
   session_->enlist(shared_from_this());
@@ -68,14 +71,15 @@ void Claim::on_session_lost(const Error& reason) {
 }
 
 void Claim::after_actions() {
+  return_nonce_if_clean();
   finish_wait_if_clean();
   leave_session_if_done();
 }
 
 void Claim::report(RemoveKey remove) {
   ++removals_;
-  auto removed = [weak = weak_from_this(), own_key = remove.key == key_](bool found) {
-    if (const auto self = weak.lock()) self->on_removed(own_key, found);
+  auto removed = [weak = weak_from_this(), own_key = remove.key == key_](Removed outcome) {
+    if (const auto self = weak.lock()) self->on_removed(own_key, outcome);
   };
   if (!remove.outlives_session) {
     return session_->remove_key(std::move(remove), std::move(removed));
@@ -84,11 +88,32 @@ void Claim::report(RemoveKey remove) {
   remover_->start();
 }
 
-void Claim::report(const Waiting&) {
+void Claim::report(Follow follow) {
+  session_->watches().leave(follower_);
+  auto sink = [weak = weak_from_this()](const WatchNotice& notice) {
+    const auto self = weak.lock();
+    if (!self || self->stopped()) return;
+    self->before_answer();
+    self->machine_->on_watch(self->present(), kFollowed, notice);
+    self->run();
+  };
+  follower_ = session_->watches().follow(std::move(follow.watch), follow.after, std::move(sink));
+  for (const WatchNotice& notice : std::exchange(follower_.earlier, {})) {
+    machine_->on_watch(present(), kFollowed, notice);
+  }
+}
+
+void Claim::report(StopFollowing) {
+  session_->watches().leave(follower_);
+}
+
+void Claim::report(const Waiting& waiting) {
+  set_need(waiting.far ? RenewalNeed::low : RenewalNeed::full);
   if (waiting_) waiting_();
 }
 
 void Claim::report(const Granted& granted) {
+  set_need(RenewalNeed::full);
   fence_ = granted.fence;
   held_ = true;
   finish_wait({});
@@ -111,9 +136,22 @@ void Claim::report(ClaimLost lost) {
   lost_.request_stop();
 }
 
-void Claim::on_removed(bool own_key, bool found) {
+void Claim::set_need(RenewalNeed need) {
+  session_->change_need(std::exchange(need_, need), need);
+}
+
+// Before the user hears of the end, who may begin the next claim at once.
+void Claim::return_nonce_if_clean() {
+  if (!returns_nonce_ || removals_ > 0 || !machine_->ended_cleanly()) return;
+  returns_nonce_ = false;
+  session_->return_nonce(nonce_);
+}
+
+void Claim::on_removed(bool own_key, Removed removed) {
   if (removals_ > 0) --removals_;
-  if (own_key) own_key_found_ = found;
+  if (own_key) own_key_found_ = removed.found;
+  if (!removed.found || !removed.first_attempt) returns_nonce_ = false;
+  return_nonce_if_clean();
   if (release_done_ && removals_ == 0 && loss_) {
     // One of several keys was taken away; the others have stayed until now.
     finish_release(*std::exchange(loss_, std::nullopt));
@@ -147,6 +185,8 @@ void Claim::leave_session_if_done() {
   if (remover_ && removals_ > 0) return;
   // Stop the watches here, on the executor: the user may destroy the claim on another thread.
   stop();
+  session_->watches().leave(follower_);
+  set_need(RenewalNeed::none);
   session_->dismiss(shared_from_this());
 }
 

@@ -28,11 +28,12 @@ namespace conclave::session {
 class Claim final : public machine::Driver<Claim>, public SessionMember {
  public:
   using Done = std::function<void(Result<void>)>;
-  // `nonce` is never the same for two claims; keys that contain it are used once.
   using MakeMachine =
       std::function<std::unique_ptr<ClaimMachine>(LeaseId lease, std::uint64_t nonce)>;
 
-  Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine);
+  // Each claim gets a nonce that no other has had. With `reuses_keys` it may be that of an earlier
+  // claim of the session, whose keys were each created and deleted at the first attempt.
+  Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys = false);
 
   // Calls `done` once: with success when the claim is granted, otherwise with the error, as soon as
   // the claim's keys are removed or half a second has passed. The session then goes on removing
@@ -65,12 +66,16 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void after_actions();
 
   void report(RemoveKey remove);
+  void report(Follow follow);
+  void report(StopFollowing);
   void report(const Waiting& waiting);
   void report(const Granted& granted);
   void report(Ended ended);
   void report(ClaimLost lost);
 
-  void on_removed(bool own_key, bool found);
+  void on_removed(bool own_key, Removed removed);
+  void set_need(RenewalNeed need);
+  void return_nonce_if_clean();
   void finish_wait_if_clean();
   void finish_wait(Result<void> result);
   void finish_release(Result<void> result);
@@ -79,6 +84,10 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   std::shared_ptr<SessionCore> session_;
   MakeMachine make_machine_;
   std::unique_ptr<ClaimMachine> machine_;  // created by start()
+  std::uint64_t nonce_ = 0;
+  bool returns_nonce_;
+  KeptWatches::Follower follower_;
+  RenewalNeed need_ = RenewalNeed::none;
   Done wait_done_;
   Done release_done_;
   std::function<void()> waiting_;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <variant>
@@ -46,11 +47,26 @@ struct RemoveKey {
   std::string prerequisite{};
 };
 
+// A lock or a permit is brisk at first: it opens no watch of its own, which would cost more than a
+// short wait or hold. It settles, and opens them, after these times.
+constexpr Duration kBriskWait = std::chrono::seconds(1);
+constexpr Duration kBriskHold = std::chrono::milliseconds(25);
+
+// Asks for the events after a revision, from a watch that the session keeps (kept_watches.h), in
+// place of the one followed so far. Its notices have the id kFollowed.
+struct Follow {
+  Watch watch;
+  std::int64_t after = 0;
+};
+struct StopFollowing {};
+constexpr WatchId kFollowed{UINT32_MAX};
+
 // The facts that a claim's machine reports.
 
 // Another contender is ahead of this one.
 struct Waiting {
   std::string predecessor;
+  bool far = false;  // it is not the next in line
 };
 struct Granted {
   Fence fence;
@@ -64,8 +80,8 @@ struct ClaimLost {
   Error reason;
 };
 
-using ClaimAction =
-    std::variant<SendTxn, StartWatch, StopWatch, RemoveKey, Waiting, Granted, Ended, ClaimLost>;
+using ClaimAction = std::variant<SendTxn, StartWatch, StopWatch, Follow, StopFollowing, RemoveKey,
+                                 Waiting, Granted, Ended, ClaimLost>;
 
 // The state machine of a Claim: it acquires, holds and releases something tied to a session, such
 // as a lock or a permit. machine/driver.h explains machines. After each input the driver executes
@@ -103,6 +119,8 @@ class ClaimMachine {
   virtual const std::string& key() const = 0;
   // Whether a granted claim stays held after its session ends.
   virtual bool outlives_session() const { return false; }
+  // Whether it has ended, no request of it can still create a key, and nobody else has touched one.
+  virtual bool ended_cleanly() const { return false; }
 };
 
 }  // namespace conclave::session

@@ -59,7 +59,7 @@ void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResu
   backoff_.reset();
   if (!acknowledged_) {
     acknowledged_ = true;
-    actions_.emplace_back(Removed{answer->succeeded || maybe_removed_});
+    actions_.emplace_back(Removed{answer->succeeded || maybe_removed_, request_ == 1});
   }
   if (!what_.uncertain || CONCLAVE_PLANTED(forget_strays)) {
     done_ = true;

@@ -16,6 +16,7 @@ namespace conclave::session {
 // attempt whose answer was lost may have.
 struct Removed {
   bool found = false;
+  bool first_attempt = false;  // so no other request to delete it is under way
 };
 
 using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;

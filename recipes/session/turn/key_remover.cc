@@ -4,7 +4,7 @@
 
 namespace conclave::session {
 
-KeyRemover::KeyRemover(Store& store, RemoveKey what, std::function<void(bool found)> removed,
+KeyRemover::KeyRemover(Store& store, RemoveKey what, std::function<void(Removed)> removed,
                        std::function<void()> done)
     : Driver(store),
       removal_(std::move(what)),
@@ -19,7 +19,7 @@ void KeyRemover::start() {
 void KeyRemover::after_actions() {
   if (removal_.done()) done_();
   // Call `removed_` last, because the callback may end the session.
-  if (found_ && removed_) std::exchange(removed_, nullptr)(*found_);
+  if (outcome_ && removed_) std::exchange(removed_, nullptr)(*outcome_);
 }
 
 }  // namespace conclave::session

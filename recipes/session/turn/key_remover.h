@@ -12,10 +12,10 @@ namespace conclave::session {
 // the request; this class runs that machine against the store.
 class KeyRemover final : public machine::Driver<KeyRemover> {
  public:
-  // The remover calls `removed` (may be empty) once, when the store acknowledges the deletion; see
-  // Removed for `found`. It calls `done` when the key cannot reappear. If `what.uncertain` is set,
-  // it never calls `done`: it keeps watching for the key until it is stopped.
-  KeyRemover(Store& store, RemoveKey what, std::function<void(bool found)> removed,
+  // The remover calls `removed` (may be empty) once, when the store acknowledges the deletion. It
+  // calls `done` when the key cannot reappear. If `what.uncertain` is set, it never calls `done`:
+  // it keeps watching for the key until it is stopped.
+  KeyRemover(Store& store, RemoveKey what, std::function<void(Removed)> removed,
              std::function<void()> done);
 
   void start();
@@ -24,13 +24,13 @@ class KeyRemover final : public machine::Driver<KeyRemover> {
  private:
   friend Driver;
   KeyRemoval& machine() { return removal_; }
-  void report(const Removed& removed) { found_ = removed.found; }
+  void report(const Removed& removed) { outcome_ = removed; }
   void after_actions();
 
   KeyRemoval removal_;
-  std::function<void(bool found)> removed_;
+  std::function<void(Removed)> removed_;
   std::function<void()> done_;
-  std::optional<bool> found_;  // set when the store acknowledges the deletion
+  std::optional<Removed> outcome_;  // set when the store acknowledges the deletion
 };
 
 }  // namespace conclave::session

@@ -26,13 +26,16 @@ Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::
 }  // namespace
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
-  return std::make_shared<Claim>(std::move(session),
-                                 [config = std::move(config)](LeaseId lease, std::uint64_t nonce) {
-                                   TurnConfig own = config;
-                                   own.lease = lease;
-                                   own.nonce = nonce;
-                                   return std::make_unique<TurnMachine>(std::move(own));
-                                 });
+  // A term is long, and a hand-over deletes waiters' keys, which they have to notice at once.
+  config.brisk = config.kind != "elect";
+  const bool reuses_keys = config.brisk && !config.needs_new_key;
+  auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) {
+    TurnConfig own = config;
+    own.lease = lease;
+    own.nonce = nonce;
+    return std::make_unique<TurnMachine>(std::move(own));
+  };
+  return std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
 }
 
 Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>& session,

@@ -18,8 +18,9 @@ namespace conclave::session {
 //                                             a contender that waited for it would wait for ever
 //   <name>/<…>/<…>                            no contender here, but in the queue of another name
 //
-// Each acquisition draws a new nonce, so no key is used twice. If a removed key reappears, a
-// delayed request has created it, and it is always safe to remove again.
+// A session uses a lock's key again only if its creation and its deletion were each acknowledged at
+// the first attempt. So a key that a delayed request may create is never needed again, and it is
+// always safe to remove.
 
 inline std::string queue_prefix(std::string_view name) {
   return std::string(name) + "/";

@@ -51,6 +51,7 @@ void TurnMachine::start(Moment moment) {
   }
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
+  if (!settled_) settle_at_ = moment.now + kBriskWait;
   send_enter(moment.now);
 }
 
@@ -88,6 +89,7 @@ void TurnMachine::send_enter(Instant now) {
     free.range_end = prefix_end(seat.prefix);
     free.target = Compare::Target::lease;
     txn.compares.push_back(std::move(free));
+    txn.compares.push_back(created_at(seat.key, 0));
     txn.failure.emplace_back(read_predecessor(seat, 0));
   }
   if (!config_.enters_with.empty()) {
@@ -98,6 +100,7 @@ void TurnMachine::send_enter(Instant now) {
 }
 
 void TurnMachine::send_read(Instant now, const std::string& debris) {
+  stop_following();
   std::vector<Op> reads;
   reads.reserve(2 * seats_.size());
   for (const Seat& seat : seats_) reads.emplace_back(read_key(seat.key));
@@ -156,6 +159,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
     const Error& error = answer.error();
     if (!is_transient(error.code)) {
       const bool lease_gone = error.code == Errc::not_found;
+      spoilt_ = true;
       if (uncertain_ || error.code == Errc::resource_exhausted) remove_own_keys();
       return end(lease_gone ? Error{Errc::session_lost, error.message} : error);
     }
@@ -170,10 +174,28 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
     return end(kMalformed);
   }
   watch_own(answer->revision);
-  decide(moment, answer->revision, pages);
+  decide(moment, pages);
+}
+
+// A restore can bring back the key of an earlier contender that had our nonce, and that one may
+// have been a reader. Returns whether the entry has found such a key.
+bool TurnMachine::remove_earlier_keys(const TxnResult& answer) {
+  if (!config_.brisk || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
+  bool found = false;
+  for (const OpResult& own : reads_at(answer, 0)) {
+    for (const KeyValue& kv : page_of(own).kvs) {
+      if (uncertain_ && kv.value == config_.value) continue;
+      actions_.emplace_back(RemoveKey{kv.key, kv.create_revision});
+      found = spoilt_ = true;
+    }
+  }
+  return found;
 }
 
 void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
+  if (remove_earlier_keys(answer)) {
+    return retry(moment.now, {Errc::unavailable, "the store has brought back " + key()});
+  }
   create_revision_ = found_revision(answer);
   if (create_revision_ != 0) {
     // An earlier attempt, whose answer was lost, has created the key.
@@ -220,7 +242,7 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
     if (phase_ == Phase::ended) return;
   }
   watch_own(answer->revision);
-  if (phase_ == Phase::waiting) decide(moment, answer->revision, pages);
+  if (phase_ == Phase::waiting) decide(moment, pages);
 }
 
 bool TurnMachine::is_ahead(const Seat& seat, const KeyValue& kv) const {
@@ -243,13 +265,13 @@ const KeyValue* TurnMachine::find_ahead(const Seat& seat, const GetResult& page)
   return ahead == page.kvs.end() ? nullptr : &*ahead;
 }
 
-// Decides who is next: our keys exist at `revision`, and each page has the keys of its queue that
-// are older, the nearest first.
-void TurnMachine::decide(Moment moment, std::int64_t revision, Reads pages) {
+// Decides who is next: at some revision our keys exist, and each page has the keys of its queue
+// that are older, the nearest first.
+void TurnMachine::decide(Moment moment, Reads pages) {
   phase_ = Phase::waiting;
   for (std::size_t i = 0; i < seats_.size(); ++i) {
     const KeyValue* ahead = find_ahead(seats_[i], page_of(pages[i]));
-    if (ahead != nullptr) return wait_behind(seats_[i], *ahead, revision);
+    if (ahead != nullptr) return wait_behind(seats_[i], *ahead, page_of(pages[i]));
   }
   bool more = false;
   for (std::size_t i = 0; i < seats_.size(); ++i) {
@@ -271,85 +293,20 @@ void TurnMachine::decide(Moment moment, std::int64_t revision, Reads pages) {
   if (!moment.session_valid() && !CONCLAVE_PLANTED(ignore_expiry)) {
     return end({Errc::session_lost, "the session ran out while waiting"});
   }
-  grant();
+  grant(moment.now);
 }
 
-void TurnMachine::wait_behind(Seat& seat, const KeyValue& ahead, std::int64_t revision) {
-  if (config_.only_if_free) {
-    remove_own_keys();
-    return end({Errc::would_block, seat.name + " is taken"});
-  }
-  if (config_.shared) {
-    seat.horizon = ahead.create_revision;
-    awaited_prefix_ = seat.prefix;
-  }
-  Watch watch;
-  watch.key = ahead.key;
-  watch.start_revision = revision + 1;
-  actions_.emplace_back(StartWatch{kPredecessor, std::move(watch)});
-  actions_.emplace_back(Waiting{ahead.key});
-}
-
-void TurnMachine::watch_own(std::int64_t after) {
-  for (Seat& seat : seats_) {
-    if (seat.gone || std::exchange(seat.watched, true)) continue;
-    Watch watch;
-    watch.key = seat.key;
-    watch.start_revision = after + 1;
-    actions_.emplace_back(StartWatch{seat.watch, std::move(watch)});
-  }
-}
-
-void TurnMachine::stop_own_watches() {
-  for (const Seat& seat : seats_) actions_.emplace_back(StopWatch{seat.watch});
-}
-
-void TurnMachine::grant() {
+void TurnMachine::grant(Instant now) {
   phase_ = Phase::holding;
+  if (!settled_) settle_at_ = now + kBriskHold;
+  stop_following();
   actions_.emplace_back(StopWatch{kPredecessor});
   actions_.emplace_back(Granted{{create_revision_}});
 }
 
-void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& notice) {
-  if (phase_ != Phase::waiting && phase_ != Phase::holding) return;
-  const auto seat = std::ranges::find(seats_, watch, &Seat::watch);
-  const bool own = seat != seats_.end();
-  if (own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return;
-  switch (notice.kind) {
-    case WatchNotice::Kind::created:
-    case WatchNotice::Kind::progress:
-      return;
-    case WatchNotice::Kind::events: {
-      const bool erased = std::ranges::any_of(
-          notice.events, [](const Event& event) { return event.type == Event::Type::erase; });
-      // A key that was overwritten without its lease no longer stands for a contender.
-      const bool gone = erased || std::ranges::any_of(notice.events, [](const Event& event) {
-                          return event.kv.lease == 0;
-                        });
-      if (own && gone) return taken_away(moment, *seat, !erased);
-      const bool downgraded = !own && config_.shared && !notice.events.empty() &&
-                              is_reader(awaited_prefix_, notice.events.back().kv) &&
-                              !CONCLAVE_PLANTED(reader_misses_downgrade);
-      if (!gone && !downgraded) return;
-      break;
-    }
-    case WatchNotice::Kind::compacted:
-    case WatchNotice::Kind::failed:
-      break;
-  }
-  // The predecessor is gone, or the watch has ended and we may have missed something: read again.
-  if (own) seat->watched = false;
-  actions_.emplace_back(StopWatch{watch});
-  if (notice.kind == WatchNotice::Kind::failed) {
-    if (!pending_) retry(moment.now, notice.error);
-    return;
-  }
-  if (!own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return grant();
-  send_read(moment.now);
-}
-
 void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
   if (std::exchange(seat.gone, true)) return;
+  spoilt_ = true;
   if (overwritten || uncertain_) {
     actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
   }
@@ -401,6 +358,7 @@ void TurnMachine::cancel() {
 void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
   phase_ = Phase::ended;
   if (!answer) {
+    spoilt_ = true;
     const Errc code = answer.error().code;
     if (code == Errc::resource_exhausted) return remove_own_keys();
     if (is_transient(code) && code != Errc::unavailable) uncertain_ = true;
@@ -434,6 +392,7 @@ void TurnMachine::remove_own_keys() {
 void TurnMachine::end(Error error) {
   phase_ = Phase::ended;
   retry_at_ = Instant::max();
+  stop_following();
   actions_.emplace_back(StopWatch{kPredecessor});
   stop_own_watches();
   actions_.emplace_back(Ended{std::move(error)});
@@ -452,6 +411,7 @@ void TurnMachine::on_timer(Moment moment) {
     if (create_revision_ != 0 || uncertain_) remove_own_keys();
     return end(error);
   }
+  if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
   if (moment.now < retry_at_) return;
   if (phase_ == Phase::entering) return send_enter(moment.now);
   if (phase_ == Phase::waiting || phase_ == Phase::holding) send_read(moment.now);
@@ -462,8 +422,15 @@ std::vector<ClaimAction> TurnMachine::take_actions() {
 }
 
 Instant TurnMachine::timer() const {
-  if (underway()) return std::min(retry_at_, config_.deadline);
-  return phase_ == Phase::holding ? retry_at_ : Instant::max();
+  if (underway()) return std::min({retry_at_, settle_at_, config_.deadline});
+  return phase_ == Phase::holding ? std::min(retry_at_, settle_at_) : Instant::max();
+}
+
+bool TurnMachine::ended_cleanly() const {
+  if (phase_ != Phase::ended) return false;
+  if (CONCLAVE_PLANTED(reuses_uncertain_key)) return true;
+  // A read that is under way may delete debris, but only a key without a lease.
+  return !uncertain_ && !spoilt_;
 }
 
 }  // namespace conclave::session

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -29,6 +30,9 @@ struct TurnConfig {
   std::vector<std::string> also{};    // further names, to be held together with `name`
   std::string enters_with{};          // if set: ends with mismatch unless this key exists
 
+  bool brisk = false;          // see TurnMachine; make_turn() sets it for locks
+  bool needs_new_key = false;  // one that no earlier contender has had
+
   // `name` and `also`, each once.
   std::vector<std::string> names() const;
 };
@@ -45,6 +49,11 @@ struct TurnConfig {
 //   the end of the predecessor says nothing about the own key. The contender then reads both in one
 //   linearizable transaction, and takes the turn only if the session is still valid when it looks
 //   at the answer.
+// - A brisk contender does without these watches until it settles (claim_machine.h). Meanwhile it
+//   follows a watch that the session keeps. The first few in line follow the whole queue, whose
+//   events are ordered, and take the turn without a read once every older contender has gone and
+//   their own key has not. The others follow their predecessor, and read. ../README.md says why
+//   late events do no harm.
 // - A key without a lease is no contender: it would not be removed when its client dies. If it has
 //   the form of our own keys, the contender removes it before it takes the turn; others it passes
 //   over.
@@ -73,6 +82,7 @@ class TurnMachine final : public ClaimMachine {
 
   Phase phase() const override { return phase_; }
   const std::string& key() const override { return seats_.front().key; }
+  bool ended_cleanly() const override;
 
  private:
   // The contender's part in one queue.
@@ -107,15 +117,25 @@ class TurnMachine final : public ClaimMachine {
   void on_refused_entry(Moment moment, const TxnResult& answer);
   void on_read(Moment moment, const Result<TxnResult>& answer);
   void settle_abandoned(const Result<TxnResult>& answer);
-  void decide(Moment moment, std::int64_t revision, Reads pages);
-  void wait_behind(Seat& seat, const KeyValue& ahead, std::int64_t revision);
-  void watch_own(std::int64_t after);
-  void stop_own_watches();
-  void grant();
+  bool remove_earlier_keys(const TxnResult& answer);
+  void decide(Moment moment, Reads pages);
+  void grant(Instant now);
   void taken_away(Moment moment, Seat& seat, bool overwritten);
   void remove_keys();
   void remove_own_keys();
   void end(Error error);
+
+  // In turn_watching.cc.
+  void wait_behind(Seat& seat, const KeyValue& ahead, const GetResult& page);
+  void follow(const Seat& seat, const GetResult& page);
+  void stop_following();
+  void on_followed(Moment moment, const WatchNotice& notice);
+  void judge(Moment moment, GetResult older, const std::vector<Event>& events);
+  void settle(Instant now);
+  void watch_predecessor();
+  // `after`: the revision of an answer that has shown the own keys.
+  void watch_own(std::int64_t after);
+  void stop_own_watches();
 
   TurnConfig config_;
   std::vector<Seat> seats_;
@@ -134,6 +154,15 @@ class TurnMachine final : public ClaimMachine {
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
   std::vector<ClaimAction> actions_;
+
+  std::string predecessor_;
+  std::int64_t read_revision_ = 0;  // of the last answer
+  bool settled_ = !config_.brisk;
+  Instant settle_at_ = Instant::max();
+  bool following_ = false;
+  std::optional<GetResult> older_;  // all older keys, while it follows the whole queue
+  bool granted_unread_ = false;     // events alone have shown the turn
+  bool spoilt_ = false;             // its keys are not fit for another contender
 };
 
 }  // namespace conclave::session

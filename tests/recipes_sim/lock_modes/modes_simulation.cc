@@ -66,16 +66,16 @@ struct ModesWorld {
 
   // Reports a contender that could have held since the last call, and does not.
   void check_waiters() {
-    std::map<std::string, bool> blocked;  // by the part of the key that a contender's keys share
+    std::map<std::int64_t, bool> blocked;  // by the create revision of a contender's keys
     for (const auto& [key, kv] : server.store().keys()) {
       if (key.find("+lock-") == std::string::npos) continue;
       const bool shared = kv.value.find("mode=shared") != std::string::npos;
-      blocked[key.substr(key.rfind('/'))] |= has_writer_or_anybody_ahead(kv, shared);
+      blocked[kv.create_revision] |= has_writer_or_anybody_ahead(kv, shared);
     }
-    std::set<std::string> free;
+    std::set<std::int64_t> free;
     for (const auto& [id, waits] : blocked) {
       if (waits || granted.contains(id)) continue;
-      if (could_hold.contains(id)) fail(id + " waits although it is its turn");
+      if (could_hold.contains(id)) fail(std::to_string(id) + " waits although it is its turn");
       free.insert(id);
     }
     could_hold = std::move(free);
@@ -95,8 +95,8 @@ struct ModesWorld {
   ModesOutcome outcome;
   std::list<HoldPointer> holds;
   std::set<std::string> broken;  // keys that an operator has deleted
-  std::set<std::string> granted;
-  std::set<std::string> could_hold;
+  std::set<std::int64_t> granted;
+  std::set<std::int64_t> could_hold;
   int sessions_lost = 0;
   bool ending = false;
 };
@@ -172,7 +172,7 @@ class ModesProcess final : public RecipeProcess {
       }
       hold->turn = *turn;
       all_.holds.push_back(hold);
-      all_.granted.insert(hold->turn->key().substr(hold->turn->key().rfind('/')));
+      all_.granted.insert(hold->turn->fence().revision);
       ++all_.outcome.counts[hold->names.size() > 1 ? "sets" : hold->shared ? "readers" : "writers"];
       later(200ms, [this, hold] { work(hold); });
     });

@@ -164,6 +164,7 @@ void ModelClient::get(Get get, Instant deadline, Done<GetResult> done) {
 
 void ModelClient::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const bool mutation = !is_read_only(txn);
+  ++(mutation ? server_.traffic.writes : server_.traffic.reads);
   const auto at_server = [this, txn = std::move(txn)] { return server_.store().txn(txn); };
   if (mutation) {
     mutate<TxnResult>(deadline, at_server, std::move(done));
@@ -218,6 +219,7 @@ void ModelClient::revoke(LeaseId id, Instant deadline, Done<void> done) {
 }
 
 void ModelClient::renew(LeaseId id, Instant deadline, Done<Renewal> done) {
+  ++server_.traffic.renewals;
   const Instant sent_at = executor_.now();
   ask<Renewal>(
       deadline,
@@ -278,6 +280,7 @@ class ModelWatchHandle final : public WatchHandle {
 
 std::unique_ptr<WatchHandle> ModelClient::watch(Watch watch,
                                                 std::function<void(const WatchNotice&)> sink) {
+  ++server_.traffic.watches;
   const auto state = std::make_shared<WatchState>();
   state->watch = std::move(watch);
   state->sink = std::move(sink);
@@ -332,7 +335,14 @@ void ModelClient::deliver(const std::shared_ptr<WatchState>& state) {
   ModelStore& store = server_.store();
   WatchNotice notice;
   notice.revision = store.revision();
-  if (state->next == 0) state->next = store.revision() + 1;
+  const bool begins = state->next == 0;
+  if (begins) {
+    // The member may lag.
+    const auto lag = unlucky(weather_.slow) ? world().random().below(20) : 0;
+    state->next =
+        1 + std::max({store.revision() - static_cast<std::int64_t>(lag), store.compact_revision(),
+                      server_.restored_revision(), std::int64_t{1}});
+  }
   if (has_gone_back(*state)) {
     notice.kind = WatchNotice::Kind::compacted;
     notice.compact_revision = store.revision();
@@ -340,6 +350,10 @@ void ModelClient::deliver(const std::shared_ptr<WatchState>& state) {
   } else if (state->next < store.compact_revision()) {
     notice.kind = WatchNotice::Kind::compacted;
     notice.compact_revision = store.compact_revision();
+  } else if (begins) {
+    notice.kind = WatchNotice::Kind::created;
+    notice.revision = state->next - 1;
+    schedule(state);
   } else if (unlucky(weather_.watch_fails)) {
     notice.kind = WatchNotice::Kind::failed;
     notice.error = {Errc::unavailable, "the watch broke"};
@@ -347,11 +361,14 @@ void ModelClient::deliver(const std::shared_ptr<WatchState>& state) {
     notice.events = store.events(state->watch, state->next, store.revision());
     state->next = std::max(state->next, store.revision() + 1);
     if (notice.events.empty()) return;
+    ++server_.traffic.notices;
   }
   executor_.post([this, state, identity = server_.identity(), notice = std::move(notice)] {
     if (state->ended) return;
     heard_ = identity;
-    if (notice.kind != WatchNotice::Kind::events) state->ended = true;
+    if (notice.kind == WatchNotice::Kind::compacted || notice.kind == WatchNotice::Kind::failed) {
+      state->ended = true;
+    }
     Watch& watch = state->watch;
     if (!notice.events.empty()) watch.seen_revision = notice.events.back().kv.mod_revision;
     if (notice.kind == WatchNotice::Kind::failed) {

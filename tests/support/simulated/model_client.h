@@ -27,6 +27,15 @@ struct Weather {
   Duration slow_max = std::chrono::seconds(3);
 };
 
+// What the clients of a server have sent and received.
+struct ModelTraffic {
+  int reads = 0;  // transactions without a write
+  int writes = 0;
+  int watches = 0;
+  int notices = 0;  // with events
+  int renewals = 0;
+};
+
 // The identity of the server that has answered.
 struct ModelIdentity {
   std::uint64_t cluster_id = 0;
@@ -53,6 +62,7 @@ class ModelServer {
   std::int64_t restored_revision() const { return restored_revision_; }
   // Called after each revision.
   std::function<void(const std::vector<Event>&)> on_change;
+  ModelTraffic traffic;
 
   Result<Grant> grant(Duration ttl, LeaseId id);
   void subscribe(const std::shared_ptr<std::function<void()>>& on_revision);

@@ -53,6 +53,12 @@ class Contender {
     notice.revision = store_.revision();
     machine_.on_watch(moment, PermitMachine::kAhead, notice);
   }
+  void hear_of_deletion(const std::string& key) {
+    WatchNotice notice;
+    notice.revision = store_.revision() + 1;
+    notice.events.push_back({Event::Type::erase, {.key = key}, {}});
+    machine_.on_watch(moment, session::kFollowed, notice);
+  }
   void ask_again() {
     moment.now += 10s;
     machine_.on_timer(moment);
@@ -229,6 +235,34 @@ TEST_F(PermitMachineTest, ALateAdmissionDoesNotTouchTheRunOfAnother) {
   early.ask_again();
   early.run();
   EXPECT_TRUE(early.holds());
+}
+
+TEST_F(PermitMachineTest, AnAdmissionAfterAnEventComparesWhatTheEventCannotShow) {
+  for (const std::string trouble : {"none", "the holder is back", "an older waiter", "frozen"}) {
+    store_ = {};
+    set_limit(1);
+    Contender first(store_, {});
+    first.run();
+    Contender waits(store_, {});
+    waits.run();
+    Txn txn;
+    if (trouble != "the holder is back") {
+      txn.success.emplace_back(Delete{.key = first.machine().key()});
+    }
+    if (trouble == "an older waiter") {
+      txn.success.emplace_back(Put{.key = Keys("s").gate + ticket(1, 1)});
+    }
+    if (trouble == "frozen") {
+      const StoredLimit limit = frozen_by_operator({.limit = {.total = {1}}}, "stop");
+      txn.success.emplace_back(Put{.key = Keys("s").limit, .value = limit.encode()});
+    }
+    ASSERT_TRUE(store_.txn(txn));
+    waits.hear_of_deletion(first.machine().key());
+    const SendTxn admission = waits.request().value();
+    EXPECT_FALSE(is_read_only(admission.txn));
+    waits.answer(admission, store_.txn(admission.txn));
+    EXPECT_EQ(waits.holds(), trouble == "none") << trouble;
+  }
 }
 
 // There is room for all, but each admission makes void what the others have prepared.

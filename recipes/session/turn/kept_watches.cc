@@ -1,0 +1,157 @@
+#include "conclave/session/turn/kept_watches.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <optional>
+#include <utility>
+
+#include "conclave/session/planted_bugs.h"
+
+namespace conclave::session {
+namespace {
+
+constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
+// An event can overtake the answer that makes a claim wait for it, so the latest ones are kept.
+constexpr std::size_t kRecentEvents = 8;
+// After so many notices that nobody needed, a new watch would have been cheaper. A range also has
+// events while its followers hold, or find nobody ahead.
+constexpr int kIdleNoticesOfKey = 2;
+constexpr int kIdleNoticesOfRange = 16;
+
+WatchNotice watch_began_at(std::int64_t revision) {
+  return {.kind = WatchNotice::Kind::created, .revision = revision};
+}
+
+// A key is used again, so its deletion before `after` is that of an earlier contender.
+WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
+  WatchNotice notice;
+  std::ranges::copy_if(events, std::back_inserter(notice.events), [after](const Event& event) {
+    return event.kv.mod_revision > after || CONCLAVE_PLANTED(follower_gets_old_events);
+  });
+  if (!notice.events.empty()) notice.revision = notice.events.back().kv.mod_revision;
+  return notice;
+}
+
+}  // namespace
+
+struct KeptWatches::Kept {
+  struct Reader {
+    std::int64_t after = 0;
+    Sink sink;
+  };
+
+  Name name;
+  std::unique_ptr<WatchHandle> handle;
+  // `recent` has every event after this revision. nullopt: the watch has not begun yet.
+  std::optional<std::int64_t> since;
+  std::vector<Event> recent;
+  std::map<std::uint64_t, Reader> followers;
+  int idle_notices = 0;
+  Instant idle_since{};
+  Executor::TimerId timer = 0;
+
+  void remember(const std::vector<Event>& events) {
+    recent.insert(recent.end(), events.begin(), events.end());
+    if (recent.size() <= kRecentEvents) return;
+    const auto first = recent.end() - static_cast<std::ptrdiff_t>(kRecentEvents);
+    since = std::prev(first)->kv.mod_revision;
+    recent.erase(recent.begin(), first);
+  }
+
+  // A sink may make any follower leave, or end the session.
+  void tell(const WatchNotice& notice) {
+    for (const auto& [id, reader] : std::map(followers)) {
+      if (!followers.contains(id)) continue;
+      if (notice.kind != WatchNotice::Kind::events) {
+        reader.sink(notice);
+        continue;
+      }
+      const WatchNotice news = events_after(reader.after, notice.events);
+      if (!news.events.empty()) reader.sink(news);
+    }
+  }
+};
+
+KeptWatches::Follower KeptWatches::follow(Watch watch, std::int64_t after, Sink sink) {
+  Name name{watch.key, watch.range_end, watch.no_put};
+  std::shared_ptr<Kept>& kept = watches_[name];
+  if (!kept) {
+    kept = std::make_shared<Kept>();
+    kept->name = std::move(name);
+    watch.start_revision = 0;
+    watch.seen_revision = after;
+    kept->handle = store_.watch(std::move(watch),
+                                [this, weak = std::weak_ptr(kept)](const WatchNotice& notice) {
+                                  if (const auto alive = weak.lock()) on_notice(*alive, notice);
+                                });
+  }
+  Follower follower{.kept = kept, .id = ++last_follower_};
+  kept->followers.emplace(follower.id, Kept::Reader{after, std::move(sink)});
+  kept->idle_notices = 0;
+  if (const std::optional<std::int64_t> since = kept->since) {
+    follower.earlier.push_back(watch_began_at(*since));
+    WatchNotice news = events_after(after, kept->recent);
+    if (!news.events.empty()) follower.earlier.push_back(std::move(news));
+  }
+  return follower;
+}
+
+// The sinks come last, since they may destroy this object.
+void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
+  switch (notice.kind) {
+    case WatchNotice::Kind::progress:
+      return;
+    case WatchNotice::Kind::created:
+      kept.since = notice.revision;
+      break;
+    case WatchNotice::Kind::events: {
+      if (!kept.since) {
+        // This store does not say where a watch begins.
+        kept.since = notice.revision;
+        return kept.tell(watch_began_at(notice.revision));
+      }
+      kept.remember(notice.events);
+      const int most = std::get<1>(kept.name).empty() ? kIdleNoticesOfKey : kIdleNoticesOfRange;
+      if (kept.followers.empty() && ++kept.idle_notices >= most) close(kept);
+      break;
+    }
+    case WatchNotice::Kind::compacted:
+    case WatchNotice::Kind::failed:
+      close(kept);
+      break;
+  }
+  kept.tell(notice);
+}
+
+void KeptWatches::leave(Follower& follower) {
+  const std::shared_ptr<Kept> kept = std::exchange(follower.kept, {}).lock();
+  if (!kept) return;
+  kept->followers.erase(follower.id);
+  kept->idle_since = store_.executor().now();
+  if (kept->followers.empty() && kept->timer == 0 && kept->handle) close_when_idle(kept);
+}
+
+void KeptWatches::close_when_idle(const std::shared_ptr<Kept>& kept) {
+  const Instant when = kept->idle_since + kIdleWatchLife;
+  if (store_.executor().now() >= when) return close(*kept);
+  kept->timer = store_.executor().run_at(when, [this, weak = std::weak_ptr(kept)] {
+    const std::shared_ptr<Kept> alive = weak.lock();
+    if (!alive) return;
+    alive->timer = 0;
+    if (alive->followers.empty()) close_when_idle(alive);
+  });
+}
+
+// The caller keeps `kept` alive.
+void KeptWatches::close(Kept& kept) {
+  store_.executor().cancel(std::exchange(kept.timer, 0));
+  kept.handle.reset();
+  watches_.erase(kept.name);
+}
+
+void KeptWatches::clear() {
+  while (!watches_.empty()) close(*std::shared_ptr(watches_.begin()->second));
+}
+
+}  // namespace conclave::session
