@@ -52,10 +52,13 @@ struct MutexOptions {
 // the session's margin and no operator intervenes. Even without those conditions, txn() and
 // resources that check fences reject a former holder's writes. An acquire that fails, is cancelled
 // or times out leaves nothing behind: the session removes its key as soon as the store is
-// reachable, or the key expires with the lease. A release wakes one waiter, since each watches only
-// its predecessor's key and its own. etcdctl's lock, Go's concurrency.Mutex and v3lock share the
+// reachable, or the key expires with the lease. A release wakes the first four waiters at most,
+// however long the queue. etcdctl's lock, Go's concurrency.Mutex and v3lock share the
 // queue of a Mutex with the same name. This library treats locks `a` and `a/b` as independent;
 // etcdctl does not, since it counts any key below `a/` as a waiter.
+//
+// A short wait or hold does not watch its own key. So a waiter learns of a deleted key up to a
+// second late, and a holder up to 25 ms after the grant; etcd can add 100 ms.
 //
 // Keep no data below the lock's name. Under the lock `deploy`, clients of this library pass over a
 // key `deploy/state` without a lease. But etcdctl and Go's concurrency wait for it for ever, and

@@ -24,6 +24,10 @@ using session::WatchId;
 namespace {
 
 constexpr Duration kUnwatchedLimit = std::chrono::milliseconds(100);
+constexpr std::int64_t kShortQueueWaiters = 3;
+// etcd serves a watch that begins in the past up to 100 ms late. So the first waiter gives it only
+// this long, and then reads and follows a kept one.
+constexpr Duration kPatienceWithPast = std::chrono::milliseconds(2);
 
 }  // namespace
 
@@ -41,14 +45,15 @@ void PermitMachine::stop_watch(WatchId id) {
   if (watched_.erase(id) > 0) actions_.emplace_back(StopWatch{id});
 }
 
-void PermitMachine::watch_ahead(const Obstacle& obstacle, std::int64_t after) {
+void PermitMachine::watch_ahead(const Obstacle& obstacle, const Reading& seen) {
   if (obstacle.first.empty()) return stop_watch(kAhead);
   Watch ahead{.key = obstacle.first, .range_end = obstacle.end, .no_put = true};
-  behind_waiters_ |= obstacle.end.empty();
+  in_long_queue_ |= seen.older_count > kShortQueueWaiters;
   // In a long queue a kept watch would bring every release until this session is first again.
-  if (settled_ || behind_waiters_) return watch(kAhead, std::move(ahead), after);
+  if (settled_ || in_long_queue_) return watch(kAhead, std::move(ahead), seen.revision);
+  stop_watch(kAhead);
   following_ = true;
-  actions_.emplace_back(session::Follow{std::move(ahead), after});
+  actions_.emplace_back(session::Follow{std::move(ahead), seen.revision});
 }
 
 void PermitMachine::stop_following() {
@@ -73,7 +78,7 @@ void PermitMachine::sleep(Instant now, const Reading& seen, const Obstacle& obst
   if (woken_revision_ > seen.revision) return look(now);
   // A new limit, unlike a deleted key of its own, may be what it waits for.
   if (obstacle.limit && !settled_) settle_at_ = std::min(settle_at_, now + kUnwatchedLimit);
-  watch_ahead(obstacle, seen.revision);
+  watch_ahead(obstacle, seen);
   const std::string& own = level_ == Level::zone ? requests_.zone_key() : requests_.gate_key();
   if (level_ != Level::outside && settled_) watch(kOwnKey, {.key = own}, seen.revision);
   if (late_gate_ && level_ == Level::zone) {
@@ -100,6 +105,10 @@ void PermitMachine::on_watch(Moment moment, WatchId id, const WatchNotice& notic
     case WatchNotice::Kind::created:
       // A kept watch that began after the reading may have missed the release.
       if (followed && notice.revision > seen_revision_) break;
+      if (id == kAhead && full_ && !settled_ && notice.revision > seen_revision_) {
+        in_long_queue_ = false;
+        retry_at_ = moment.now + kPatienceWithPast;
+      }
       return;
     case WatchNotice::Kind::progress:
       return;

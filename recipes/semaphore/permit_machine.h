@@ -129,7 +129,7 @@ class PermitMachine final : public session::ClaimMachine {
   void sleep(Instant now, const Reading& seen, const Obstacle& obstacle);
   void watch(session::WatchId id, Watch watch, std::int64_t after);
   void stop_watch(session::WatchId id);
-  void watch_ahead(const Obstacle& obstacle, std::int64_t after);
+  void watch_ahead(const Obstacle& obstacle, const Reading& seen);
   void stop_following();
   void settle(Instant now);
 
@@ -163,7 +163,7 @@ class PermitMachine final : public session::ClaimMachine {
   bool settled_ = false;
   Instant settle_at_ = Instant::max();
   bool following_ = false;
-  bool behind_waiters_ = false;  // it has waited for another waiter
+  bool in_long_queue_ = false;
   // The reading by which it waits at the gate, if only the holders are in its way.
   std::optional<Reading> full_{};
 

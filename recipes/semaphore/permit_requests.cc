@@ -142,6 +142,7 @@ Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
       const GetResult* older = answers.next();
       if (older == nullptr || older->kvs.empty()) return malformed;
       reading.older = older->kvs.front().key;
+      reading.older_count = older->count;
       return reading;
     }
   }

@@ -30,6 +30,7 @@ struct Reading {
   // No older waiter is at this level. At Level::outside: the gate and the zone have no waiters.
   bool first = false;
   std::string older{};  // the predecessor's key, unless `first`; not read at Level::outside
+  std::int64_t older_count = 0;
   // The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
   // contender with an id that is at Level::outside and not first reads all holders and its own run.
   std::vector<Holder> holders{};
