@@ -142,6 +142,7 @@ Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
       const GetResult* older = answers.next();
       if (older == nullptr || older->kvs.empty()) return malformed;
       reading.older = older->kvs.front().key;
+      reading.older_count = older->count;
       return reading;
     }
   }
@@ -255,6 +256,14 @@ Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
   writes.emplace_back(erase(gate_key_));
   if (!zone_key_.empty()) writes.emplace_back(erase(zone_key_));
   return or_look(Level::gate, std::move(compares), std::move(writes));
+}
+
+Txn PermitRequests::admit_after(const std::vector<std::string>& left, const Reading& seen,
+                                const StoredLimit& limit, const HoldTimes& times) const {
+  Txn txn = admit(seen, limit, times);
+  for (const std::string& key : left) txn.compares.push_back(absent(key));
+  txn.compares.push_back(no_key_in(gate_key_ + '\0', prefix_end(keys_.gate)));
+  return txn;
 }
 
 Txn PermitRequests::take_over(const Holder& earlier, Run run, const HoldTimes& times) const {

@@ -30,6 +30,7 @@ struct Reading {
   // No older waiter is at this level. At Level::outside: the gate and the zone have no waiters.
   bool first = false;
   std::string older{};  // the predecessor's key, unless `first`; not read at Level::outside
+  std::int64_t older_count = 0;
   // The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
   // contender with an id that is at Level::outside and not first reads all holders and its own run.
   std::vector<Holder> holders{};
@@ -67,6 +68,10 @@ class PermitRequests {
   Txn go_to_gate(const Reading& seen) const;
   Txn leave_gate(const Reading& seen) const;
   Txn admit(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
+  // The same after events have shown that the holders `left` have gone since the reading, which
+  // lacks them. It compares that they have, and that no older waiter has come to the gate.
+  Txn admit_after(const std::vector<std::string>& left, const Reading& seen,
+                  const StoredLimit& limit, const HoldTimes& times) const;
   // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
   // guarded by the old key then have no effect.
   Txn take_over(const Holder& earlier, Run run, const HoldTimes& times) const;
