@@ -22,7 +22,7 @@ struct Client::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  // Runs `start` on the loop and blocks until it has called `done`.
+  // Runs `start` as a task and blocks until it has called `done`.
   template <class T>
   Result<T> await(const CallOptions& call, CallKind kind,
                   std::function<void(Instant deadline, Store::Done<T> done)> start) {
@@ -32,10 +32,18 @@ struct Client::Impl {
     if (call.stop.stop_requested()) return Error{Errc::cancelled, "stopped before it was sent"};
     const Instant deadline = loop.now() + call.timeout.value_or(options.request_timeout);
     const auto answer = std::make_shared<client::Answer<T>>();
-    loop.post([answer, deadline, start = std::move(start)] {
+    const auto bell = std::make_shared<guests::Bell>(loop);
+    loop.run_or_post([answer, bell, deadline, start = std::move(start)] {
       if (!answer->begin()) return;
-      start(deadline, [answer](Result<T> result) { answer->set(std::move(result)); });
+      start(deadline, [answer, bell](Result<T> result) {
+        answer->set(std::move(result));
+        bell->ring();
+      });
     });
+    {
+      const std::stop_callback on_stop(call.stop, [&bell] { bell->ring(); });
+      bell->wait();
+    }
     const Errc if_under_way = kind == CallKind::write ? Errc::unknown_outcome : Errc::cancelled;
     return answer->wait(call.stop, if_under_way);
   }

@@ -4,7 +4,6 @@
 #include <deque>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -14,6 +13,7 @@
 
 #include "conclave/api/token_text.h"
 #include "conclave/client/endpoint.h"
+#include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/tls_files.h"
 
 namespace conclave::client {
@@ -65,33 +65,26 @@ CallStatus to_status(const grpc::Status& status, const grpc::ClientContext& cont
           .sent = was_sent(status, context)};
 }
 
-// An operation that the completion queue returns when it is done. completed() runs on the queue's
-// thread.
-class Tag {
- public:
-  virtual ~Tag() = default;
-  virtual void completed(bool ok) = 0;
-};
-
 class UnaryCall final : public Tag, public std::enable_shared_from_this<UnaryCall> {
  public:
   using Registry = std::unordered_set<std::shared_ptr<UnaryCall>>;
 
-  UnaryCall(Executor& executor, Registry& registry, Channel::UnaryDone done)
-      : executor_(&executor), registry_(&registry), done_(std::move(done)) {}
+  UnaryCall(Completions& completions, Registry& registry, Channel::UnaryDone done)
+      : completions_(&completions), registry_(&registry), done_(std::move(done)) {}
 
   grpc::ClientContext& context() { return context_; }
 
-  void start(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const std::string& method,
-             const std::string& request) {
+  void start(grpc::GenericStub& stub, const std::string& method, const std::string& request) {
+    completions_->expect();
     in_flight_ = shared_from_this();
-    reader_ = stub.PrepareUnaryCall(&context_, method, to_buffer(request), &queue);
+    reader_ = stub.PrepareUnaryCall(&context_, method, to_buffer(request), &completions_->queue());
     reader_->StartCall();
     reader_->Finish(&reply_, &status_, this);
   }
 
   void completed(bool /*ok*/) override {
-    executor_->post([self = std::move(in_flight_)] { self->deliver(); });
+    const std::size_t bytes = reply_.Length();
+    completions_->deliver([self = std::move(in_flight_)] { self->deliver(); }, bytes);
   }
 
   void abandon() {
@@ -108,7 +101,7 @@ class UnaryCall final : public Tag, public std::enable_shared_from_this<UnaryCal
     done(to_status(status_, context_), to_string(reply_));
   }
 
-  Executor* executor_;
+  Completions* completions_;
   Registry* registry_;
   Channel::UnaryDone done_;  // empty: the channel may be destroyed, and the registry with it
   grpc::ClientContext context_;
@@ -122,13 +115,13 @@ class UnaryCall final : public Tag, public std::enable_shared_from_this<UnaryCal
 // completed() runs in the executor's tasks.
 class StreamCall final : public std::enable_shared_from_this<StreamCall> {
  public:
-  StreamCall(Executor& executor, Channel::StreamSink sink)
-      : executor_(&executor), sink_(std::make_shared<Channel::StreamSink>(std::move(sink))) {}
+  StreamCall(Completions& completions, Channel::StreamSink sink)
+      : completions_(&completions), sink_(std::make_shared<Channel::StreamSink>(std::move(sink))) {}
 
   grpc::ClientContext& context() { return context_; }
 
-  void start(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const std::string& method) {
-    stream_ = stub.PrepareCall(&context_, method, &queue);
+  void start(grpc::GenericStub& stub, const std::string& method) {
+    stream_ = stub.PrepareCall(&context_, method, &completions_->queue());
     stream_->StartCall(begin(start_));
   }
 
@@ -159,14 +152,17 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
   struct Operation final : Tag {
     explicit Operation(Step what) : step(what) {}
     void completed(bool ok) override {
-      const std::shared_ptr<StreamCall> call = std::move(in_flight);
-      call->executor_->post([call, what = step, ok] { call->on(what, ok); });
+      Completions* const completions = in_flight->completions_;
+      const std::size_t bytes = step == Step::read ? in_flight->incoming_.Length() : 0;
+      completions->deliver([call = std::move(in_flight), what = step, ok] { call->on(what, ok); },
+                           bytes);
     }
     Step step;
     std::shared_ptr<StreamCall> in_flight;
   };
 
   Tag* begin(Operation& operation) {
+    completions_->expect();
     operation.in_flight = shared_from_this();
     return &operation;
   }
@@ -220,7 +216,7 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
     sink->closed(to_status(status_, context_));
   }
 
-  Executor* executor_;
+  Completions* completions_;
   std::shared_ptr<Channel::StreamSink> sink_;  // empty: abandoned, or closed
   grpc::ClientContext context_;
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
@@ -262,11 +258,11 @@ class GrpcChannel final : public Channel {
   using Make = std::function<std::shared_ptr<grpc::Channel>()>;
 
   // `tls` is nullptr for a channel without TLS.
-  GrpcChannel(Executor& executor, grpc::CompletionQueue& queue, Duration dial_timeout,
+  GrpcChannel(Executor& executor, Completions& completions, Duration dial_timeout,
               const TlsFiles* tls, Make make)
       : executor_(&executor),
         tls_(tls),
-        queue_(&queue),
+        completions_(&completions),
         connect_timeout_(kAddressesTried * dial_timeout),
         make_(std::move(make)),
         channel_(make_()),
@@ -295,19 +291,19 @@ class GrpcChannel final : public Channel {
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
-    auto call = std::make_shared<UnaryCall>(*executor_, calls_, std::move(done));
+    auto call = std::make_shared<UnaryCall>(*completions_, calls_, std::move(done));
     calls_.insert(call);
     renew_if_lost();
     add_token(call->context(), auth_token);
     call->context().set_deadline(
         std::chrono::system_clock::now() +
         std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
-    call->start(stub_, *queue_, std::string(method), request);
+    call->start(stub_, std::string(method), request);
   }
 
   std::unique_ptr<Stream> open(std::string_view method, std::string_view auth_token,
                                StreamSink sink) override {
-    auto call = std::make_shared<StreamCall>(*executor_, std::move(sink));
+    auto call = std::make_shared<StreamCall>(*completions_, std::move(sink));
     std::erase_if(streams_, [](const auto& weak) { return weak.expired(); });
     streams_.push_back(call);
     renew_if_lost();
@@ -316,7 +312,7 @@ class GrpcChannel final : public Channel {
     if (method.starts_with("/etcdserverpb.Watch/") || method.ends_with("/LeaseKeepAlive")) {
       call->context().AddMetadata("hasleader", "true");
     }
-    call->start(stub_, *queue_, std::string(method));
+    call->start(stub_, std::string(method));
     return std::make_unique<GrpcStream>(std::move(call));
   }
 
@@ -341,7 +337,7 @@ class GrpcChannel final : public Channel {
 
   Executor* executor_;
   const TlsFiles* tls_;
-  grpc::CompletionQueue* queue_;
+  Completions* completions_;
   Duration connect_timeout_;
   Make make_;
   std::shared_ptr<grpc::Channel> channel_;
@@ -380,6 +376,7 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   // Otherwise the clients of one process would share connections, and their failures.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   // etcd's clients expect the name of a local socket's file in its certificate.
   std::string name = options.tls.server_name;
   if (name.empty()) {
@@ -397,10 +394,9 @@ struct GrpcChannelFactory::Impl {
   bool tls_by_default = false;
   TlsFiles files;
   std::shared_ptr<grpc::ChannelCredentials> tls;
-  grpc::CompletionQueue queue;
-  std::thread thread;
+  Completions completions;
 
-  explicit Impl(TlsFiles read) : files(std::move(read)) {}
+  Impl(LoopExecutor& loop, TlsFiles read) : files(std::move(read)), completions(loop) {}
 
   // For a new connection: made of the files as they are now.
   const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
@@ -412,29 +408,17 @@ struct GrpcChannelFactory::Impl {
     }
     return tls;
   }
-
-  void run() {
-    void* tag = nullptr;
-    bool ok = false;
-    while (queue.Next(&tag, &ok)) static_cast<Tag*>(tag)->completed(ok);
-  }
 };
 
-GrpcChannelFactory::GrpcChannelFactory(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
-  impl_->thread = std::thread([impl = impl_.get()] { impl->run(); });
-}
+GrpcChannelFactory::GrpcChannelFactory(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+GrpcChannelFactory::~GrpcChannelFactory() = default;
 
-GrpcChannelFactory::~GrpcChannelFactory() {
-  impl_->queue.Shutdown();
-  impl_->thread.join();
-}
-
-Result<std::unique_ptr<GrpcChannelFactory>> GrpcChannelFactory::create(Executor& executor,
+Result<std::unique_ptr<GrpcChannelFactory>> GrpcChannelFactory::create(LoopExecutor& executor,
                                                                        const GrpcOptions& options) {
   const TlsOptions& tls = options.tls;
   Result<TlsFiles> files = TlsFiles::read(tls);
   if (!files) return files.error();
-  auto impl = std::make_unique<Impl>(*std::move(files));
+  auto impl = std::make_unique<Impl>(executor, *std::move(files));
   impl->executor = &executor;
   impl->options = options;
   impl->tls_by_default = !tls.ca_file.empty() || !tls.cert_file.empty();
@@ -450,7 +434,8 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
   // Once the files were usable, the client goes on with what it has read of them.
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
-      *impl_->executor, impl_->queue, impl_->options.dial_timeout, tls ? &impl_->files : nullptr,
+      *impl_->executor, impl_->completions, impl_->options.dial_timeout,
+      tls ? &impl_->files : nullptr,
       [impl = impl_.get(), target = target_of(*parsed), tls, arguments] {
         return grpc::CreateCustomChannel(
             target, tls ? impl->tls_credentials() : grpc::InsecureChannelCredentials(), arguments);

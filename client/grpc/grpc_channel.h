@@ -6,8 +6,8 @@
 
 #include "conclave/base/result.h"
 #include "conclave/client/core/channel.h"
+#include "conclave/client/grpc/loop.h"
 #include "conclave/client/tls_options.h"
-#include "conclave/store/executor.h"
 
 namespace conclave::client {
 
@@ -16,7 +16,7 @@ struct GrpcOptions {
   TlsOptions tls{};
 };
 
-// Makes channels over gRPC. One thread waits for gRPC's completions and posts them to the executor.
+// Makes channels over gRPC. Their completions become tasks of the executor.
 //
 // A call to an endpoint that cannot be reached fails as soon as that is known. While a call is
 // open, pings notice within 9 seconds that a connection has gone silent.
@@ -27,7 +27,7 @@ class GrpcChannelFactory final : public ChannelFactory {
  public:
   // Errors: io: the TLS file that it names cannot be read. invalid_argument: of certificate and key
   // only one is given.
-  static Result<std::unique_ptr<GrpcChannelFactory>> create(Executor& executor,
+  static Result<std::unique_ptr<GrpcChannelFactory>> create(LoopExecutor& executor,
                                                             const GrpcOptions& options);
   ~GrpcChannelFactory() override;
 

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <csignal>
 
 #include <pthread.h>
 
 #include "conclave/base/check.h"
+#include "conclave/client/grpc/poller.h"
 
 namespace conclave::client {
 
@@ -16,6 +18,55 @@ namespace {
 // while the machine is suspended, so a timer that came due meanwhile is noticed this much later at
 // most.
 constexpr std::chrono::seconds kLongestWait{1};
+
+// A guest leaves further tasks to the loop thread, so that its own call returns in time.
+constexpr int kMostTasksOfGuest = 16;
+
+// The loop whose task this thread runs; null while the task calls a user's code.
+thread_local const LoopExecutor* loop_of_running_task = nullptr;
+
+class RunningTask {
+ public:
+  explicit RunningTask(const LoopExecutor* loop)
+      : outer_(std::exchange(loop_of_running_task, loop)) {}
+  ~RunningTask() { loop_of_running_task = outer_; }
+  RunningTask(const RunningTask&) = delete;
+  RunningTask& operator=(const RunningTask&) = delete;
+
+ private:
+  const LoopExecutor* outer_;
+};
+
+// Defers a user's signal handlers and pthread_cancel(). Either could keep a guest from leaving,
+// and then no session would be renewed.
+class Undisturbed {
+ public:
+  Undisturbed() {
+    sigset_t deferred;
+    sigfillset(&deferred);
+    // The kernel would end the process instead of calling the handler.
+    for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS}) {
+      sigdelset(&deferred, fault);
+    }
+    ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state_);
+    ::pthread_sigmask(SIG_BLOCK, &deferred, &mask_);
+  }
+  ~Undisturbed() {
+    ::pthread_sigmask(SIG_SETMASK, &mask_, nullptr);
+    ::pthread_setcancelstate(cancel_state_, nullptr);
+  }
+  Undisturbed(const Undisturbed&) = delete;
+  Undisturbed& operator=(const Undisturbed&) = delete;
+
+ private:
+  sigset_t mask_{};
+  int cancel_state_ = 0;
+};
+
+// Also destroys the task. An exception ends the process, on a guest as on the loop thread.
+void run_once(Executor::Task& task) noexcept {
+  std::exchange(task, nullptr)();
+}
 
 std::atomic<int> loops = 0;
 std::atomic<unsigned> forks = 0;  // between the first process with a loop and this one
@@ -38,6 +89,8 @@ LoopExecutor::LoopExecutor() : forks_before_(count_forks()), thread_([this] { ru
 
 LoopExecutor::~LoopExecutor() {
   stop();
+  if (poller_ && !takes_guests_) poller_->count_dependents(-1);
+  poller_.reset();
   --loops;
 }
 
@@ -51,9 +104,10 @@ void LoopExecutor::stop() {
     CONCLAVE_CHECK(!on_loop_thread(), "a loop cannot be ended by one of its own tasks");
     thread_.join();
   }
-  std::deque<Task> dropped;
+  std::deque<Queued> dropped;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
+    wake_.wait(lock, [this] { return !is_busy_; });
     dropped.swap(tasks_);
   }
   timers_.clear();
@@ -68,22 +122,97 @@ bool LoopExecutor::runs_here() const {
   return forks == forks_before_;
 }
 
+Poller& LoopExecutor::attach_poller() {
+  poller_ = Poller::of_this_process();
+  takes_guests_ = true;
+  return *poller_;
+}
+
+void LoopExecutor::refuse_guests() {
+  if (takes_guests_.exchange(false)) poller_->count_dependents(+1);
+}
+
+void LoopExecutor::count_sleepers(int change) {
+  if (poller_) poller_->count_dependents(change);
+}
+
 void LoopExecutor::post(Task task) {
+  if (loop_of_running_task != this && runs_here()) refuse_guests();
+  enqueue({.task = std::move(task)});
+}
+
+void LoopExecutor::post_to_own_thread(Task task) {
+  enqueue({.task = std::move(task), .is_for_own_thread = true});
+}
+
+void LoopExecutor::call_user(Task code) {
+  if (!on_loop_thread()) {
+    return post_to_own_thread([this, code = std::move(code)] { call_user(code); });
+  }
+  const RunningTask none(nullptr);
+  code();
+}
+
+void LoopExecutor::enqueue(Queued queued) {
   if (!runs_here()) {
     // A forked child can neither lock the mutex nor destroy the task: threads that exist only in
     // the parent may have been using them.
-    static_cast<void>(new Task(std::move(task)));
+    static_cast<void>(new Task(std::move(queued.task)));
     return;
   }
   {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
-    tasks_.push_back(std::move(task));
+    tasks_.push_back(std::move(queued));
+    // Whoever runs tasks looks at the queue before it leaves.
+    if (is_busy_) return;
   }
   wake_.notify_one();
 }
 
+void LoopExecutor::run_or_post(Task task) {
+  if (!takes_guests_ || !runs_here()) return enqueue({.task = std::move(task)});
+  const Undisturbed undisturbed;
+  // A write that is sent on a connection that has closed meanwhile would have an unknown outcome.
+  poller_->catch_up();
+  const guests::LateRings rings;
+  deliver(std::move(task));
+}
+
+void LoopExecutor::deliver(Task task) {
+  std::unique_lock lock(mutex_);
+  if (stopping_) return;
+  tasks_.push_back({.task = std::move(task)});
+  if (is_busy_) return;
+  is_busy_ = true;
+  for (int left = kMostTasksOfGuest; left > 0 && takes_guests_ && !stopping_; --left) {
+    if (tasks_.empty() || tasks_.front().is_for_own_thread) break;
+    // Otherwise a succession of guests could keep the loop thread from renewing the sessions.
+    if (first_timer() <= now()) break;
+    run_first_task(lock);
+  }
+  is_busy_ = false;
+  if (tasks_.empty() && !stopping_ && first_timer() >= wakes_at_) return;
+  wakes_at_ = Instant::min();
+  lock.unlock();
+  wake_.notify_all();
+}
+
+bool LoopExecutor::is_idle() {
+  const std::lock_guard lock(mutex_);
+  return !is_busy_ && tasks_.empty();
+}
+
+// If another thread runs the tasks, it may be the one that sets `done`. That would not end a poll.
+void LoopExecutor::work_until(const std::atomic<bool>& done) {
+  if (!takes_guests_) return;
+  const Undisturbed undisturbed;
+  poller_->poll_while([&] { return is_idle() && !done; });
+}
+
 Executor::TimerId LoopExecutor::run_at(Instant when, Task task) {
+  // A user's callback may start a request, and the answer would call it again.
+  if (loop_of_running_task != this) refuse_guests();
   const TimerId id = next_timer_++;
   timers_.emplace(std::pair(when, id), std::move(task));
   timer_instants_.emplace(id, when);
@@ -97,35 +226,47 @@ void LoopExecutor::cancel(TimerId timer) {
   timer_instants_.erase(found);
 }
 
-bool LoopExecutor::run_due_timer() {
-  if (timers_.empty() || timers_.begin()->first.first > now()) return false;
+Instant LoopExecutor::first_timer() const {
+  return timers_.empty() ? Instant::max() : timers_.begin()->first.first;
+}
+
+void LoopExecutor::run_due_timer() {
+  if (first_timer() > now()) return;
   const auto first = timers_.begin();
-  const Task task = std::move(first->second);
+  Task task = std::move(first->second);
   timer_instants_.erase(first->first.second);
   timers_.erase(first);
-  task();
-  return true;
+  const RunningTask running(this);
+  run_once(task);
+}
+
+void LoopExecutor::run_first_task(std::unique_lock<std::mutex>& lock) {
+  Task task = std::exchange(tasks_.front().task, nullptr);
+  tasks_.pop_front();
+  lock.unlock();
+  if (task) {
+    const RunningTask running(this);
+    run_once(task);
+  }
+  lock.lock();
 }
 
 void LoopExecutor::run() {
-  for (;;) {
-    Task task;
-    {
-      std::unique_lock lock(mutex_);
-      if (stopping_) return;
-      if (tasks_.empty()) {
-        Duration wait = kLongestWait;
-        if (!timers_.empty()) wait = std::min(wait, timers_.begin()->first.first - now());
-        if (wait > Duration::zero()) wake_.wait_for(lock, wait);
-        if (stopping_) return;
-      }
-      if (!tasks_.empty()) {
-        task = std::move(tasks_.front());
-        tasks_.pop_front();
-      }
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    const Instant present = now();
+    if (is_busy_ || (tasks_.empty() && first_timer() > present)) {
+      // A guest wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.
+      wakes_at_ = std::min(present + kLongestWait, is_busy_ ? Instant::max() : first_timer());
+      wake_.wait_for(lock, wakes_at_ - present);
+      continue;
     }
-    if (task) task();
+    is_busy_ = true;
+    if (!tasks_.empty()) run_first_task(lock);
+    lock.unlock();
     run_due_timer();
+    lock.lock();
+    is_busy_ = false;
   }
 }
 

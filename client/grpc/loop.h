@@ -1,22 +1,27 @@
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <utility>
 
-#include "conclave/store/executor.h"
+#include "conclave/store/guests.h"
 
 namespace conclave::client {
 
-// The Executor of a running program: one thread, with timers on CLOCK_BOOTTIME.
+class Poller;
+
+// The Executor of a running program: one thread, with timers on CLOCK_BOOTTIME. Once it has a
+// poller, it also takes guests. Timers always run on its own thread.
 //
 // Lifetime: the destructor waits for the task that is running and destroys the others, also those
 // that are posted later. Do not destroy it from one of its own tasks, nor in a forked child, which
 // does not have its thread.
-class LoopExecutor final : public Executor {
+class LoopExecutor final : public guests::Host {
  public:
   LoopExecutor();
   ~LoopExecutor() override;
@@ -33,24 +38,49 @@ class LoopExecutor final : public Executor {
   // but it does not have gRPC's threads either, so no gRPC call would ever end.
   static bool any_runs_here();
 
+  void run_or_post(Task task) override;
+  void post_to_own_thread(Task task) override;
+  void call_user(Task code) override;
+  void work_until(const std::atomic<bool>& done) override;
+  void count_sleepers(int change) override;
+
+  // Call it once, before anything is posted.
+  Poller& attach_poller();
+  // run_or_post() for the thread that polls.
+  void deliver(Task task);
+
   bool on_loop_thread() const { return std::this_thread::get_id() == thread_.get_id(); }
   // Stops and joins the thread, as the destructor does. Call it before destroying objects that may
   // still post tasks, and destroy the loop after them.
   void stop();
 
  private:
+  struct Queued {
+    Task task;
+    bool is_for_own_thread = false;
+  };
+
+  void enqueue(Queued queued);
+  void refuse_guests();
+  bool is_idle();
   void run();
-  // Runs one timer that is due; false: there was none.
-  bool run_due_timer();
+  void run_first_task(std::unique_lock<std::mutex>& lock);
+  Instant first_timer() const;
+  void run_due_timer();
 
   const unsigned forks_before_;
+  std::shared_ptr<Poller> poller_;
+  std::atomic<bool> takes_guests_ = false;  // a guest reads it under mutex_ before each task
 
   std::mutex mutex_;
   std::condition_variable wake_;
-  std::deque<Task> tasks_;  // guarded by mutex_
-  bool stopping_ = false;   // guarded by mutex_
+  std::deque<Queued> tasks_;  // guarded by mutex_, as are the next three
+  bool stopping_ = false;
+  bool is_busy_ = false;               // a thread runs tasks
+  Instant wakes_at_ = Instant::min();  // the loop thread, at the latest
 
-  // Only the loop thread uses these. Timers of the same instant run in the order of their ids.
+  // These belong to the thread that has set is_busy_, and otherwise to mutex_. Timers of the same
+  // instant run in the order of their ids.
   std::map<std::pair<Instant, TimerId>, Task> timers_;
   std::map<TimerId, Instant> timer_instants_;
   TimerId next_timer_ = 1;

@@ -1,4 +1,4 @@
 conclave_room(store
-  SOURCES types.cc
+  SOURCES guests.cc types.cc
   DEPENDS base
   PUBLIC_HEADERS executor.h store.h types.h)

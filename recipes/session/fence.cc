@@ -3,7 +3,7 @@
 #include <utility>
 #include <variant>
 
-#include "conclave/session/await.h"
+#include "conclave/session/guest_call.h"
 #include "conclave/store/store.h"
 
 namespace conclave {
@@ -56,7 +56,7 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
 
 Result<TxnResult> GuardedTxn::commit(Duration timeout) const {
   Store& store = *store_;
-  return read(session::await<Result<TxnResult>>(
+  return read(session::await_as_guest<Result<TxnResult>>(
       store.executor(), [&store, timeout, txn = build()](Store::Done<TxnResult> done) mutable {
         store.txn(std::move(txn), store.executor().now() + timeout, std::move(done));
       }));

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "conclave/session/await.h"
+#include "conclave/session/guest_call.h"
 #include "conclave/session/session_core.h"
 #include "conclave/store/store.h"
 
@@ -29,8 +29,11 @@ void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* resu
     return;
   }
   Result<void> closed =
-      session::await<Result<void>>(core->executor(), [core](SessionCore::Done done) {
-        core->close({Errc::session_lost, "the session was closed"}, std::move(done));
+      session::await_as_guest<Result<void>>(core->executor(), [core](SessionCore::Done done) {
+        const auto after_lost_callbacks = [core, done = std::move(done)](const Result<void>& end) {
+          core->executor().post([done, end] { done(end); });
+        };
+        core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
       });
   if (result != nullptr) *result = std::move(closed);
 }
@@ -64,11 +67,11 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
   if (!config) return config.error();
   const auto core = std::make_shared<SessionCore>(store, *config, draw_seed());
   const std::stop_callback on_stop(stop, [core] {
-    core->executor().post([core] {
+    guests::post_to_own_thread(core->executor(), [core] {
       core->close({Errc::cancelled, "opening the session was cancelled"}, [](Result<void>) {});
     });
   });
-  const Result<void> opened = session::await<Result<void>>(
+  const Result<void> opened = session::await_as_guest<Result<void>>(
       store.executor(), [core](SessionCore::Done done) { core->open(std::move(done)); });
   if (!opened) return opened.error();
   if (stop.stop_requested()) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/session/planted_bugs.h"
+#include "conclave/store/guests.h"
 
 namespace conclave::session {
 
@@ -72,7 +73,7 @@ void SessionCore::end(const Error& reason) {
   for (const auto& [id, remover] : removers_) remover->stop();
   removers_.clear();
   for (const auto& member : std::exchange(members_, {})) member->on_session_lost(reason);
-  lost_.request_stop();
+  guests::request_stop(executor(), lost_);
 }
 
 void SessionCore::check_cluster() {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/store/guests.h"
+
 namespace conclave::session {
 namespace {
 
@@ -108,7 +110,7 @@ void Claim::report(Ended ended) {
 void Claim::report(ClaimLost lost) {
   held_ = false;
   loss_ = std::move(lost.reason);
-  lost_.request_stop();
+  guests::request_stop(executor(), lost_);
 }
 
 void Claim::on_removed(bool own_key, bool found) {

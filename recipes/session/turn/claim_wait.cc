@@ -4,7 +4,7 @@
 #include <atomic>
 #include <utility>
 
-#include "conclave/session/await.h"
+#include "conclave/session/guest_call.h"
 #include "conclave/session/turn/async_wait.h"
 
 namespace conclave::session {
@@ -19,18 +19,20 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
   Executor& executor = claim->executor();
   if (!executor.runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor)) return machine::own_thread_error();
-  const auto completion = std::make_shared<Completion<Result<void>>>();
+  const auto completion = std::make_shared<GuestReply<Result<void>>>(executor);
   const Instant started = executor.now();
   const auto moved = std::make_shared<std::atomic<bool>>(false);
-  executor.post([claim, completion, moved] {
+  guests::run_or_post(executor, [claim, completion, moved, tells = options.on_status != nullptr] {
     claim->start([completion](Result<void> result) { completion->set(std::move(result)); },
-                 [completion, moved] {
+                 [completion, moved, tells] {
+                   if (!tells) return;
                    *moved = true;
                    completion->nudge();
                  });
   });
-  const std::stop_callback on_stop(
-      options.stop, [claim, &executor] { executor.post([claim] { claim->cancel(); }); });
+  const std::stop_callback on_stop(options.stop, [claim, &executor] {
+    guests::post_to_own_thread(executor, [claim] { claim->cancel(); });
+  });
   if (options.on_status) {
     // The first nudge says that somebody else comes first.
     bool waiting = false;
@@ -52,7 +54,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
     async_release(claim, timeout, [](const Result<void>&) {});
     return Error{Errc::unknown_outcome, "the release goes on in the background"};
   }
-  return await<Result<void>>(executor, [claim, timeout, &executor](Claim::Done done) {
+  return await_as_guest<Result<void>>(executor, [claim, timeout, &executor](Claim::Done done) {
     claim->release(executor.now() + timeout, std::move(done));
   });
 }

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "conclave/session/await.h"
+#include "conclave/session/guest_call.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
 #include "conclave/session/turn/turn_key.h"
@@ -81,7 +81,7 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& sess
 }
 
 Result<QueueState> read_queue_state(Store& store, const std::string& name, Duration timeout) {
-  const Result<GetResult> read = await<Result<GetResult>>(
+  const Result<GetResult> read = await_as_guest<Result<GetResult>>(
       store.executor(), [&store, &name, timeout](Store::Done<GetResult> done) {
         store.get(read_queue(name, SortOrder::ascending, 0), store.executor().now() + timeout,
                   std::move(done));

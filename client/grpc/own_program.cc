@@ -1,0 +1,21 @@
+#include "conclave/client/grpc/own_program.h"
+
+#include <absl/synchronization/mutex.h>
+#include <grpcpp/grpcpp.h>
+#include <openssl/crypto.h>
+
+namespace conclave::client {
+
+void turn_off_deadlock_search() {
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+}
+
+void keep_grpc_until_exit() {
+  // One of those threads may still be closing a TLS connection while the process exits.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+  // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
+  [[maybe_unused]] static const auto* const idle = new std::shared_ptr<grpc::Channel>(
+      grpc::CreateChannel("unix:/dev/null", grpc::InsecureChannelCredentials()));
+}
+
+}  // namespace conclave::client

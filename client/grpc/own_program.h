@@ -1,0 +1,13 @@
+#pragma once
+
+// Settings of the whole process. They are for a program's own code, never for the library.
+namespace conclave::client {
+
+// Debian's Abseil searches for deadlocks in each of gRPC's locks, which costs a tenth of a call.
+void turn_off_deadlock_search();
+
+// Starts gRPC's threads and leaves them running, since ending them with the last client takes
+// milliseconds. They inherit this thread's signal mask. No child that is forked later may connect.
+void keep_grpc_until_exit();
+
+}  // namespace conclave::client

@@ -1,0 +1,77 @@
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <vector>
+
+#include "conclave/store/executor.h"
+
+// Waking a thread costs about as much as a call to the store. So a thread that would only wait for
+// an executor's tasks runs them itself, as a *guest*. client/README.md has the rules.
+namespace conclave::guests {
+
+// An executor whose tasks may run on guests, still one at a time and in order. Users' code must run
+// on its own thread. So it takes no more guests once post() has been called from outside its tasks:
+// such a task may be a user's, or leave a user's callback behind.
+class Host : public Executor {
+ public:
+  // These two are for tasks that call no code of the user, now or later, except by call_user().
+  // Runs the task on this thread if no other is ahead of it, and posts it otherwise.
+  virtual void run_or_post(Task task) = 0;
+  virtual void post_to_own_thread(Task task) = 0;
+  // From a task: runs `code` now if this is the executor's own thread, and posts it there if not.
+  virtual void call_user(Task code) = 0;
+
+  // Fetches answers and runs their tasks until `done`, but only briefly, and perhaps not at all.
+  virtual void work_until(const std::atomic<bool>& done) = 0;
+  // A thread begins (+1) or ceases (-1) to sleep until an answer comes, which another must fetch.
+  virtual void count_sleepers(int change) = 0;
+};
+
+// The functions of a Host, for any executor. Those that are none get a plain post(), or a call.
+void run_or_post(Executor& executor, Executor::Task task);
+void post_to_own_thread(Executor& executor, Executor::Task task);
+// Callbacks on a stop token are users' code.
+void request_stop(Executor& executor, std::stop_source source);
+
+// Wakes the one thread that waits for a task. Create it with std::make_shared.
+class Bell : public std::enable_shared_from_this<Bell> {
+ public:
+  explicit Bell(Executor& executor);
+
+  // From any thread.
+  void ring();
+  // Returns when the bell has rung since the last return, or after the timeout.
+  void wait(std::optional<Duration> timeout = std::nullopt);
+
+ private:
+  friend class LateRings;
+
+  Host* host_;  // may be null; used only while a thread is in wait(), which keeps it alive
+  std::mutex mutex_;
+  std::condition_variable wake_;
+  std::atomic<bool> has_rung_ = false;  // changed under mutex_
+  bool has_sleeper_ = false;            // guarded by mutex_
+};
+
+// While it exists, the bells that this thread rings wake nobody; its destructor does. A guest thus
+// leaves the executor before the woken thread can take its processor and find the executor busy.
+class LateRings {
+ public:
+  LateRings();
+  ~LateRings();
+  LateRings(const LateRings&) = delete;
+  LateRings& operator=(const LateRings&) = delete;
+
+ private:
+  friend class Bell;
+
+  LateRings* outer_;
+  std::vector<std::shared_ptr<Bell>> bells_;
+};
+
+}  // namespace conclave::guests

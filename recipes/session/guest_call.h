@@ -1,0 +1,64 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "conclave/machine/own_thread.h"
+#include "conclave/store/guests.h"
+
+namespace conclave::session {
+
+// A value that a task sets, and for which one thread waits as the executor's guest.
+//
+// Threads: any. Share it between the task and the thread, so that each may end before the other.
+template <class T>
+class GuestReply {
+ public:
+  explicit GuestReply(Executor& executor) : bell_(std::make_shared<guests::Bell>(executor)) {}
+
+  // Does nothing after the first call.
+  void set(T value) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (value_) return;
+      value_.emplace(std::move(value));
+    }
+    bell_->ring();
+  }
+  // Ends wait_for() without a value.
+  void nudge() { bell_->ring(); }
+
+  T wait() {
+    for (;; bell_->wait()) {
+      const std::lock_guard lock(mutex_);
+      if (value_) return std::move(*value_);
+    }
+  }
+  // Waits for a value, a nudge or the timeout; returns whether there is a value.
+  bool wait_for(Duration timeout) {
+    bell_->wait(timeout);
+    const std::lock_guard lock(mutex_);
+    return value_.has_value();
+  }
+
+ private:
+  std::shared_ptr<guests::Bell> bell_;
+  std::mutex mutex_;
+  std::optional<T> value_;
+};
+
+// Like await(), but faster. Only for tasks that lead to no code of the user: see store/guests.h.
+template <class T, class Begin>
+T await_as_guest(Executor& executor, Begin begin) {
+  if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) return machine::own_thread_error();
+  const auto reply = std::make_shared<GuestReply<T>>(executor);
+  guests::run_or_post(executor, [reply, begin = std::move(begin)]() mutable {
+    begin([reply](T value) { reply->set(std::move(value)); });
+  });
+  return reply->wait();
+}
+
+}  // namespace conclave::session

@@ -1,0 +1,159 @@
+#include <atomic>
+#include <csignal>
+#include <future>
+#include <memory>
+#include <thread>
+#include <vector>
+
+#include <grpcpp/alarm.h>
+#include <gtest/gtest.h>
+
+#include "conclave/client/grpc/completions.h"
+
+namespace conclave::client {
+namespace {
+
+class Guests : public testing::Test {
+ protected:
+  // Stands for a call to the store: gRPC completes it a moment later.
+  struct Operation final : Tag {
+    void completed(bool /*ok*/) override { completions->deliver(std::move(task), reply_bytes); }
+
+    Completions* completions = nullptr;
+    Executor::Task task;
+    std::size_t reply_bytes = 0;
+    grpc::Alarm alarm;
+  };
+
+  void begin(Executor::Task task, std::size_t reply_bytes = 0) {
+    Operation& operation = *operations_.emplace_back(std::make_unique<Operation>());
+    operation.completions = &completions_;
+    operation.task = std::move(task);
+    operation.reply_bytes = reply_bytes;
+    completions_.expect();
+    operation.alarm.Set(&completions_.queue(), gpr_time_from_millis(1, GPR_TIMESPAN),
+                        static_cast<Tag*>(&operation));
+  }
+
+  // Returns the thread that has run the answer's task.
+  std::thread::id call(std::size_t reply_bytes = 0) {
+    const auto bell = std::make_shared<guests::Bell>(loop_);
+    std::thread::id thread;
+    loop_.run_or_post([&, bell] {
+      begin(
+          [&thread, bell] {
+            thread = std::this_thread::get_id();
+            bell->ring();
+          },
+          reply_bytes);
+    });
+    bell->wait();
+    return thread;
+  }
+
+  // On a loaded machine the poller's pause may be over before the next call.
+  bool a_call_runs_here() {
+    for (int calls = 0; calls < 2000; ++calls) {
+      if (call() == std::this_thread::get_id()) return true;
+    }
+    return false;
+  }
+
+  std::thread::id loop_thread() {
+    const auto thread = std::make_shared<std::promise<std::thread::id>>();
+    loop_.post_to_own_thread([thread] { thread->set_value(std::this_thread::get_id()); });
+    return thread->get_future().get();
+  }
+
+  std::vector<std::unique_ptr<Operation>> operations_;  // changed by tasks
+  LoopExecutor loop_;
+  Completions completions_{loop_};
+};
+
+TEST_F(Guests, ALoneCallerFetchesItsOwnAnswers) {
+  EXPECT_TRUE(a_call_runs_here());
+}
+
+TEST_F(Guests, AnAnswerThatNobodyWaitsForComesAfterTheCallerHasLeft) {
+  ASSERT_TRUE(a_call_runs_here());
+  const auto came = std::make_shared<std::promise<void>>();
+  loop_.run_or_post([this, came] { begin([came] { came->set_value(); }); });
+  EXPECT_EQ(came->get_future().wait_for(std::chrono::seconds(30)), std::future_status::ready);
+}
+
+TEST_F(Guests, LongRepliesAreLeftToTheLoopThread) {
+  ASSERT_TRUE(a_call_runs_here());
+  EXPECT_EQ(call(1 << 20), loop_thread());
+}
+
+TEST_F(Guests, AfterAUsersTaskAllTasksRunOnTheLoopThread) {
+  ASSERT_TRUE(a_call_runs_here());
+  loop_.post([] {});
+  for (int calls = 0; calls < 10; ++calls) EXPECT_EQ(call(), loop_thread());
+}
+
+TEST_F(Guests, StopCallbacksRunOnTheLoopThreadAndGuestsComeAgain) {
+  const std::stop_source lost;
+  std::thread::id thread;
+  const std::stop_callback on_lost(lost.get_token(), [&] { thread = std::this_thread::get_id(); });
+  loop_.run_or_post([&] { guests::request_stop(loop_, lost); });
+  static_cast<void>(loop_thread());  // the task has run, and has posted the callback
+  const std::thread::id expected = loop_thread();
+  EXPECT_EQ(thread, expected);
+  EXPECT_TRUE(a_call_runs_here());
+}
+
+TEST_F(Guests, ACallbackThatStartsSomethingEndsTheVisits) {
+  loop_.run_or_post([&] { loop_.call_user([&] { loop_.run_at(loop_.now(), [] {}); }); });
+  static_cast<void>(loop_thread());
+  static_cast<void>(loop_thread());
+  for (int calls = 0; calls < 10; ++calls) EXPECT_EQ(call(), loop_thread());
+}
+
+TEST_F(Guests, SignalsWaitWhileAGuestRunsATask) {
+  const auto is_blocked = [] {
+    sigset_t mask;
+    ::pthread_sigmask(SIG_BLOCK, nullptr, &mask);
+    return sigismember(&mask, SIGUSR1) == 1;
+  };
+  bool was_blocked = false;
+  const auto bell = std::make_shared<guests::Bell>(loop_);
+  loop_.run_or_post([&, bell] {
+    was_blocked = loop_.on_loop_thread() || is_blocked();
+    bell->ring();
+  });
+  bell->wait();
+  EXPECT_TRUE(was_blocked);
+  EXPECT_FALSE(is_blocked());
+}
+
+TEST_F(Guests, TasksOfManyThreadsRunOneAtATimeInOrderAndTimersGoOn) {
+  constexpr int kTicks = 20;
+  std::atomic<int> ticks = 0;
+  std::function<void()> tick = [&] {
+    EXPECT_TRUE(loop_.on_loop_thread());
+    if (++ticks < kTicks) loop_.run_at(loop_.now() + std::chrono::milliseconds(1), tick);
+  };
+  loop_.run_or_post([&] { loop_.run_at(loop_.now(), tick); });
+  std::atomic<int> running = 0;
+  const auto visit = [&] {
+    const auto bell = std::make_shared<guests::Bell>(loop_);
+    for (int posted = 0, ran = 0; ticks < kTicks; bell->wait()) {
+      for (int i = 0; i < 5; ++i) {
+        loop_.run_or_post([&, number = posted++] {
+          EXPECT_EQ(++running, 1);
+          EXPECT_EQ(ran++, number);
+          --running;
+        });
+      }
+      loop_.run_or_post([bell] { bell->ring(); });
+    }
+  };
+  {
+    const std::jthread threads[] = {std::jthread(visit), std::jthread(visit), std::jthread(visit)};
+  }
+  static_cast<void>(loop_thread());  // the last tick has returned
+}
+
+}  // namespace
+}  // namespace conclave::client
