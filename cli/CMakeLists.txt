@@ -45,5 +45,7 @@ conclave_room(cli
   DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
   LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
-conclave_program(conclave SOURCES main.cc LINKS conclave_cli)
+conclave_program(conclave SOURCES main.cc)
+include(ConclaveArchives)
+conclave_link_archives(conclave conclave_cli)
 conclave_optimize_lightly(conclave_cli conclave)

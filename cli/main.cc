@@ -11,6 +11,7 @@
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/client/grpc/own_program.h"
 
 namespace {
 
@@ -32,6 +33,7 @@ std::span<char> command_line(int argc, char** argv) {
 int main(int argc, char** argv) {
   using namespace conclave::cli;  // NOLINT: the command's own main
   conclave::serve_as_first_process();
+  conclave::client::turn_off_deadlock_search();
   const std::vector<std::string> words(argv + 1, argv + argc);
   auto arguments = parse_arguments(words, all_verbs(), variable);
   if (!arguments) return fail(arguments.error());

@@ -10,6 +10,7 @@
 #include "conclave/cli/turns/holding.h"
 #include "conclave/cli/turns/turn_wait.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/client/grpc/own_program.h"
 
 namespace conclave::cli {
 
@@ -119,6 +120,7 @@ int run_turn(const Invocation& invocation, const TurnVerb<Turn>& verb) {
   if (!options) return fail(options.error());
   const Signals signals(command.has_value());
   ignore_broken_pipes();
+  client::keep_grpc_until_exit();
   // In a scope of its own: session and client are closed before a signal ends this process.
   const Outcome outcome = [&]() -> Outcome {
     auto client = Client::connect(std::move(*options));

@@ -1,0 +1,41 @@
+# A command that cron or a script starts again and again spends a third of its time in the dynamic loader, on the sixty
+# libraries of gRPC, Abseil and Protocol Buffers. So it takes these from their archives, where the system has them all.
+# OpenSSL stays shared, and gets the system's updates.
+option(CONCLAVE_COMMAND_ARCHIVES "link gRPC and its libraries into the command conclave, which then starts faster" ON)
+
+# conclave_link_archives(PROGRAM target): PROGRAM links `target`, with archives in the place of those libraries.
+function(conclave_link_archives program target)
+  # re2's package gives linker flags, not a file.
+  find_library(CONCLAVE_RE2_ARCHIVE libre2.a)
+  set(archives ${CONCLAVE_RE2_ARCHIVE})
+  set(is_complete ${CONCLAVE_RE2_ARCHIVE})
+  set(seen)
+  set(waiting ${target})
+  while(NOT "${waiting}" STREQUAL "")
+    list(POP_FRONT waiting name)
+    string(REGEX REPLACE "^\\$<LINK_ONLY:(.*)>$" "\\1" name "${name}")
+    if(NOT TARGET "${name}" OR name IN_LIST seen)
+      continue()
+    endif()
+    list(APPEND seen ${name})
+    get_target_property(more ${name} INTERFACE_LINK_LIBRARIES)
+    list(APPEND waiting ${more})
+    get_target_property(type ${name} TYPE)
+    if(type STREQUAL "STATIC_LIBRARY")
+      list(APPEND archives $<TARGET_FILE:${name}>)
+    elseif(name MATCHES "^(gRPC|absl|protobuf|Boost)::" AND NOT type STREQUAL "INTERFACE_LIBRARY")
+      get_target_property(library ${name} LOCATION)
+      string(REGEX REPLACE "\\.so[.0-9]*$" ".a" archive ${library})
+      list(APPEND archives ${archive})
+      if(NOT EXISTS ${archive})
+        set(is_complete OFF)
+      endif()
+    endif()
+  endwhile()
+  if(CONCLAVE_COMMAND_ARCHIVES AND is_complete AND NOT CONCLAVE_STANDALONE AND NOT CONCLAVE_SANITIZE)
+    # The shared libraries still follow, but nothing needs them any more.
+    target_link_options(${program} PRIVATE LINKER:--as-needed)
+    target_link_libraries(${program} PRIVATE -Wl,--start-group ${archives} -Wl,--end-group)
+  endif()
+  target_link_libraries(${program} PRIVATE ${target})
+endfunction()
