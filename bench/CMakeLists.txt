@@ -2,8 +2,9 @@
 set_source_files_properties(workloads/catalog_workload.cc workloads/election_workload.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_source_files_properties(workloads/rollout_workload.cc workloads/xds_workload.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+conclave_batch(locks conclave_bench_locks locks/load_run.cc locks/lock_command.cc locks/lock_workloads.cc locks/zookeeper.cc)
 conclave_room(bench
-  SOURCES workloads/auth_workload.cc load/checked_floods.cc load/connection.cc workloads/costly_client.cc workloads/costly_requests.cc workloads/costly_workload.cc
+  SOURCES ${locks} workloads/auth_workload.cc load/checked_floods.cc load/connection.cc workloads/costly_client.cc workloads/costly_requests.cc workloads/costly_workload.cc
           load/event_loop.cc workloads/failover_workload.cc load/flood.cc report/floors.cc load/grpc_frame.cc
           leadership.cc workloads/lease_workloads.cc machine.cc options.cc load/paced_puts.cc parameters.cc report/plot.cc load/recipe_client.cc workloads/registry_workload.cc report/report.cc
           workloads/restart_workload.cc report/results.cc load/retrying_puts.cc rig.cc workloads/semaphore_workload.cc server_cluster.cc
@@ -16,7 +17,7 @@ conclave_room(bench
 target_include_directories(conclave_bench PUBLIC ${CMAKE_SOURCE_DIR})
 
 conclave_program(conclave-bench SOURCES main.cc LINKS conclave_bench)
-add_dependencies(conclave-bench conclave)
+add_dependencies(conclave-bench conclave lock-load)
 target_compile_definitions(conclave-bench PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 

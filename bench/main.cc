@@ -62,7 +62,9 @@ Result<std::vector<Row>> run_once(const Options& options, const Workload& worklo
   settle_machine();
   ServerCluster servers(program, options.directory, workload.members);
   servers.launch();
-  Rig rig(servers, options.parameters);
+  Peers peers{CONCLAVE_BIN_DIR, CONCLAVE_PEERS_DIR, options.directory, std::nullopt};
+  if (options.servers.size() > 1) peers.etcd = options.servers[1];
+  Rig rig(servers, options.parameters, std::move(peers));
   const Result<void> serving = rig.wait_until_serving(kStartLimit);
   if (!serving) return serving.error();
   Result<std::vector<Row>> rows = workload.run(rig);
@@ -84,6 +86,7 @@ void run_repetitions(const Options& options, const Workload& workload, Results& 
       const std::size_t server =
           (turn + static_cast<std::size_t>(repetition)) % options.servers.size();
       const ServerProgram& program = options.servers[server];
+      if (workload.starts_peers && server > 0) continue;
       std::fprintf(stderr, "%s %s, %lld of %lld ...", workload.id, program.name.c_str(),
                    static_cast<long long>(repetition + 1), static_cast<long long>(repetitions));
       const TimePoint began = Clock::now();

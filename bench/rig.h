@@ -1,9 +1,12 @@
 #pragma once
 
 #include <chrono>
+#include <filesystem>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "conclave/api/rpc.pb.h"
@@ -31,12 +34,20 @@ std::string end_of_prefix(std::string prefix);
 // An error of the benchmark. `message` is a sentence for the person who runs it.
 Error failure(std::string message);
 
+// For a workload that starts other programs than the rig's servers.
+struct Peers {
+  std::filesystem::path bin_dir;    // has our programs
+  std::filesystem::path peers_dir;  // may have the others'
+  std::filesystem::path data_dir;
+  std::optional<ServerProgram> etcd;  // the newest of those chosen; without one, no peer is run
+};
+
 // The surroundings of a workload: a cluster of servers, an event loop, and connections to one
 // member, which is the first unless aim_at() has chosen another.
 class Rig {
  public:
-  Rig(ServerCluster& servers, const Parameters& parameters)
-      : servers_(servers), parameters_(parameters) {}
+  Rig(ServerCluster& servers, const Parameters& parameters, Peers peers = {})
+      : servers_(servers), parameters_(parameters), peers_(std::move(peers)) {}
 
   // Waits until each member has answered a linearizable read.
   Result<void> wait_until_serving(std::chrono::seconds limit);
@@ -53,6 +64,7 @@ class Rig {
 
   EventLoop& loop() { return loop_; }
   ServerCluster& servers() { return servers_; }
+  const Peers& peers() const { return peers_; }
   ServerProcess& server() { return servers_[aim_]; }
   std::int64_t parameter(std::string_view name) const { return parameters_[name]; }
   Connection& connection(std::size_t index) { return *connections_[index % connections_.size()]; }
@@ -90,6 +102,7 @@ class Rig {
 
   ServerCluster& servers_;
   const Parameters& parameters_;
+  Peers peers_;
   std::size_t aim_ = 0;
   Access access_;
   EventLoop loop_;

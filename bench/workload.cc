@@ -1,5 +1,7 @@
 #include "conclave/bench/workload.h"
 
+#include "conclave/bench/locks/lock_workloads.h"
+
 namespace conclave::bench {
 
 Result<std::vector<Row>> run_election(Rig& rig);
@@ -36,6 +38,8 @@ constexpr Workload kWorkloads[] = {
     {"W28", "catalog: from a change to the blocking queries", "w28-", 2, run_catalog},
     {"W29", "xDS: from a change to its last subscriber", "w29-", 2, run_xds_bridge},
     {"W30", "recipes and bridges at ten times their usual size", "w30-", 1, run_large_sizes},
+    {"W31", "locks through the library and the command", "w31-", 1, run_locks, 1, true},
+    {"W32", "three members: locks through the library", "w31-", 1, run_locks, 3, true},
 };
 
 }  // namespace

@@ -45,6 +45,7 @@ struct Workload {
   // wrong, or a count is not what the workload must give.
   Result<std::vector<Row>> (*run)(Rig& rig);
   std::size_t members = 1;  // of the cluster that it runs on
+  bool starts_peers = false;  // itself, and so runs on our server alone
 };
 
 std::span<const Workload> all_workloads();

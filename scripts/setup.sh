@@ -6,7 +6,7 @@
 #   scripts/setup.sh build    packages for the build
 #   scripts/setup.sh demo     also nginx and Redis
 #   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
-#   scripts/setup.sh bench    packages for the build and the benchmarks, and every etcd
+#   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd and, with Java and Maven, ZooKeeper
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
@@ -142,4 +142,5 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
 fi
 if [ "$what" = long ]; then get_gateways; fi
 if $wants_current_etcd; then build_current_etcd; fi
+if [ "$what" = bench ]; then scripts/build_lock_peers.sh "$programs" "$current_etcd"; fi
 if [ "$what" = long ]; then scripts/build_xds_go.sh "$programs"; fi

@@ -12,7 +12,7 @@ shift 2
 read -ra load <<< "${LOAD:-$bin/lock-load}"
 data=$(mktemp -d "${DATA:-$bin/..}/lock-load-XXXXXX")
 pids=()
-trap 'kill -KILL "${pids[@]}"; wait 2>/dev/null; rm -r "$data"' EXIT
+trap '{ kill -KILL "${pids[@]}"; wait; } 2>/dev/null; rm -r "$data"' EXIT
 
 is_open() { (: < "/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 ports=()

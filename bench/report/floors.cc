@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "conclave/bench/locks/lock_workloads.h"
 #include "conclave/bench/report/statistics.h"
 #include "conclave/bench/workload.h"
 
@@ -23,6 +24,7 @@ constexpr Floor kFloors[] = {
     {"W3/lin", kServerCpu, times_better, kHalf},
     {"W4/lin", kRate, times_better, 3.5},
     {"W4/lin", kServerCpu, times_better, 6},
+    {"W4/prefix", kRate, times_better, 3},
     {"W5/wide", kRate, times_better, 4},
     {"W5/wide", kServerCpu, times_better, 5},
     {"W5/hot", kRate, times_better, 4},
@@ -41,7 +43,8 @@ constexpr Floor kFloors[] = {
     {"W17", "p99 afterwards", ours_at_most, 100'000},
     {"W18", "to first read", ours_at_most, 2},
     {"W19", "resident", times_better, 2},
-    {"W20/1", kRate, times_better, 1.3},
+    {"W20/1", kRate, times_better, 2},
+    {"W20/1", kServerCpu, times_better, kHalf},
     {"W20/100", kRate, times_better, 1.3},
     {"W24", "resident", ours_at_most, 95},  // MiB, which is 100 MB
     {"W25/", "growth", ours_at_most, 512},
@@ -59,6 +62,16 @@ constexpr Floor kFloors[] = {
     {"W29/", kTail, ours_at_most, 100'000},
     {"W29/", "times the CPU", ours_at_most, 1.5},
     {"W29/", "watches", ours_at_most, 1},
+    {"W31/", kTimesBetterPeer, ours_at_least, 2},
+    {"W31/lock-1", kLessCpuThanGo, ours_at_least, kHalf},
+    {"W31/etcd-2", kTimesGo, ours_at_least, 10},  // the first floor that fits counts
+    {"W31/", kTimesGo, ours_at_least, 1},
+    {"W31/command", kTimesEtcdctl, ours_at_least, 1},
+    {"W31/idle", kServerCpu, ours_at_most, 3},
+    {"W32/", kTimesBetterPeer, ours_at_least, 2},
+    {"W32/lock-1", kLessCpuThanGo, ours_at_least, kHalf},
+    {"W32/etcd-2", kTimesGo, ours_at_least, 10},
+    {"W32/", kTimesGo, ours_at_least, 1},
 };
 
 }  // namespace
@@ -78,6 +91,7 @@ const Floor* find_floor(const std::string& row, const std::string& metric) {
 
 Verdict judge(const Floor& floor, double ours, double ratio) {
   if (floor.kind == ours_at_most) return ours <= floor.bound ? Verdict::met : Verdict::missed;
+  if (floor.kind == ours_at_least) return ours >= floor.bound ? Verdict::met : Verdict::missed;
   if (ratio <= 0) return Verdict::none;
   return ratio >= floor.bound ? Verdict::met : Verdict::missed;
 }

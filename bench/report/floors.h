@@ -8,8 +8,9 @@ namespace conclave::bench {
 // A promise about this server's speed, checked against the medians of a row.
 struct Floor {
   enum class Kind {
-    times_better,  // than the newest etcd, at least
-    ours_at_most,  // regardless of etcd
+    times_better,   // than the newest etcd, at least
+    ours_at_most,   // regardless of etcd
+    ours_at_least,  // for a ratio that the workload has worked out itself
   };
 
   const char* row;  // if it ends in '/', all rows that begin so

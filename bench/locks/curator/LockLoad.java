@@ -1,0 +1,139 @@
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.curator.framework.CuratorFramework;
+import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
+import org.apache.curator.framework.recipes.locks.Lease;
+import org.apache.curator.retry.ExponentialBackoffRetry;
+
+/** The twin of lock_load.cc for Curator on ZooKeeper. An object is one round. */
+public final class LockLoad {
+  private enum Phase { WARMING_UP, MEASURING, OVER }
+
+  private record Settings(String[] endpoints, String name, long lengthMs, long warmUpMs) {}
+
+  private final Settings settings;
+  private final String text;
+  private final boolean isSemaphore;
+  private final int contenders;
+  private final int permits;
+  private final int turnsMax; // 0: the time ends the round
+
+  private volatile Phase phase = Phase.WARMING_UP;
+  private final AtomicInteger holders = new AtomicInteger();
+  private final AtomicInteger lastHolder = new AtomicInteger(-1);
+  private final AtomicInteger turns = new AtomicInteger();
+  private volatile int guardedCount; // read and written in two steps, so only the lock guards it
+  private final List<Long> latenciesNs = Collections.synchronizedList(new ArrayList<>());
+
+  private LockLoad(Settings settings, String text) {
+    if (!text.matches("(lock|age|semaphore:[1-9]\\d*):[1-9]\\d*")) giveUp("'" + text + "' is no round");
+    String[] parts = text.split(":");
+    this.settings = settings;
+    this.text = text;
+    isSemaphore = parts[0].equals("semaphore");
+    turnsMax = parts[0].equals("age") ? Integer.parseInt(parts[1]) : 0;
+    contenders = turnsMax > 0 ? 1 : Integer.parseInt(parts[1]);
+    permits = isSemaphore ? Integer.parseInt(parts[2]) : 1;
+  }
+
+  private static void giveUp(Object why) {
+    System.err.println("LockLoad: " + why);
+    Runtime.getRuntime().halt(1);
+  }
+
+  private static Duration cpuTime() {
+    return ProcessHandle.current().info().totalCpuDuration().orElseThrow();
+  }
+
+  private void run() throws InterruptedException {
+    CountDownLatch connected = new CountDownLatch(contenders);
+    List<Thread> threads = new ArrayList<>();
+    for (int i = 0; i < contenders; ++i) {
+      int self = i;
+      threads.add(new Thread(() -> contend(self, connected)));
+      threads.get(i).start();
+    }
+    connected.await();
+    if (turnsMax > 0) {
+      threads.get(0).join();
+      return;
+    }
+    Thread.sleep(settings.warmUpMs);
+    System.out.println("begin");
+    Duration cpuBefore = cpuTime();
+    long began = System.nanoTime();
+    phase = Phase.MEASURING;
+    Thread.sleep(settings.lengthMs);
+    phase = Phase.OVER;
+    double seconds = (System.nanoTime() - began) / 1e9;
+    double cpuUs = cpuTime().minus(cpuBefore).toNanos() / 1e3;
+    System.out.println("end");
+    for (Thread thread : threads) thread.join();
+    if (permits == 1 && guardedCount != turns.get()) giveUp("the shared counter has lost a count");
+    int counted = latenciesNs.size();
+    if (counted == 0) giveUp(text + ": no turn in the measured time");
+    Collections.sort(latenciesNs);
+    System.out.println(String.format(Locale.ROOT, "%s counted=%d rate=%.1f p50_us=%d p99_us=%d cpu_us=%.1f",
+        text, counted, counted / seconds, latenciesNs.get(counted / 2) / 1000,
+        latenciesNs.get((int) (counted * 99L / 100)) / 1000, cpuUs / counted));
+  }
+
+  private void contend(int self, CountDownLatch connected) {
+    String endpoint = settings.endpoints[self % settings.endpoints.length];
+    try (CuratorFramework client =
+        CuratorFrameworkFactory.newClient(endpoint, 10_000, 10_000, new ExponentialBackoffRetry(100, 3))) {
+      client.start();
+      client.blockUntilConnected();
+      InterProcessMutex mutex = new InterProcessMutex(client, "/" + settings.name);
+      InterProcessSemaphoreV2 semaphore =
+          new InterProcessSemaphoreV2(client, "/" + settings.name + "-" + permits, permits);
+      connected.countDown();
+      connected.await();
+      while (phase != Phase.OVER && (turnsMax == 0 || turns.get() < turnsMax)) {
+        long began = System.nanoTime();
+        boolean counts;
+        if (isSemaphore) {
+          Lease lease = semaphore.acquire();
+          counts = hold(self);
+          lease.close();
+        } else {
+          mutex.acquire();
+          counts = hold(self);
+          mutex.release();
+        }
+        if (counts) latenciesNs.add(System.nanoTime() - began);
+      }
+    } catch (Exception failure) {
+      giveUp(failure);
+    }
+  }
+
+  /** Returns whether the turn counts. */
+  private boolean hold(int self) {
+    if (holders.incrementAndGet() > permits) giveUp("there are more holders than permits");
+    int count = guardedCount;
+    boolean isHandover = lastHolder.getAndSet(self) != self;
+    boolean counts = phase == Phase.MEASURING && (contenders == 1 || isHandover);
+    turns.incrementAndGet();
+    guardedCount = count + 1;
+    holders.decrementAndGet();
+    return counts;
+  }
+
+  public static void main(String[] words) throws InterruptedException {
+    if (words.length < 5) {
+      System.err.println("usage: LockLoad ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...; see lock-load");
+      System.exit(2);
+    }
+    Settings settings = new Settings(words[0].split(","), words[1],
+        Math.round(1000 * Double.parseDouble(words[2])), Math.round(1000 * Double.parseDouble(words[3])));
+    for (int i = 4; i < words.length; ++i) new LockLoad(settings, words[i]).run();
+  }
+}

@@ -1,0 +1,147 @@
+// The twin of lock_load.cc for etcd's own client and its package concurrency, which has no semaphore.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+)
+
+const (
+	warmingUp = iota
+	measuring
+	over
+)
+
+func check(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "lock-load-go:", err)
+		os.Exit(1)
+	}
+}
+
+func checked[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+type settings struct {
+	endpoints      []string
+	name           string
+	length, warmUp time.Duration
+}
+
+type round struct {
+	settings
+	contenders int
+	turnsMax   int64 // 0: the time ends the round
+
+	phase, holders, lastHolder, turns atomic.Int64
+	guardedCount                      atomic.Int64 // read and written in two steps, so only the lock guards it
+}
+
+// Returns the latencies of the turns that count.
+func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.Duration) {
+	endpoint := r.endpoints[self%len(r.endpoints)]
+	client := checked(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second}))
+	defer client.Close()
+	session := checked(concurrency.NewSession(client, concurrency.WithTTL(10)))
+	defer session.Close()
+	mutex := concurrency.NewMutex(session, r.name)
+	connected.Done()
+	connected.Wait()
+	for r.phase.Load() != over && (r.turnsMax == 0 || r.turns.Load() < r.turnsMax) {
+		began := time.Now()
+		check(mutex.Lock(context.Background()))
+		if r.holders.Add(1) > 1 {
+			check(fmt.Errorf("there are more holders than permits"))
+		}
+		count := r.guardedCount.Load()
+		isHandover := r.lastHolder.Swap(int64(self)) != int64(self)
+		counts := r.phase.Load() == measuring && (r.contenders == 1 || isHandover)
+		r.turns.Add(1)
+		r.guardedCount.Store(count + 1)
+		r.holders.Add(-1)
+		check(mutex.Unlock(context.Background()))
+		if counts {
+			latencies = append(latencies, time.Since(began))
+		}
+	}
+	return latencies
+}
+
+func (r *round) run(text string) {
+	var connected, ended sync.WaitGroup
+	connected.Add(r.contenders)
+	latencies := make([][]time.Duration, r.contenders)
+	for i := range r.contenders {
+		ended.Go(func() { latencies[i] = r.contend(i, &connected) })
+	}
+	connected.Wait()
+	if r.turnsMax > 0 {
+		ended.Wait()
+		return
+	}
+	time.Sleep(r.warmUp)
+	fmt.Println("begin")
+	cpuBefore, began := cpuTime(), time.Now()
+	r.phase.Store(measuring)
+	time.Sleep(r.length)
+	r.phase.Store(over)
+	length, cpu := time.Since(began), cpuTime()-cpuBefore
+	fmt.Println("end")
+	ended.Wait()
+	if r.guardedCount.Load() != r.turns.Load() {
+		check(fmt.Errorf("the shared counter has lost a count"))
+	}
+	all := slices.Concat(latencies...)
+	if len(all) == 0 {
+		check(fmt.Errorf("%s: no turn in the measured time", text))
+	}
+	slices.Sort(all)
+	counted := float64(len(all))
+	fmt.Printf("%s counted=%d rate=%.1f p50_us=%d p99_us=%d cpu_us=%.1f\n", text, len(all), counted/length.Seconds(),
+		all[len(all)/2].Microseconds(), all[len(all)*99/100].Microseconds(), float64(cpu.Microseconds())/counted)
+}
+
+func main() {
+	if len(os.Args) < 6 {
+		fmt.Fprintln(os.Stderr, "usage: lock-load-go ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...; see lock-load")
+		os.Exit(2)
+	}
+	given := settings{
+		endpoints: strings.Split(os.Args[1], ","),
+		name:      os.Args[2],
+		length:    checked(time.ParseDuration(os.Args[3] + "s")),
+		warmUp:    checked(time.ParseDuration(os.Args[4] + "s")),
+	}
+	for _, text := range os.Args[5:] {
+		kind, number, _ := strings.Cut(text, ":")
+		count, err := strconv.Atoi(number)
+		if err != nil || count < 1 || (kind != "lock" && kind != "age") {
+			check(fmt.Errorf("'%s' is neither lock:N nor age:N", text))
+		}
+		r := round{settings: given, contenders: count}
+		if kind == "age" {
+			r.contenders, r.turnsMax = 1, int64(count)
+		}
+		r.lastHolder.Store(-1)
+		r.run(text)
+	}
+}

@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Builds the twins of lock-load: FOLDER/lock-load-go, and Curator's with ZooKeeper's server in FOLDER/../share/zookeeper.
+# The benchmark leaves out one that cannot be built.
+#
+#   scripts/build_lock_peers.sh FOLDER ETCD_VERSION
+set -euo pipefail
+sources=$(cd "$(dirname "$0")/.." && pwd)/bench/locks
+mkdir -p "$1"
+programs=$(cd "$1" && pwd)
+etcd_version=$2
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+build_go() {
+  cp "$sources/go/main.go" . && go mod init lock-load-go && go get "go.etcd.io/etcd/client/v3@v$etcd_version" &&
+    CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$programs/lock-load-go" .
+}
+
+build_curator() {
+  local home=$programs/../share/zookeeper
+  cp "$sources"/curator/* . &&
+    mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=made &&
+    javac -cp 'made/*' -d made LockLoad.java && cp logback.xml made &&
+    rm -rf "$home" && mkdir -p "$programs/../share" && mv made "$home"
+}
+
+# build NAME RESULT TOOL...: calls build_NAME, unless RESULT is newer than the sources or a tool is missing.
+build() {
+  local name=$1 result=$2
+  shift 2
+  if [ -e "$result" ] && [ -z "$(find "$sources/$name" -type f -newer "$result")" ]; then return; fi
+  for tool in "$@"; do
+    if ! command -v "$tool" >/dev/null; then
+      echo "setup: there is no $tool: the benchmark of locks will leave out the peer in bench/locks/$name"
+      return
+    fi
+  done
+  echo "setup: building bench/locks/$name (a minute on two cores)"
+  mkdir "$work/$name"
+  if ! (cd "$work/$name" && "build_$name") > "$work/log" 2>&1; then
+    tail -n 5 "$work/log"
+    echo "setup: bench/locks/$name was not built (above): the benchmark of locks will leave it out"
+  fi
+}
+
+build go "$programs/lock-load-go" go
+build curator "$programs/../share/zookeeper/LockLoad.class" java javac mvn
