@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 namespace conclave::api {
 
@@ -28,6 +29,10 @@ class ResponseRoom {
   // The response now has about `bytes` in all. While it is not complete, the room may take the
   // records out of its ranges, and keep them in a smaller form.
   virtual void grew(std::uint64_t bytes, bool is_complete) = 0;
+  // Whether the records of a RangeResponse may go to add_packed(), instead of into the response.
+  virtual bool takes_packed() const { return false; }
+  // Appends records that are encoded already, each as a field `kvs`.
+  virtual void add_packed(std::string&& /*fields*/) {}
   // Frees the response, which the node will make again later.
   virtual void start_over() = 0;
   // Whether encoding and freeing the response would delay other calls.

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/crc32c.h"
+#include "conclave/lmdb/environment.h"
 #include "conclave/lmdb/handles.h"
 #include "conclave/lmdb/page_check.h"
 
@@ -29,62 +29,6 @@ namespace {
 using mvcc::Table;
 
 constexpr MDB_dbi kFreeList = 0;
-constexpr std::size_t kKeyBytesMax = 511;
-constexpr std::size_t kCrcBytes = sizeof(std::uint32_t);
-
-std::uint32_t value_crc(std::string_view key, std::string_view value) {
-  return crc32c(value, crc32c(key));
-}
-
-// The value without its CRC; empty if the CRC is wrong.
-std::optional<std::string_view> checked_value(std::string_view key, std::string_view stored) {
-  if (stored.size() < kCrcBytes) return std::nullopt;
-  const std::string_view value = stored.substr(0, stored.size() - kCrcBytes);
-  const auto crc = ByteReader(stored.substr(value.size())).le<std::uint32_t>();
-  if (crc != value_crc(key, value)) return std::nullopt;
-  return value;
-}
-
-}  // namespace
-
-// One open file. The reads share ownership, so that it stays open until the last of them ends.
-struct Store::Environment {
-  Environment(std::shared_ptr<UniqueFd> directory_lock, std::string directory_name)
-      : lock(std::move(directory_lock)), directory(std::move(directory_name)) {}
-  ~Environment() {
-    for (MDB_txn* idle : idle_reads) mdb_txn_abort(idle);
-  }
-
-  Result<void> open(std::uint64_t map_bytes);
-  Result<void> open_copy(const std::string& file, std::uint64_t map_bytes);
-  Result<void> copy_to(const std::string& file);
-  Result<void> read_all();
-  Result<void> put(MDB_txn* transaction, MDB_cursor* records, const mvcc::Write& write);
-  Result<void> apply(MDB_txn* transaction, const mvcc::Batch& batch);
-  Result<void> commit(const mvcc::Batch& batch);
-  Result<void> enlarge_map();
-  Result<MDB_txn*> begin_read();
-  void end_read(MDB_txn* transaction);
-  std::unique_lock<std::mutex> enter();  // registers a read; returns the lock of reads_mutex
-  void leave();
-  MDB_dbi table(Table which) const { return tables[static_cast<std::size_t>(which)]; }
-
-  std::shared_ptr<UniqueFd> lock;  // first member, so released last
-  const std::string directory;
-  std::string path;
-  EnvironmentHandle handle;
-  std::array<MDB_dbi, std::size(kTableNames)> tables{};
-
-  std::mutex reads_mutex;
-  // Protected by reads_mutex. Idle read transactions are kept, because renewing one is cheaper than
-  // creating one.
-  std::vector<MDB_txn*> idle_reads;
-  std::size_t active_reads = 0;
-  bool enlarging = false;  // new reads wait
-  std::condition_variable reads_changed;
-};
-
-namespace {
 
 // A read transaction that ends with the scope of this object.
 template <class EnvironmentType>

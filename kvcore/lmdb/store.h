@@ -49,6 +49,7 @@ class Store final : public mvcc::Storage {
   Result<void> commit(const mvcc::Batch& batch) override;
   Result<void> sync() override;
   Result<std::optional<std::string>> get(mvcc::Table table, std::string_view key) const override;
+  Result<std::unique_ptr<Lookup>> begin_lookup(mvcc::Table table) const override;
   Result<void> scan(mvcc::Table table, std::string_view begin, std::string_view end,
                     const Visitor& visit) const override;
   std::uint64_t size_bytes() const override;
@@ -76,6 +77,7 @@ class Store final : public mvcc::Storage {
 
  private:
   struct Environment;
+  class CursorLookup;
   explicit Store(std::shared_ptr<Environment> environment);
   std::shared_ptr<Environment> environment() const;
   Error fail(Error error);

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -54,6 +55,16 @@ class Storage {
   virtual Result<void> sync() = 0;
 
   virtual Result<std::optional<std::string>> get(Table table, std::string_view key) const = 0;
+
+  // Makes many get()s in one read, and copies no value. While it lives, its thread must make no
+  // other call of the storage.
+  class Lookup {
+   public:
+    virtual ~Lookup() = default;
+    // The view is valid until the next call.
+    virtual Result<std::optional<std::string_view>> get(std::string_view key) = 0;
+  };
+  virtual Result<std::unique_ptr<Lookup>> begin_lookup(Table table) const;
 
   // Calls `visit` for the keys of [begin, end) in order until it returns false; an empty `end`
   // means no end. The views are valid only during the call.

@@ -112,6 +112,24 @@ bool Store::read_record(Revision revision, mvccpb::KeyValue& record, bool deleti
   return true;
 }
 
+std::optional<std::string_view> Store::find_record(Revision revision,
+                                                   std::unique_ptr<Storage::Lookup>& lookup) const {
+  if (const std::optional<std::string_view> bytes = overlay_.find(revision)) return bytes;
+  if (lookup == nullptr) {
+    Result<std::unique_ptr<Storage::Lookup>> begun = storage_->begin_lookup(Table::records);
+    if (!begun) {
+      fail(begun.error());
+      return std::nullopt;
+    }
+    lookup = *std::move(begun);
+  }
+  const std::string key = record_key(revision, false);
+  const Result<std::optional<std::string_view>> found = lookup->get(key);
+  if (found && found->has_value()) return *found;
+  fail(found ? corrupt_record(key) : found.error());
+  return std::nullopt;
+}
+
 std::optional<mvccpb::KeyValue> Store::value_before(std::string_view key,
                                                     std::int64_t revision) const {
   if (revision - 1 < compacted_) return std::nullopt;

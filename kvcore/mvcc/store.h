@@ -220,6 +220,7 @@ class Store {
   friend class BranchWalk;
   friend class RangeWalk;
   friend class ReadWalk;
+  friend class RecordPacker;
   friend class HashWalk;
   // Whether the compares hold, for a transaction and then for those nested in it, in their order.
   using Branches = std::vector<bool>;
@@ -230,6 +231,9 @@ class Store {
   void hash_step(std::size_t max_records);
   api::Refusal fail(Error error) const;
   bool read_record(Revision revision, mvccpb::KeyValue& record, bool deletion = false) const;
+  // The bytes of a put's record; nothing if the store has failed. Begins `lookup` if it needs one.
+  std::optional<std::string_view> find_record(Revision revision,
+                                              std::unique_ptr<Storage::Lookup>& lookup) const;
 
   static api::Reply<void> check_lease(const etcdserverpb::PutRequest& request,
                                       const LeaseChecker& leases);

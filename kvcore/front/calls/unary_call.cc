@@ -76,7 +76,9 @@ void UnaryCallBase::submit() {
 
 UnaryCallBase::Encoded UnaryCallBase::encode() {
   const std::size_t size = response_->ByteSizeLong();
-  if (size < kPackedBytesMin) return {.whole = framed(*response_, size), .size = size};
+  if (size < kPackedBytesMin && !space_.is_packed()) {
+    return {.whole = framed(*response_, size), .size = size};
+  }
   return {.pieces = framed_pieces(*response_), .size = size};
 }
 

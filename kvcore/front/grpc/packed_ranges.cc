@@ -205,6 +205,10 @@ void pack_ranges(Message& response) {
   visit_ranges(response, pack_records);
 }
 
+void add_packed_records(Message& range, std::string fields) {
+  *packed_of(range).AddLengthDelimited(kPackedField) = std::move(fields);
+}
+
 void free_ranges(Message& response) {
   visit_ranges(response, clear_records);
   response.Clear();

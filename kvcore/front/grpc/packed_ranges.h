@@ -18,12 +18,16 @@ namespace conclave::front {
 // The previous values of a delete count as a range. Other responses than those of Range,
 // DeleteRange and Txn have no ranges.
 
-// No shorter response has packed records.
+// No shorter response has packed records, except by add_packed_records().
 inline constexpr std::size_t kPackedBytesMin = 128 << 10;
 
 // Packs the records that the ranges of the response have so far. For its first time, the response
 // must be at least kPackedBytesMin long.
 void pack_ranges(google::protobuf::Message& response);
+
+// Appends records that are encoded already, each with the head of its field. The range must have no
+// records as objects.
+void add_packed_records(google::protobuf::Message& range, std::string fields);
 
 // Empties the response, and frees the memory that Clear() would keep for the next records.
 void free_ranges(google::protobuf::Message& response);

@@ -1,5 +1,7 @@
 #include "conclave/front/memory/response_space.h"
 
+#include <utility>
+
 #include <google/protobuf/arena.h>
 
 #include "conclave/front/grpc/packed_ranges.h"
@@ -27,6 +29,11 @@ void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
   const bool may_queue = !is_complete && charge_.bytes() == 0;
   charge_.set(bytes + object_bytes());
   if (bytes >= kShortBytes && !may_queue) share_.note_growth(&claim_, charge_.bytes());
+}
+
+void ResponseSpace::add_packed(std::string&& fields) {
+  is_packed_ = true;
+  add_packed_records(response_, std::move(fields));
 }
 
 void ResponseSpace::start_over() {

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string>
 
 #include <google/protobuf/message.h>
 
@@ -28,6 +29,9 @@ class ResponseSpace final : public api::ResponseRoom {
   void limit_size() { bytes_max_ = share_.account().bytes_max() / 2; }
   bool is_too_large() const { return charge_.bytes() > bytes_max_; }
 
+  // Whether only framed_pieces() can encode the response.
+  bool is_packed() const { return is_packed_; }
+
   // The response is freed, or passed to the session, which counts it from now on.
   void release();
   // The client has read everything that it was sent.
@@ -38,6 +42,8 @@ class ResponseSpace final : public api::ResponseRoom {
   std::uint64_t client() const override { return share_.number(); }
   Verdict ask() const override;
   void grew(std::uint64_t bytes, bool is_complete) override;
+  bool takes_packed() const override { return response_.GetArena() != nullptr; }
+  void add_packed(std::string&& fields) override;
   void start_over() override;
   bool is_long() const override;
 

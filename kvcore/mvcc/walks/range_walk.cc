@@ -64,9 +64,17 @@ RangeWalk::RangeWalk(const Store& store, const RangeRequest& request, RangeRespo
   response.mutable_header()->set_revision(now);
 }
 
+void RangeWalk::pack_into(api::ResponseRoom& room) {
+  constexpr std::size_t kFewRecords = 8;
+  if (request_->range_end().empty() || limit_ <= kFewRecords || request_->count_only()) return;
+  if (request_->keys_only() || request_->sort_target() == RangeRequest::VALUE) return;
+  packer_ = std::make_unique<RecordPacker>(*store_, room);
+}
+
 api::Reply<bool> RangeWalk::step(WalkBudget& budget) {
   if (refusal_) return *refusal_;
   const bool done = (collected_ || collect(budget)) && (!sorts_ || merge(budget));
+  if (packer_ != nullptr) packer_->end_step();
   if (refusal_) return *refusal_;
   return done;
 }
@@ -129,20 +137,23 @@ bool RangeWalk::look_at(std::string_view key, const KeyVersion& version, WalkBud
 }
 
 bool RangeWalk::emit(std::string_view key, const KeyVersion& version, WalkBudget& budget) {
-  mvccpb::KeyValue& record = *records_->Add();
-  std::size_t work = 1;
-  if (request_->keys_only()) {
-    fill_without_value(key, version, record);
-  } else if (store_->read_record(version.modified, record)) {
-    work = WalkBudget::kWorkOfValue;
-  } else {
+  std::optional<std::size_t> size;  // of key and value
+  if (packer_ != nullptr) {
+    size = packer_->add(version.modified);
+  } else if (request_->keys_only()) {
+    fill_without_value(key, version, *records_->Add());
+    size = key.size();
+  } else if (auto& record = *records_->Add(); store_->read_record(version.modified, record)) {
+    size = key.size() + record.value().size();
+  }
+  if (!size) {
     refusal_ = api::Refusal::corrupt;
     return false;
   }
   ++emitted_;
-  const std::uint64_t bytes = response_bytes(key.size(), record.value().size());
+  const std::uint64_t bytes = response_bytes(0, *size);
   byte_count_ += bytes;
-  budget.take(work, bytes);
+  budget.take(request_->keys_only() ? 1 : WalkBudget::kWorkOfValue, bytes);
   if (byte_count_ > bytes_max_) refusal_ = api::Refusal::response_too_large;
   return !refusal_;
 }

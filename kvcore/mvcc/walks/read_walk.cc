@@ -20,10 +20,11 @@ Hold::~Hold() {
 }
 
 ReadWalk::ReadWalk(const Store& store, const RangeRequest& request, RangeResponse& response,
-                   bool counts_all)
+                   bool counts_all, api::ResponseRoom* room)
     : store_(&store), now_(store.current_), compacted_(store.compacted_) {
-  current_.emplace(store, request, response, now_, compacted_, store.response_bytes_max_,
-                   counts_all);
+  RangeWalk& walk = current_.emplace(store, request, response, now_, compacted_,
+                                     store.response_bytes_max_, counts_all);
+  if (room != nullptr && room->takes_packed()) walk.pack_into(*room);
 }
 
 ReadWalk::ReadWalk(const Store& store, const TxnRequest& request, TxnResponse& response)

@@ -13,8 +13,10 @@
 
 #include "conclave/api/errors.h"
 #include "conclave/api/kv.pb.h"
+#include "conclave/api/response_room.h"
 #include "conclave/api/rpc.pb.h"
 #include "conclave/mvcc/index/key_index.h"
+#include "conclave/mvcc/walks/record_packer.h"
 
 namespace conclave::mvcc {
 
@@ -77,6 +79,10 @@ class RangeWalk {
     records_ = &records;
   }
 
+  // Before the first step: if there may be many records, they go to the room as they are stored,
+  // without being decoded. The room must take packed records, and outlive the walk.
+  void pack_into(api::ResponseRoom& room);
+
   // Returns true once the response is complete. Refusals: compacted, future_revision,
   // response_too_large, corrupt; after one the walk is over. Between two steps the caller must hold
   // the walk's revision (see Hold).
@@ -108,6 +114,7 @@ class RangeWalk {
   const etcdserverpb::RangeRequest* request_;
   etcdserverpb::RangeResponse* response_;
   google::protobuf::RepeatedPtrField<mvccpb::KeyValue>* records_;
+  std::unique_ptr<RecordPacker> packer_;  // if set, it takes the records
   std::int64_t revision_;
   std::optional<Revision> before_;  // see see_only()
   std::uint64_t bytes_max_;
@@ -173,8 +180,10 @@ class BranchWalk {
 // revision that was current when it began. Request, response and store must outlive it.
 class ReadWalk {
  public:
+  // `room` may be null; see RangeWalk::pack_into().
   ReadWalk(const Store& store, const etcdserverpb::RangeRequest& request,
-           etcdserverpb::RangeResponse& response, bool counts_all = true);
+           etcdserverpb::RangeResponse& response, bool counts_all = true,
+           api::ResponseRoom* room = nullptr);
   ReadWalk(const Store& store, const etcdserverpb::TxnRequest& request,
            etcdserverpb::TxnResponse& response);
 

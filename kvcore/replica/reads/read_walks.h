@@ -47,6 +47,7 @@ class ReadWalks {
 
   explicit ReadWalks(Limits limits) : limits_(limits) {}
   void set_rooms(Rooms rooms) { rooms_ = std::move(rooms); }
+  api::ResponseRoom* room_of(RequestId id) const { return rooms_ ? rooms_(id) : nullptr; }
 
   // Enough for most reads.
   static mvcc::WalkBudget budget_of_first_step() { return {1100 * 9, 1 << 20}; }
@@ -109,7 +110,6 @@ class ReadWalks {
     std::size_t position;
   };
 
-  api::ResponseRoom* room_of(RequestId id) const { return rooms_ ? rooms_(id) : nullptr; }
   std::size_t count_max(std::uint64_t client) const;
   bool may_go_on(const Entry& entry, bool is_oldest) const;
   std::optional<std::size_t> next_of(std::uint64_t client, const Queue& queue) const;

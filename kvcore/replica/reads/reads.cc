@@ -27,8 +27,9 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
   }
   const mvcc::Store& store = core_.state.store();
   std::visit(Overloaded{[&](const api::RangeCall& c) {
-                          const auto begin = [&store, c](Instant) {
-                            return mvcc::ReadWalk(store, *c.request, *c.response, c.counts_all);
+                          const auto begin = [this, &store, c, id](Instant) {
+                            return mvcc::ReadWalk(store, *c.request, *c.response, c.counts_all,
+                                                  walks_.room_of(id));
                           };
                           walk(id, c.response, begin, now);
                         },

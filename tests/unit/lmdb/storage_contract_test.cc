@@ -257,5 +257,25 @@ TEST(MemoryStorage, AFailureIsFinal) {
   EXPECT_EQ(*storage.get(Table::meta, "a"), std::nullopt);
 }
 
+TYPED_TEST(StorageContract, ALookupFindsKeysInAnyOrder) {
+  const auto value_of = [](std::uint64_t number) { return std::string(number % 300, 'v'); };
+  std::vector<Write> writes;
+  writes.reserve(1000);
+  for (std::uint64_t i = 0; i < 2000; i += 2) {
+    writes.push_back({Table::records, std::to_string(i), value_of(i)});
+  }
+  this->commit(std::move(writes));
+  const auto lookup = this->storage().begin_lookup(Table::records);
+  ASSERT_TRUE(lookup);
+  Random random(1);
+  for (std::uint64_t i = 0; i < 4000; ++i) {
+    const std::uint64_t number = i < 2000 ? i : random.below(2000);
+    const auto found = (*lookup)->get(std::to_string(number));
+    ASSERT_TRUE(found);
+    ASSERT_EQ(found->value_or("none"), number % 2 == 0 ? value_of(number) : "none") << number;
+  }
+  EXPECT_EQ((*lookup)->get("")->value_or("none"), "none");
+}
+
 }  // namespace
 }  // namespace conclave::mvcc

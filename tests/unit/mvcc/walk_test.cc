@@ -267,5 +267,54 @@ TEST(Walk, AStepIsNoLongerThanItsBudget) {
   EXPECT_EQ(response.kvs_size(), 1000);
 }
 
+class PackingRoom final : public api::ResponseRoom {
+ public:
+  std::uint64_t client() const override { return 1; }
+  Verdict ask() const override { return Verdict::go; }
+  void grew(std::uint64_t, bool) override {}
+  bool takes_packed() const override { return true; }
+  void add_packed(std::string&& fields) override { packed += fields; }
+  void start_over() override {}
+  bool is_long() const override { return false; }
+
+  std::string packed;
+};
+
+TEST(PackedRange, DecodesToTheSameResponse) {
+  Random random(1);
+  StoreUnderTest store;
+  store.put("k20-long", std::string(100'000, 'x'));
+  int packed_count = 0;
+  for (int round = 0; round < 400; ++round) {
+    change(store, random);
+    const RangeRequest request = random_range(*store, random);
+    const RangeResponse expected = store.range(request);
+    PackingRoom room;
+    RangeResponse response;
+    ReadWalk walk(*store, request, response, true, &room);
+    ASSERT_TRUE(step_to_the_end(walk, random, [&] { change(store, random); }));
+    packed_count += room.packed.empty() ? 0 : 1;
+    ASSERT_TRUE(room.packed.empty() || response.kvs().empty());
+    ASSERT_TRUE(response.MergeFromString(room.packed));
+    ASSERT_EQ(response.SerializeAsString(), expected.SerializeAsString()) << request.DebugString();
+  }
+  EXPECT_GT(packed_count, 100);
+}
+
+TEST(PackedRange, AFailedReadFailsTheStore) {
+  StoreUnderTest store;
+  store.put("a", "1");
+  store.commit();
+  store.storage.failing = true;
+  const RangeRequest request = range_request("a", kNoEnd);
+  PackingRoom room;
+  RangeResponse response;
+  WalkBudget budget = WalkBudget::unlimited();
+  const api::Reply<bool> done = ReadWalk(*store, request, response, true, &room).step(budget);
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error(), api::Refusal::corrupt);
+  EXPECT_TRUE(store->failure());
+}
+
 }  // namespace
 }  // namespace conclave::mvcc::testing
