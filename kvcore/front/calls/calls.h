@@ -11,6 +11,7 @@
 
 #include "conclave/api/errors.h"
 #include "conclave/front/calls/pacer.h"
+#include "conclave/front/calls/renewal_rounds.h"
 #include "conclave/front/connections/mailbox.h"
 #include "conclave/front/connections/timers.h"
 #include "conclave/front/memory/admission.h"
@@ -73,6 +74,7 @@ class Calls {
   Timers& timers;
   const CallLimits limits;
   Pacer pacer;
+  RenewalRounds renewal_rounds{timers};
   const std::shared_ptr<MemoryAccount> account =
       std::make_shared<MemoryAccount>(limits.memory_bytes_max);
   Admission admission;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -25,6 +26,7 @@ class KeepAliveCall final : public GrpcCall {
 
  private:
   static constexpr std::size_t kInFlightMax = 512;
+  static constexpr std::int64_t kLongTtl_s = 86'400;   // the longest ones would overflow a Time
   static constexpr std::size_t kBytesOfRenewal = 512;  // here and in the node
 
   struct Renewal {
@@ -32,12 +34,20 @@ class KeepAliveCall final : public GrpcCall {
     etcdserverpb::LeaseKeepAliveResponse response;
     api::Outcome outcome;
     bool is_answered = false;
+    Time came_at{};
+  };
+  struct Renewed {
+    std::int64_t lease = 0;
+    Time answered_at{};
+    Time lasts_until{};  // at least
   };
 
   void on_message(std::string_view message) override;
   void on_last_message() override { end_after_replies({}); }
   void on_drained() override;
 
+  Clock::duration patience_for(std::int64_t lease) const;
+  void submit(Renewal& renewal);
   void take_answer(Renewal& renewal, const api::Outcome& outcome);
   void end_after_replies(const GrpcStatus& status);
 
@@ -45,6 +55,7 @@ class KeepAliveCall final : public GrpcCall {
   // In the order of the requests. The handler uses the unanswered ones, also after the call has
   // ended.
   std::deque<Renewal> in_flight_;
+  Renewed renewed_;                 // the last reply
   std::size_t unsent_ = 0;          // replies that are not sent yet
   std::optional<GrpcStatus> last_;  // ends the call when nothing is in flight any more
 };
