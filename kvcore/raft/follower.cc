@@ -74,8 +74,11 @@ void Node::handle_append(Message message) {
   }
   if (log_.matches({.term = message.log_term, .index = message.log_index})) {
     const Index last_new = message.log_index + message.entries.size();
+    const Index commit = std::min(message.commit, last_new);
+    const bool is_commit_notice = message.entries.empty() && commit > log_.committed();
     append_from_leader(std::move(message.entries));
-    log_.commit_to(std::min(message.commit, last_new));
+    log_.commit_to(commit);
+    if (is_commit_notice && !options_.answers_commit_notices) return;
     response.log_index = CONCLAVE_PLANTED(acknowledges_whole_log) ? log_.last_index() : last_new;
   } else {
     // Hint at our last entry whose term is not above the leader's term at message.log_index. None

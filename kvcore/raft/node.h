@@ -39,6 +39,9 @@ struct Options {
   bool synchronous_storage = false;
   // False: Ready::committed stays empty, for a driver that reads the entries from log().
   bool copies_committed = true;
+  // False: an append without entries that raises the commit index is not answered. The answer
+  // would only repeat an earlier one; if that was lost, the leader asks again after a heartbeat.
+  bool answers_commit_notices = true;
   std::uint64_t max_bytes_per_append = 1 << 20;  // payload bytes; one entry always fits
   std::uint64_t max_bytes_per_apply = 64
                                       << 20;    // in one Ready's `committed`; one entry always fits

@@ -14,6 +14,7 @@ raft::Options raft_options(const Options& options) {
   result.election_ticks = options.election_ticks;
   result.heartbeat_ticks = options.heartbeat_ticks;
   result.copies_committed = false;
+  result.answers_commit_notices = false;
   result.pre_vote = options.pre_vote;
   result.max_uncommitted_bytes = options.max_uncommitted_bytes;
   return result;

@@ -272,5 +272,21 @@ TEST(Replication, UnreachableFollowerIsProbedAgain) {
   EXPECT_EQ(group[1].progress().at(2).state, ProgressState::replicate);
 }
 
+TEST(CommitNotice, IsNotAnsweredButALostAnswerIsAskedForAgain) {
+  Options options = test_options(2);
+  options.answers_commit_notices = false;
+  const auto node = make_node(options, with_log(first_state({1, 2, 3}), {1}));
+  const Message notice{.from = 1, .to = 2, .term = 1, .log_index = 2, .log_term = 1, .commit = 2};
+  node->step(notice);
+  EXPECT_TRUE(run_once(*node).empty());
+  EXPECT_EQ(node->log().committed(), 2U);
+  // What a leader sends after a heartbeat, while it lacks the acknowledgement.
+  node->step(notice);
+  const std::vector<Message> answers = run_once(*node);
+  ASSERT_EQ(answers.size(), 1U);
+  EXPECT_EQ(answers.front().log_index, 2U);
+  EXPECT_FALSE(answers.front().rejected);
+}
+
 }  // namespace
 }  // namespace conclave::raft
