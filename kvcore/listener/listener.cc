@@ -118,16 +118,19 @@ Error Listener::build_error() const {
   return {Errc::io, "gRPC cannot serve on" + urls};
 }
 
-Result<void> Listener::start() {
+Result<void> Listener::start(const Sorter& sorter) {
   for (const Port& port : ports_) {
-    const Result<void> started =
-        port.acceptor->start([this, server = port.server.get()](int listener, int connection) {
-          accepted_.add(connection);
-          grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters taken;
-          taken.listener_fd = listener;
-          taken.fd = connection;
-          server->HandleNewConnection(&taken);
-        });
+    const auto serve = [this, server = port.server.get()](int listener, int connection) {
+      accepted_.add(connection);
+      grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters taken;
+      taken.listener_fd = listener;
+      taken.fd = connection;
+      server->HandleNewConnection(&taken);
+    };
+    const Result<void> started = port.acceptor->start([serve, sorter](int listener, int fd) {
+      if (!sorter) return serve(listener, fd);
+      sorter(fd, [serve, listener](int connection) { serve(listener, connection); });
+    });
     if (!started) return started;
   }
   return {};

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -41,8 +42,11 @@ class Listener {
   // The error to return if BuildAndStart() fails, since gRPC gives no reason.
   Error build_error() const;
 
+  // Gets each new connection before gRPC does, and must not block. It either closes the connection
+  // or passes it on: later, on one other thread, but not once shut_down() has begun.
+  using Sorter = std::function<void(int connection, std::function<void(int connection)> pass_on)>;
   // Errors: Errc::io, if another process listens on one of the ports by now.
-  Result<void> start();
+  Result<void> start(const Sorter& sorter = {});
   // Closes the ports. May be called more than once.
   void stop();
 

@@ -76,7 +76,12 @@ Result<void> CoreThread::connect(transport::Options options, const replica::Memb
   if (Result<void> started = links->start(std::move(options), others); !started) return started;
   // Passes the links to the driving thread, which uses them from its next step on.
   const auto shared = std::make_shared<std::unique_ptr<PeerLinks>>(std::move(links));
-  post([this, shared] { links_ = std::move(*shared); });
+  post([this, shared] {
+    links_ = std::move(*shared);
+    const std::lock_guard guard(mutex_);
+    inbox_ = links_->inbox();
+    lend_inbox(true);
+  });
   return {};
 }
 

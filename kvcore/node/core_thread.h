@@ -54,6 +54,7 @@ class CoreThread final : public Node {
   void begin_stop() override;
   void stop() override;
   void attach(Host host) override;
+  void take_input() override;
   std::chrono::steady_clock::time_point drive() override;
   void detach() override;
   bool is_ready() const override { return ready_.load(std::memory_order_acquire); }
@@ -88,7 +89,8 @@ class CoreThread final : public Node {
 
   bool post(Event event);  // false once the core is closed: the event is dropped
 
-  void wake_driver();  // mutex_ must be held
+  void wake_driver();             // mutex_ must be held
+  void lend_inbox(bool is_lent);  // the same
 
   void enqueue(Submission submission);
   void give_up_abandoned();
@@ -143,6 +145,7 @@ class CoreThread final : public Node {
   std::uint64_t syncs_here_ = 0;
   std::shared_ptr<const Host> host_;  // the front whose thread has attached
   std::thread::id attached_;          // none: the core thread drives
+  std::shared_ptr<transport::Inbox> inbox_;  // of the links; lent to host_ while there are both
   std::chrono::steady_clock::time_point next_step_{};
   std::uint64_t next_stream_ = 1;
 

@@ -19,6 +19,22 @@ void CoreThread::wake_driver() {
   }
 }
 
+void CoreThread::lend_inbox(bool is_lent) {
+  if (inbox_ == nullptr || host_ == nullptr || !host_->watch) return;
+  host_->watch(inbox_->descriptor(), is_lent);
+  inbox_->set_lent(is_lent);
+}
+
+// The packets become events, which the next drive() finds without being woken.
+void CoreThread::take_input() {
+  std::shared_ptr<transport::Inbox> inbox;
+  {
+    const std::lock_guard guard(mutex_);
+    inbox = inbox_;
+  }
+  if (inbox != nullptr) inbox->receive();
+}
+
 void CoreThread::attach(Host host) {
   std::unique_lock lock(mutex_);
   ++attaching_;
@@ -26,12 +42,15 @@ void CoreThread::attach(Host host) {
   --attaching_;
   if (ending_) return;
   attached_ = std::this_thread::get_id();
+  lend_inbox(false);
   host_ = std::make_shared<const Host>(std::move(host));
+  lend_inbox(true);
 }
 
 void CoreThread::detach() {
   const std::lock_guard guard(mutex_);
   attached_ = {};
+  lend_inbox(false);
   host_.reset();
   changed_.notify_all();
 }

@@ -1,5 +1,6 @@
 #include "conclave/node/peer_links.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -154,13 +155,23 @@ std::string PeerLinks::name_of(transport::MemberId member) {
   return "member " + hex(member) + name;
 }
 
+// The messages for one member and lane leave with one system call.
 void PeerLinks::send(std::vector<replica::Output::PeerMessage> messages) {
+  struct Group {
+    raft::NodeId to;
+    transport::Lane lane;
+    std::vector<std::string> packets;
+  };
+  std::vector<Group> groups;
   for (const replica::Output::PeerMessage& message : messages) {
-    links_->send(
-        message.to,
-        replica::is_bulk(message.content) ? transport::Lane::bulk : transport::Lane::control,
-        replica::encode(message.content));
+    const transport::Lane lane =
+        replica::is_bulk(message.content) ? transport::Lane::bulk : transport::Lane::control;
+    auto group = std::ranges::find_if(
+        groups, [&](const Group& each) { return each.to == message.to && each.lane == lane; });
+    if (group == groups.end()) group = groups.insert(group, {message.to, lane, {}});
+    group->packets.push_back(replica::encode(message.content));
   }
+  for (Group& group : groups) links_->send_all(group.to, group.lane, group.packets);
 }
 
 void PeerLinks::send_snapshot(replica::Output::Snapshot snapshot,

@@ -27,7 +27,7 @@ struct ArrivedSnapshot {
 // Connects the replica with the other members: sends them its messages and snapshots, and passes
 // theirs to it.
 //
-// Threads: the links call the functions in Core on their own threads. The thread that drives the
+// Threads: the links call the functions in Core on any thread. The thread that drives the
 // replica calls the public members; any thread may call stop().
 class PeerLinks final : private transport::Events {
  public:
@@ -47,6 +47,7 @@ class PeerLinks final : private transport::Events {
   // its first snapshot. Errors: Errc::io, naming the URL.
   Result<void> start(transport::Options options, const replica::Membership& others);
   void stop();
+  std::shared_ptr<transport::Inbox> inbox() const { return links_->inbox(); }
   void write_metrics(MetricsText& text) const;
   const std::vector<std::string>& urls() const { return links_->urls(); }
 

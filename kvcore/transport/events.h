@@ -42,8 +42,9 @@ struct LinkRefusal {
 // or call Links::stop() or its destructor; Links::send() is allowed. An identity is only a claim of
 // the other side; only TLS with client certificates keeps strangers out.
 //
-// Threads: all calls come from one thread of the transport, so never two at a time. None comes
-// after Links::stop() has returned; some may come before Links::start() has.
+// Threads: received() is called on any thread, also beside other calls. All others come from one
+// thread of the transport, so never two at a time. None comes after Links::stop() has returned;
+// some may come before Links::start() has.
 class Events {
  public:
   // A packet arrived. While a link lives, packets of one lane arrive in the order of their sending,

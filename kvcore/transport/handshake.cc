@@ -16,6 +16,8 @@ constexpr char kIncarnation[] = "conclave-incarnation";
 constexpr char kTo[] = "conclave-to";
 constexpr char kLane[] = "conclave-lane";
 constexpr char kLevel[] = "conclave-level";
+constexpr char kTicketName[] = "conclave-ticket";
+constexpr char kTicketKey[] = "conclave-ticket-key";
 
 using Metadata = std::multimap<grpc::string_ref, grpc::string_ref>;
 
@@ -31,6 +33,11 @@ std::optional<std::uint64_t> number_in(const Metadata& metadata, const char* key
   const auto [stop, error] = std::from_chars(found->second.data(), end, value);
   if (error != std::errc() || stop != end) return std::nullopt;
   return value;
+}
+
+std::string text_in(const Metadata& metadata, const char* key) {
+  const auto found = metadata.find(key);
+  return found == metadata.end() ? "" : std::string(found->second.begin(), found->second.end());
 }
 
 std::optional<Lane> lane_of(std::optional<std::uint64_t> number) {
@@ -74,11 +81,16 @@ std::optional<Hello> read_hello(const Metadata& client_metadata) {
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context) {
   context.AddInitialMetadata(kIncarnation, std::to_string(greeting.incarnation));
   context.AddInitialMetadata(kLevel, std::to_string(greeting.level));
+  const Ticket& ticket = greeting.ticket;
+  if (!ticket.name.empty()) context.AddInitialMetadata(kTicketName, ticket.name);
+  if (!ticket.key.empty()) context.AddInitialMetadata(kTicketKey, ticket.key);
 }
 
 Greeting read_greeting(const Metadata& server_metadata) {
   const auto incarnation = number_in(server_metadata, kIncarnation);
-  return {incarnation.value_or(0), level_in(server_metadata, incarnation.has_value())};
+  return {incarnation.value_or(0),
+          level_in(server_metadata, incarnation.has_value()),
+          {text_in(server_metadata, kTicketName), text_in(server_metadata, kTicketKey)}};
 }
 
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) {

@@ -6,6 +6,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/transport/direct/opening.h"
 #include "conclave/transport/events.h"
 
 namespace conclave::transport {
@@ -32,6 +33,7 @@ std::optional<Hello> read_hello(
 struct Greeting {
   std::uint64_t incarnation = 0;  // of its data directory; 0: it sends no greeting
   Level level = kUnknownLevel;
+  Ticket ticket{};  // for a direct connection; older members neither send nor read it
 };
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context);
 // Call it after the first message has arrived. A member that states no level has kAccountsLevel if

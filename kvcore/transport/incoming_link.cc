@@ -8,6 +8,16 @@
 #include "conclave/tls/client_rules.h"
 
 namespace conclave::transport {
+namespace {
+
+bool has_tls(const grpc::ServerContext& context) {
+  const auto facts = context.auth_context();
+  if (facts == nullptr) return false;
+  const auto types = facts->FindPropertyValues(GRPC_TRANSPORT_SECURITY_TYPE_PROPERTY_NAME);
+  return !types.empty() && types.front() != "insecure";
+}
+
+}  // namespace
 
 std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files& files) {
   if (files.revoked.empty() && files.allowed_names.empty() && files.allowed_hosts.empty()) {
@@ -58,12 +68,29 @@ void IncomingLink::on_called(bool ok) {
     stream_.Finish(*refusal, finished_.begin(shared_from_this()));
     return;
   }
-  write_greeting({reception_.self.incarnation, reception_.options.level}, context_);
   writer_.emplace(reception_.options.waiting_bytes_max(hello_.lane.value_or(Lane::control)),
                   [this](LinkWriter::Batch batch) { write(std::move(batch)); });
+  write_greeting({reception_.self.incarnation, reception_.options.level, offer_direct_connection()},
+                 context_);
   writer_->open();
   read();
   reception_.link_opened(*this);
+}
+
+Ticket IncomingLink::offer_direct_connection() {
+  const Options& options = reception_.options;
+  if (!hello_.lane || !writer_ || !options.opens_direct_connections) return {};
+  direct_ = std::make_shared<DirectSwitch>(
+      reception_.loop, reception_.hub,
+      DirectSwitch::Link{
+          *writer_, options.waiting_bytes_max(*hello_.lane), options.packet_bytes_max,
+          [this](std::string packet) { deliver(std::move(packet)); }, [this] { cancel(); }});
+  return direct_->offer(has_tls(context_));
+}
+
+void IncomingLink::deliver(std::string packet) {
+  if (traffic_ != nullptr) traffic_->received_bytes += packet.size();
+  reception_.events.received(hello_.from, std::move(packet));
 }
 
 void IncomingLink::on_written(bool ok) {
@@ -74,14 +101,13 @@ void IncomingLink::on_written(bool ok) {
 void IncomingLink::on_read(bool ok) {
   if (ok) {
     if (batch_.asked_at() != 0) writer_->ask(batch_.asked_at());
-    for (std::string& packet : *batch_.mutable_packets()) {
-      if (traffic_ != nullptr) traffic_->received_bytes += packet.size();
-      reception_.events.received(hello_.from, std::move(packet));
-    }
+    for (std::string& packet : *batch_.mutable_packets()) deliver(std::move(packet));
+    if (batch_.switched() && direct_ != nullptr) direct_->peer_switched();
     return read();
   }
   is_broken_ = true;
   writer_->close();
+  if (direct_ != nullptr) direct_->close();
   reception_.link_broken(*this);
   if (!writer_->is_writing()) finish();
 }
@@ -92,6 +118,7 @@ void IncomingLink::write(LinkWriter::Batch waiting) {
   for (std::string& packet : waiting.packets) answer.add_packets(std::move(packet));
   answer.set_offered_snapshot(waiting.offered_snapshot);
   answer.set_asked_at(waiting.asked_at);
+  answer.set_switched(waiting.switched);
   stream_.Write(answer, written_.begin(shared_from_this()));
 }
 

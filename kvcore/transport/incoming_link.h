@@ -6,6 +6,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/transport/direct/direct_switch.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/handshake.h"
 #include "conclave/transport/link_writer.h"
@@ -24,7 +25,7 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context,
                                          const Reception& reception, Hello& hello);
 
 // A lane that a peer has dialled. gRPC's operations own it. Used on the loop's thread, except for
-// write().
+// write() and deliver().
 class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
  public:
   // Accepts the calls of peers, one after the other.
@@ -36,7 +37,7 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   // For sending packets back, if the hello names a lane. Keeps the link alive.
   std::shared_ptr<LinkWriter> writer() { return {shared_from_this(), &*writer_}; }
   const LinkWriter& own_writer() const { return *writer_; }
-  // Counts what arrives from now on in `traffic`.
+  // Counts what arrives in `traffic`. Call it before the first packet.
   void count_in(std::shared_ptr<PeerTraffic> traffic) { traffic_ = std::move(traffic); }
   void cancel() { context_.TryCancel(); }
 
@@ -47,6 +48,8 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   void on_finished(bool) {}
 
   void write(LinkWriter::Batch waiting);  // any thread
+  void deliver(std::string packet);       // any thread
+  Ticket offer_direct_connection();
   void read();
   void finish();
 
@@ -56,6 +59,7 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   grpc::ServerAsyncReaderWriter<LinkAnswer, PacketBatch> stream_;
   Hello hello_;
   std::optional<LinkWriter> writer_;  // once the link is accepted
+  std::shared_ptr<DirectSwitch> direct_;  // if one was offered
   PacketBatch batch_;
   std::shared_ptr<PeerTraffic> traffic_;
   grpc::Status status_;

@@ -1,12 +1,20 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace conclave::transport {
+
+// How many of several packets a lane has taken.
+struct Taken {
+  std::size_t packets = 0;
+  std::uint64_t bytes = 0;
+};
 
 // The packets that wait on a lane, in order and bounded in bytes. Packets that were taken count
 // until they are written. Not thread-safe.
@@ -21,6 +29,17 @@ class LaneQueue {
     waiting_bytes_ += cost;
     packets_.push_back(std::move(packet));
     return true;
+  }
+
+  // Takes the packets up to the first for which there is no room.
+  Taken push_all(std::span<std::string> packets) {
+    Taken taken;
+    for (std::string& packet : packets) {
+      const std::size_t bytes = packet.size();
+      if (!push(packet)) break;
+      taken = {taken.packets + 1, taken.bytes + bytes};
+    }
+    return taken;
   }
 
   // The packets of the next write: at least one, if there is any, and no more than fit into

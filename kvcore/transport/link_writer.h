@@ -2,11 +2,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <mutex>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "conclave/transport/direct/direct_connection.h"
 #include "conclave/transport/lane_queue.h"
 
 namespace conclave::transport {
@@ -23,6 +26,7 @@ class LinkWriter {
     std::vector<std::string> packets;
     std::uint64_t offered_snapshot = 0;  // 0: none
     std::uint64_t asked_at = 0;          // a timestamp for the peer to echo; 0: none
+    bool switched = false;               // later packets take the direct connection
   };
   // Begins a write; call written() when it ends.
   using Write = std::function<void(Batch)>;
@@ -30,12 +34,22 @@ class LinkWriter {
   LinkWriter(std::uint64_t waiting_bytes_max, Write write)
       : write_(std::move(write)), queue_(waiting_bytes_max) {}
 
-  // Returns false, leaving the packet unchanged, if the link is closed or the queue is full.
-  bool send(std::string& packet) {
+  // Takes the packets up to the first for which there is no room; none if the link is closed.
+  Taken send(std::span<std::string> packets) {
     std::unique_lock lock(mutex_);
-    if (is_closed_ || !queue_.push(packet)) return false;
+    if (is_closed_) return {};
+    if (direct_ != nullptr) return direct_->send(packets);
+    const Taken taken = queue_.push_all(packets);
+    if (taken.packets > 0 && !is_writing_) write_batch(std::move(lock));
+    return taken;
+  }
+  // Packets that wait still take the stream, and all later ones `direct`.
+  void switch_to(std::shared_ptr<DirectConnection> direct) {
+    std::unique_lock lock(mutex_);
+    if (is_closed_) return;
+    direct_ = std::move(direct);
+    owes_mark_ = true;
     if (!is_writing_) write_batch(std::move(lock));
-    return true;
   }
   // Tells the peer to fetch a snapshot. A newer offer replaces one that still waits.
   void offer_snapshot(std::uint64_t number) {
@@ -59,7 +73,7 @@ class LinkWriter {
     std::unique_lock lock(mutex_);
     is_writing_ = false;
     if (!ok || is_closed_) return;
-    if (queue_.empty() && offered_snapshot_ == 0 && asked_at_ == 0) {
+    if (queue_.empty() && offered_snapshot_ == 0 && asked_at_ == 0 && !owes_mark_) {
       queue_.take(0);  // frees the room of the packets just written
     } else {
       write_batch(std::move(lock));
@@ -85,6 +99,7 @@ class LinkWriter {
     is_writing_ = true;
     Batch batch{queue_.take(kBatchBytesMax), std::exchange(offered_snapshot_, 0),
                 std::exchange(asked_at_, 0)};
+    batch.switched = queue_.empty() && std::exchange(owes_mark_, false);
     lock.unlock();
     write_(std::move(batch));
   }
@@ -93,6 +108,8 @@ class LinkWriter {
 
   std::mutex mutex_;  // guards what follows
   LaneQueue queue_;
+  std::shared_ptr<DirectConnection> direct_;
+  bool owes_mark_ = false;
   std::uint64_t offered_snapshot_ = 0;
   std::uint64_t asked_at_ = 0;
   bool is_writing_ = false;

@@ -15,6 +15,7 @@
 #include "conclave/listener/listener.h"
 #include "conclave/transport/channels.h"
 #include "conclave/transport/describe.h"
+#include "conclave/transport/direct/direct_hub.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/incoming_link.h"
 #include "conclave/transport/peer_links.h"
@@ -62,6 +63,7 @@ struct Links::Parts {
 
   Worker disk;
   Prober prober;
+  std::shared_ptr<DirectHub> hub;
   std::unique_ptr<listener::Listener> listener;
   std::unique_ptr<EventLoop> loop;
   std::unique_ptr<SnapshotOffers> offers;
@@ -92,12 +94,16 @@ Result<void> Links::Parts::listen() {
   if (!opened) return std::move(opened).error();
   listener = *std::move(opened);
   loop = std::make_unique<EventLoop>(builder.AddCompletionQueue());
+  hub = std::make_shared<DirectHub>(
+      DirectConnection::Patience{options.ping_interval, options.ping_timeout},
+      options.dial_timeout);
   offers = std::make_unique<SnapshotOffers>(*loop, disk, kOfferIdleTimeout);
   reception = std::unique_ptr<Reception>(
       new Reception{.self = options.self,
                     .options = options,
                     .events = events,
                     .loop = *loop,
+                    .hub = *hub,
                     .disk = disk,
                     .offers = *offers,
                     .link_opened = [this](IncomingLink& link) { link_opened(link); },
@@ -116,7 +122,11 @@ Result<void> Links::Parts::listen() {
   await_describe(*reception);
   loop->start();
   loop->post([this] { watch_snapshots(); });
-  return listener->start();
+  Result<void> started = listener->start([this](int connection, DirectHub::PassOn pass_on) {
+    hub->answer(UniqueFd(connection), std::move(pass_on));
+  });
+  if (!started) stop();
+  return started;
 }
 
 void Links::Parts::watch_snapshots() {
@@ -130,6 +140,8 @@ void Links::Parts::watch_snapshots() {
 // Closes the ports first: a peer that sees its link break must find that nobody listens any more.
 void Links::Parts::stop() {
   offers->stop();
+  listener->stop();
+  hub->stop();
   listener->shut_down(*server, std::chrono::milliseconds(0));
   std::promise<void> closed;
   loop->post([&] {
@@ -213,7 +225,7 @@ std::shared_ptr<PeerLinks> Links::Parts::find(MemberId id) {
 
 std::shared_ptr<PeerLinks> Links::Parts::find_or_add(MemberId id) {
   if (std::shared_ptr<PeerLinks> known = find(id)) return known;
-  const PeerLinks::Shared shared{options, channels, events, *loop, disk, prober, *offers};
+  const PeerLinks::Shared shared{options, channels, events, *loop, *hub, disk, prober, *offers};
   const auto made = std::make_shared<PeerLinks>(shared, id);
   const std::lock_guard lock(mutex);
   peers.emplace(id, made);
@@ -255,8 +267,12 @@ void Links::set_peers(std::vector<Peer> peers) {
   parts_->loop->post([parts = parts_.get(), peers = std::move(peers)] { parts->set_peers(peers); });
 }
 
-void Links::send(MemberId to, Lane lane, std::string packet) {
-  if (const auto peer = parts_->find(to)) peer->send(lane, std::move(packet));
+void Links::send_all(MemberId to, Lane lane, std::span<std::string> packets) {
+  if (const auto peer = parts_->find(to)) peer->send(lane, packets);
+}
+
+std::shared_ptr<Inbox> Links::inbox() const {
+  return parts_->hub;
 }
 
 void Links::send_snapshot(MemberId to, std::unique_ptr<SnapshotSource> source,

@@ -5,12 +5,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/tls/files.h"
 #include "conclave/transport/events.h"
+#include "conclave/transport/inbox.h"
 #include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/snapshots/snapshot_stream.h"
 
@@ -35,6 +37,7 @@ struct Options {
   std::uint64_t packet_bytes_max = 16 * 1024 * 1024;  // the same for all members
   std::uint64_t control_bytes_max = 4 * 1024 * 1024;  // of waiting packets, for each peer
   std::uint64_t bulk_bytes_max = 64 * 1024 * 1024;
+  bool opens_direct_connections = true;  // false only in tests, to play an older member
 
   // The timeout of one attempt to open a link.
   std::chrono::milliseconds dial_timeout{2000};
@@ -58,14 +61,15 @@ struct Options {
 // The links between the members of a cluster: for each peer and lane there is a stream that this
 // member dials, and one that the peer dials. Packets go both ways on each, so it is enough that one
 // of the two can dial the other. Broken streams are dialled again for as long as the peer is in the
-// list.
+// list. Where both members can, a link's packets move from its stream to a direct connection.
 //
 // Caveats: packets may be lost when a stream breaks, and then Events::unreachable() is called; none
 // is sent twice. Packets to a peer without a link are dropped. The transport does not interpret
 // packets.
 //
-// Threads: call any member function from any thread. One thread moves all packets; one more writes
-// incoming snapshots; each outgoing snapshot has its own.
+// Threads: call any member function from any thread. One thread runs the streams, and one the
+// direct connections (but see Inbox); one more writes incoming snapshots; each outgoing snapshot
+// has its own.
 //
 // Lifetime: `events` must live until stop() has returned.
 //
@@ -101,7 +105,11 @@ class Links {
   // is no link to `to`, if too much waits on the lane already, or if the packet is larger than
   // packet_bytes_max. It is dropped silently if `to` neither is in the list nor has dialled this
   // member.
-  void send(MemberId to, Lane lane, std::string packet);
+  void send(MemberId to, Lane lane, std::string packet) { send_all(to, lane, {&packet, 1}); }
+  // The same for several packets, which leave together. Moves from them.
+  void send_all(MemberId to, Lane lane, std::span<std::string> packets);
+
+  std::shared_ptr<Inbox> inbox() const;
 
   // The traffic with each peer, without snapshots.
   std::map<MemberId, std::shared_ptr<const PeerTraffic>> traffic() const;

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "conclave/transport/direct/direct_switch.h"
 #include "conclave/transport/peer.grpc.pb.h"
+#include "conclave/transport/prober.h"
 
 namespace conclave::transport {
 
@@ -46,8 +48,10 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
       peer_ = {hello.from.cluster_id, hello.to, greeting.incarnation};
       lane_->call_accepted(*this, greeting.level);
       if (hello.lane == Lane::control) ask();
+      dial_directly(greeting.ticket);
     }
     lane_->call_answered(peer_, answer_);
+    if (answer_.switched() && direct_ != nullptr) direct_->peer_switched();
     read();
   }
   void on_written(bool ok) {
@@ -55,6 +59,24 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     if (is_ending_ && !writer_.is_writing()) finish();
   }
   void on_finished(bool) { lane_->call_ended(status_, address()); }
+
+  // A link with TLS takes no ticket without a key.
+  void dial_directly(const Ticket& ticket) {
+    const Settings& settings = lane_->settings_;
+    const std::optional<SocketAddress> reached = socket_address(address());
+    if (!settings.opens_direct_connection || lane_->closed_ || !reached ||
+        !ticket.is_usable(lane_->url_.is_tls())) {
+      return;
+    }
+    const auto deliver = [this](std::string packet) {
+      lane_->settings_.deliver(peer_, std::move(packet));
+    };
+    direct_ = std::make_shared<DirectSwitch>(
+        lane_->loop_, lane_->hub_,
+        DirectSwitch::Link{writer_, settings.waiting_bytes_max, settings.packet_bytes_max, deliver,
+                           [this] { cancel(); }});
+    direct_->dial(*reached, ticket);
+  }
 
   // Sends a timestamp that the peer echoes, to measure the round-trip time.
   void ask() {
@@ -71,6 +93,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     batch.mutable_packets()->Reserve(static_cast<int>(waiting.packets.size()));
     for (std::string& packet : waiting.packets) batch.add_packets(std::move(packet));
     batch.set_asked_at(waiting.asked_at);
+    batch.set_switched(waiting.switched);
     stream_->Write(batch, written_.begin(shared_from_this()));
   }
   // A read is always pending: its failure is the first sign that the link is broken.
@@ -78,6 +101,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   void end() {
     is_ending_ = true;
     writer_.close();
+    if (direct_ != nullptr) direct_->close();
     if (is_accepted_) lane_->call_ending(writer_);
     if (!writer_.is_writing()) finish();
   }
@@ -89,6 +113,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   grpc::ClientContext context_;
   std::unique_ptr<grpc::ClientAsyncReaderWriter<PacketBatch, LinkAnswer>> stream_;
   LinkWriter writer_;
+  std::shared_ptr<DirectSwitch> direct_;  // if the peer has offered one
   LinkAnswer answer_;
   Identity peer_;
   grpc::Status status_;
@@ -100,9 +125,10 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   Operation<Call, &Call::on_finished> finished_;
 };
 
-OutgoingLane::OutgoingLane(EventLoop& loop, const ChannelMaker& channels, Settings settings,
-                           std::weak_ptr<Owner> owner)
+OutgoingLane::OutgoingLane(EventLoop& loop, DirectHub& hub, const ChannelMaker& channels,
+                           Settings settings, std::weak_ptr<Owner> owner)
     : loop_(loop),
+      hub_(hub),
       maker_(channels),
       settings_(std::move(settings)),
       owner_(std::move(owner)),
@@ -163,6 +189,9 @@ void OutgoingLane::call_accepted(Call& call, Level level) {
 
 void OutgoingLane::call_answered(const Identity& from, LinkAnswer& answer) {
   if (const auto owner = owner_.lock(); owner != nullptr && !closed_) {
+    for (std::string& packet : *answer.mutable_packets()) {
+      settings_.deliver(from, std::move(packet));
+    }
     owner->lane_answered(from, answer);
   }
 }

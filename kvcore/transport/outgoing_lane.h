@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 
 namespace conclave::transport {
 
+class DirectHub;
 class LinkAnswer;
 
 // One lane to one peer: a stream that is dialled again for as long as the lane is open. Used on the
@@ -27,8 +29,8 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
     virtual void lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
                              const std::string& address, Level level) = 0;
     virtual void lane_broken(const LinkWriter& writer) = 0;
-    // The peer sent something on the lane that this member dialled.
-    virtual void lane_answered(const Identity& from, LinkAnswer& answer) = 0;
+    // The peer sent something on the lane that this member dialled; its packets are delivered.
+    virtual void lane_answered(const Identity& from, const LinkAnswer& answer) = 0;
     // Several tries failed; see Events::not_reached().
     virtual void lane_not_opened(const std::string& reason) = 0;
     virtual void lane_refused(const LinkRefusal& refusal, const std::string& address) = 0;
@@ -40,11 +42,14 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   struct Settings {
     Hello hello;  // with a lane
     std::uint64_t waiting_bytes_max = 0;
+    std::uint64_t packet_bytes_max = 0;
+    bool opens_direct_connection = false;
+    std::function<void(const Identity& from, std::string packet)> deliver;  // called on any thread
     std::chrono::milliseconds dial_timeout{};
     Redial::Pauses pauses{};
   };
 
-  OutgoingLane(EventLoop& loop, const ChannelMaker& channels, Settings settings,
+  OutgoingLane(EventLoop& loop, DirectHub& hub, const ChannelMaker& channels, Settings settings,
                std::weak_ptr<Owner> owner);
 
   // Sets the peer's URLs, at least one, and dials. An established link stays, whatever its address.
@@ -70,6 +75,7 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   void report_reason(const std::string& reason);
 
   EventLoop& loop_;
+  DirectHub& hub_;
   const ChannelMaker& maker_;
   const Settings settings_;
   const std::weak_ptr<Owner> owner_;

@@ -34,10 +34,18 @@ void PeerLinks::advertise(const std::vector<Url>& urls) {
       const OutgoingLane::Settings settings{
           .hello = {.from = options.self, .to = id_, .lane = lane, .level = options.level},
           .waiting_bytes_max = options.waiting_bytes_max(lane),
+          .packet_bytes_max = options.packet_bytes_max,
+          .opens_direct_connection = options.opens_direct_connections,
+          .deliver =
+              [&events = shared_.events, traffic = traffic_](const Identity& from,
+                                                             std::string packet) {
+                traffic->received_bytes += packet.size();
+                events.received(from, std::move(packet));
+              },
           .dial_timeout = options.dial_timeout,
           .pauses = {options.redial_pause_min, options.redial_pause_max, options.refused_pause}};
-      dialled = std::make_shared<OutgoingLane>(shared_.loop, shared_.channels, settings,
-                                               weak_from_this());
+      dialled = std::make_shared<OutgoingLane>(shared_.loop, shared_.hub, shared_.channels,
+                                               settings, weak_from_this());
     }
     dialled->advertise(urls);
   }
@@ -59,14 +67,21 @@ void PeerLinks::close() {
   }
 }
 
-void PeerLinks::send(Lane lane, std::string packet) {
+// A packet that is too long or finds no room is lost alone.
+void PeerLinks::send(Lane lane, std::span<std::string> packets) {
   const std::shared_ptr<LinkWriter> writer = newest(lane);
-  const std::size_t bytes = packet.size();
-  if (bytes > shared_.options.packet_bytes_max || writer == nullptr || !writer->send(packet)) {
+  const auto is_too_long = [this](const std::string& packet) {
+    return packet.size() > shared_.options.packet_bytes_max;
+  };
+  while (!packets.empty()) {
+    const std::span allowed(packets.begin(), std::ranges::find_if(packets, is_too_long));
+    const Taken taken = writer == nullptr ? Taken() : writer->send(allowed);
+    traffic_->sent_bytes += taken.bytes;
+    if (taken.packets == packets.size()) return;
     ++traffic_->send_failures;
-    return note_loss();
+    note_loss();
+    packets = packets.subspan(taken.packets + 1);
   }
-  traffic_->sent_bytes += bytes;
 }
 
 std::shared_ptr<LinkWriter> PeerLinks::newest(Lane lane) const {
@@ -161,15 +176,11 @@ void PeerLinks::lane_broken(const LinkWriter& writer) {
   remove(writer);
 }
 
-void PeerLinks::lane_answered(const Identity& from, LinkAnswer& answer) {
+void PeerLinks::lane_answered(const Identity& from, const LinkAnswer& answer) {
   if (const std::uint64_t asked_at = answer.asked_at(); asked_at != 0) {
     using std::chrono::steady_clock;
     const auto now = static_cast<std::uint64_t>(steady_clock::now().time_since_epoch().count());
     traffic_->round_trips.add(steady_clock::duration(static_cast<std::int64_t>(now - asked_at)));
-  }
-  for (std::string& packet : *answer.mutable_packets()) {
-    traffic_->received_bytes += packet.size();
-    shared_.events.received(from, std::move(packet));
   }
   if (answer.offered_snapshot() != 0) fetch_snapshot(from, answer.offered_snapshot());
 }

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
     const ChannelMaker& channels;
     Events& events;
     EventLoop& loop;
+    DirectHub& hub;
     Worker& disk;
     Prober& prober;
     SnapshotOffers& offers;
@@ -63,7 +65,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   void close_refused();
   bool has_links() const;
 
-  void send(Lane lane, std::string packet);
+  void send(Lane lane, std::span<std::string> packets);
 
   // A further connection to where the peer was last reached; nullptr if its address is unknown.
   std::shared_ptr<grpc::Channel> connect() const;
@@ -82,7 +84,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   void lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
                    const std::string& address, Level level) override;
   void lane_broken(const LinkWriter& writer) override;
-  void lane_answered(const Identity& from, LinkAnswer& answer) override;
+  void lane_answered(const Identity& from, const LinkAnswer& answer) override;
   void lane_not_opened(const std::string& reason) override;
   void lane_refused(const LinkRefusal& refusal, const std::string& address) override;
 

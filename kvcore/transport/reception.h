@@ -11,6 +11,7 @@
 
 namespace conclave::transport {
 
+class DirectHub;
 class IncomingLink;
 
 // The objects that all incoming calls of peers share. Used only on the loop's thread.
@@ -19,6 +20,7 @@ struct Reception {
   const Options& options;
   Events& events;
   EventLoop& loop;
+  DirectHub& hub;
   Worker& disk;  // for the sinks of snapshots
   SnapshotOffers& offers;
 

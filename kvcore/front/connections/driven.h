@@ -19,10 +19,16 @@ class Driven {
     // returned meanwhile. One call may race with detach(), so the host must outlive the last
     // drive().
     std::function<void()> replace;
+    // Asks the host to call take_input() for as long as the descriptor is readable, or to stop
+    // that. Called on any thread; must neither block nor call back. May be empty.
+    std::function<void(int descriptor, bool is_wanted)> watch{};
   };
 
   // Makes the calling thread the only one that may call drive().
   virtual void attach(Host host) = 0;
+
+  // Reads what Host::watch has found. The host calls drive() next.
+  virtual void take_input() {}
 
   // Does the work that is due. Returns the time at which to call it again, unless Host::wake asks
   // for that earlier. May block for a sync of the log, if that is the quickest way to an answer and

@@ -112,8 +112,16 @@ void Loop::replace_thread() {
   thread_ = std::thread([this, next = handling + 1] { run(next); });
 }
 
+// The loop's own address marks the handler's descriptor.
 void Loop::attach() {
-  driven_->attach({.wake = wake_, .replace = [this] { replace_thread(); }});
+  const auto watch = [this](int fd, bool is_wanted) {
+    epoll_event event{};
+    event.events = EPOLLIN;
+    event.data.ptr = this;
+    const int changed = epoll_ctl(epoll_, is_wanted ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, fd, &event);
+    CONCLAVE_CHECK(changed == 0, "epoll refuses the handler's descriptor");
+  };
+  driven_->attach({.wake = wake_, .replace = [this] { replace_thread(); }, .watch = watch});
 }
 
 void Loop::change_driven() {
@@ -156,6 +164,10 @@ void Loop::poll(Time until) {
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<std::size_t>(i)];
     if (event.data.ptr == nullptr) continue;
+    if (event.data.ptr == this) {
+      if (driven_ != nullptr) driven_->take_input();
+      continue;
+    }
     is_late_ = is_late_ || (i > 0 && Clock::now() > late);
     static_cast<Pollable*>(event.data.ptr)->on_ready(event.events);
   }

@@ -9,7 +9,8 @@ target_link_libraries(transport_echo_member PRIVATE conclave_warnings conclave_t
 set_target_properties(transport_echo_member PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 conclave_test(transport_links_test
-  SOURCES describe_test.cc links_test.cc one_way_test.cc process_test.cc refusal_test.cc snapshot_test.cc tls_test.cc
+  SOURCES describe_test.cc direct_test.cc links_test.cc one_way_test.cc process_test.cc refusal_test.cc snapshot_test.cc
+          tls_test.cc
   LINKS conclave_transport)
 target_compile_definitions(transport_links_test
   PRIVATE TRANSPORT_ECHO_MEMBER="$<TARGET_FILE:transport_echo_member>")

@@ -1,0 +1,167 @@
+#include "conclave/transport/direct/direct_connection.h"
+
+#include <cerrno>
+#include <string_view>
+#include <utility>
+
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+namespace conclave::transport {
+namespace {
+
+// One call reads or writes at most a few pieces, since its thread also serves the clients.
+constexpr std::size_t kDirectPieceBytes = 128 << 10;
+constexpr int kDirectPiecesAtOnce = 8;
+// More than the buffer of a socket holds.
+constexpr int kDirectPiecesAtClose = 128;
+
+}  // namespace
+
+DirectConnection::DirectConnection(DirectSocket socket, Settings settings,
+                                   std::shared_ptr<const UniqueFd> epoll, std::uint64_t number)
+    : settings_(std::move(settings)),
+      epoll_(std::move(epoll)),
+      number_(number),
+      socket_(std::move(socket)),
+      reader_(settings_.packet_bytes_max),
+      queue_(settings_.waiting_bytes_max) {}
+
+Taken DirectConnection::send(std::span<std::string> packets) {
+  const std::lock_guard lock(mutex_);
+  if (is_broken_) return {};
+  const Taken taken = queue_.push_all(packets);
+  if (!is_blocked_) write_some();
+  return taken;
+}
+
+void DirectConnection::begin_reading() {
+  const std::lock_guard lock(mutex_);
+  is_reading_ = true;
+  await_what_is_due();
+}
+
+void DirectConnection::on_ready(std::uint32_t events) {
+  if ((events & ~std::uint32_t{EPOLLIN}) != 0) {
+    const std::lock_guard lock(mutex_);
+    write_some();
+  }
+  if ((events & ~std::uint32_t{EPOLLOUT}) == 0) return;
+  const std::lock_guard delivering(delivery_mutex_);
+  for (int i = 0; i < kDirectPiecesAtOnce && read_some(); ++i) continue;
+}
+
+// The peer's ping may wait behind many packets, and this end may not read yet. So the peer gets a
+// sign of life in both cases without asking.
+void DirectConnection::look_after(std::chrono::milliseconds passed, const Patience& patience) {
+  const std::lock_guard lock(mutex_);
+  if (silence_ >= patience.ping_interval + patience.ping_timeout) return fail();
+  if (is_reading_) silence_ += passed;
+  if (silence_ > patience.ping_interval) return send_signal(kPingFrame);
+  if (owes_frame_ || !is_reading_) send_signal(kPongFrame);
+}
+
+void DirectConnection::close() {
+  const std::lock_guard delivering(delivery_mutex_);
+  for (int i = 0; i < kDirectPiecesAtClose && read_some(); ++i) continue;
+  const std::lock_guard lock(mutex_);
+  is_broken_ = true;
+  is_reading_ = false;
+  await(0);
+  socket_ = {};
+}
+
+// Returns whether more may have arrived.
+bool DirectConnection::read_some() {
+  FrameReader::Found found;
+  bool has_more = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!is_reading_) return false;
+    has_more = receive(found);
+    owes_frame_ = owes_frame_ || found.has_data;
+    if (found.has_ping) send_signal(kPongFrame);
+  }
+  for (std::string& packet : found.packets) settings_.deliver(std::move(packet));
+  return has_more;
+}
+
+bool DirectConnection::receive(FrameReader::Found& found) {
+  static thread_local std::string buffer(kDirectPieceBytes, '\0');
+  const ssize_t size = recv(socket_.fd.get(), buffer.data(), buffer.size(), 0);
+  if (size < 0 && errno == EAGAIN) return false;
+  if (size > 0) {
+    silence_ = {};
+    const std::string_view bytes(buffer.data(), static_cast<std::size_t>(size));
+    std::string plain;
+    const bool is_sound = socket_.tls == nullptr
+                              ? reader_.add(bytes, found)
+                              : socket_.tls->decrypt(bytes, plain) && reader_.add(plain, found);
+    if (is_sound) return bytes.size() == buffer.size();
+  }
+  is_reading_ = false;
+  fail();
+  return false;
+}
+
+void DirectConnection::send_signal(std::uint32_t frame) {
+  if (is_broken_) return;
+  if (frame == kPingFrame) signal_.clear();
+  if (signal_.empty()) append_le(signal_, frame);
+  if (!is_blocked_) write_some();
+}
+
+// Returns whether there is something to send.
+bool DirectConnection::prepare_output() {
+  if (sent_ < output_.size()) return true;
+  sent_ = 0;
+  if (output_.capacity() > 2 * kDirectPieceBytes) std::string().swap(output_);
+  output_ = signal_;
+  signal_.clear();
+  for (const std::string& packet : queue_.take(kDirectPieceBytes)) append_frame(output_, packet);
+  if (output_.empty() || socket_.tls == nullptr) return !output_.empty();
+  const bool is_encrypted = socket_.tls->encrypt(output_);
+  output_.clear();
+  socket_.tls->take_output(output_);
+  if (!is_encrypted) fail();
+  return is_encrypted;
+}
+
+void DirectConnection::write_some() {
+  for (int i = 0; i < kDirectPiecesAtOnce; ++i) {
+    is_blocked_ = !is_broken_ && prepare_output();
+    if (!is_blocked_) break;
+    const ssize_t size =
+        ::send(socket_.fd.get(), output_.data() + sent_, output_.size() - sent_, MSG_NOSIGNAL);
+    if (size < 0 && errno != EAGAIN) return fail();
+    owes_frame_ = false;
+    if (size > 0) sent_ += static_cast<std::size_t>(size);
+    if (sent_ < output_.size()) break;
+  }
+  await_what_is_due();
+}
+
+void DirectConnection::await_what_is_due() {
+  if (is_broken_) return;
+  await((is_reading_ ? std::uint32_t{EPOLLIN} : 0) | (is_blocked_ ? std::uint32_t{EPOLLOUT} : 0));
+}
+
+// A socket that awaits nothing leaves the set, since epoll would still report its errors.
+void DirectConnection::await(std::uint32_t events) {
+  if (events == awaited_) return;
+  const int change = events == 0 ? EPOLL_CTL_DEL : awaited_ == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+  epoll_event event{};
+  event.events = events;
+  event.data.u64 = number_;
+  // If the system has no memory for it, the connection is silent, and look_after() ends it.
+  if (epoll_ctl(epoll_->get(), change, socket_.fd.get(), &event) == 0) awaited_ = events;
+}
+
+// What has arrived already is left for close().
+void DirectConnection::fail() {
+  await(0);
+  queue_.clear();
+  if (!std::exchange(is_broken_, true)) settings_.broken();
+}
+
+}  // namespace conclave::transport

@@ -1,0 +1,96 @@
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/transport/direct/direct_connection.h"
+#include "conclave/transport/direct/opening.h"
+#include "conclave/transport/inbox.h"
+
+namespace conclave::transport {
+
+// All direct connections of a member. Its thread opens them, pings the silent ones, and reads the
+// inbox unless that is lent.
+//
+// Thread-safe. Callbacks run on its thread, and not after stop().
+class DirectHub final : public Inbox {
+ public:
+  using PassOn = std::function<void(int connection)>;        // takes the descriptor
+  using Dialled = std::function<void(DirectSocket socket)>;  // without a descriptor if it failed
+
+  DirectHub(DirectConnection::Patience patience, std::chrono::milliseconds opening_timeout);
+  ~DirectHub() { stop(); }
+  DirectHub(const DirectHub&) = delete;
+  DirectHub& operator=(const DirectHub&) = delete;
+
+  // Ends the thread, and drops the connections that are being opened. Not on the hub's thread.
+  void stop();
+
+  // Takes a connection that has come to the members' port. It goes to `pass_on`, unread, unless it
+  // begins as a direct one.
+  void answer(UniqueFd connection, PassOn pass_on);
+  // From now on accepts connections with the ticket that it returns; a later one replaces an
+  // earlier.
+  Ticket issue_ticket(bool has_tls);
+  // Ends the ticket, and returns the connection that was accepted with it, if there is one.
+  DirectSocket redeem(const Ticket& ticket);
+  void dial(const SocketAddress& address, Ticket ticket, Dialled done);
+
+  std::shared_ptr<DirectConnection> add(DirectSocket socket, DirectConnection::Settings settings);
+  void close(DirectConnection& connection);
+
+  int descriptor() const override { return epoll_->get(); }
+  void receive() override;
+  void set_lent(bool is_lent) override;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  struct Attempt {
+    Opening opening;
+    Clock::time_point begun;
+    PassOn pass_on{};  // one of these two is set
+    Dialled done{};
+    bool is_ready = true;
+  };
+  struct Issued {
+    Ticket ticket;
+    DirectSocket accepted{};
+  };
+
+  void begin(Attempt attempt);
+  void run();
+  bool wait(std::list<Attempt>& attempts, Clock::time_point until);
+  Clock::time_point deadline_of(const Attempt& attempt) const;
+  bool proceed(Attempt& attempt);
+  void accept(Opening& opening);
+  std::optional<Ticket> find_ticket(const std::string& name);
+  void look_after(std::chrono::milliseconds passed);
+
+  const DirectConnection::Patience patience_;
+  const std::chrono::milliseconds opening_timeout_;
+  const std::shared_ptr<const UniqueFd> epoll_;
+  const UniqueFd wake_;
+  std::atomic<bool> is_lent_{false};
+
+  std::mutex mutex_;  // guards what follows
+  bool stopping_ = false;
+  std::list<Attempt> new_attempts_;
+  std::map<std::string, Issued> issued_;  // by the ticket's name
+  std::map<std::uint64_t, std::shared_ptr<DirectConnection>> connections_;
+  std::uint64_t last_number_ = 0;
+
+  std::thread thread_;
+};
+
+}  // namespace conclave::transport
