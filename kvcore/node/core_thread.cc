@@ -307,7 +307,7 @@ void CoreThread::carry_out(replica::Output output) {
   if (!peers_first) answer(output);
   if (!failure_) {
     if (!output.log_writes.empty()) disk_order_.add(std::move(output.log_writes));
-    if (unanswered_ > 1) write_log();
+    if (has_several_calls()) write_log();
     if (output.batch) store_thread_->commit(std::move(output.batch));
     if (output.defragment) store_thread_->defragment();
     for (auto& job : output.password_jobs) password_thread_->run_soon(std::move(job));

@@ -98,7 +98,8 @@ class CoreThread final : public Node {
   void wait_for_work();
   void step();
   enum class Sync { none, done, replaced };
-  Sync sync_here();
+  Sync sync_here(const Host& host);
+  bool has_several_calls() const { return unanswered_ > 1 + replica_->waiting_for_turns(); }
   void await_host(std::unique_lock<std::mutex>& lock);
   void let_go();
   void carry_out(replica::Output output);
@@ -167,6 +168,7 @@ class CoreThread final : public Node {
   Duration without_leader_{};
   Instant looked_for_leader_{};
   std::size_t unanswered_ = 0;
+  bool has_answered_ = false;  // in this drive(); watch events count
   std::vector<Submission> taken_submissions_;
   std::vector<Event> taken_events_;
   replica::DiskOrder disk_order_;

@@ -16,6 +16,7 @@ bool is_encoded_apart(const replica::Answer& answer, const api::ResponseRoom* ro
 }  // namespace
 
 void CoreThread::answer(replica::Output& output) {
+  has_answered_ = has_answered_ || !output.answers.empty() || !output.deliveries.empty();
   for (const replica::Answer& answer : output.answers) {
     Done done = take_done(answer);
     if (is_encoded_apart(answer, std::exchange(rooms_[answer.id], nullptr))) {

@@ -56,6 +56,7 @@ void CoreThread::detach() {
 }
 
 steady_clock::time_point CoreThread::drive() {
+  std::shared_ptr<const Host> host;
   {
     const std::lock_guard guard(mutex_);
     if (attached_ != std::this_thread::get_id()) return steady_clock::time_point::max();
@@ -63,9 +64,11 @@ steady_clock::time_point CoreThread::drive() {
       return next_step_;
     }
     driven_ = true;
+    host = host_;
   }
+  has_answered_ = false;
   step();
-  const Sync sync = sync_here();
+  const Sync sync = sync_here(*host);
   if (sync == Sync::replaced) return steady_clock::time_point::max();
   if (sync == Sync::done) step();
   write_log();
@@ -77,12 +80,13 @@ steady_clock::time_point CoreThread::drive() {
 // A single request spends most of its time waiting for threads to wake each other. So, if the disk
 // is fast, this thread syncs the log itself. Meanwhile it does not own the replica: if the disk
 // hangs, another thread can take over.
-CoreThread::Sync CoreThread::sync_here() {
-  if (failure_ || disk_order_.is_installing() || unanswered_ > 1 || !disk_order_.wants_sync() ||
+CoreThread::Sync CoreThread::sync_here(const Host& host) {
+  if (failure_ || disk_order_.is_installing() || has_several_calls() || !disk_order_.wants_sync() ||
       !log_thread_->try_begin_here()) {
     return Sync::none;
   }
   const std::vector<replica::Output::LogWrite> writes = disk_order_.take_log_writes(false);
+  if (has_answered_ && host.flush) host.flush();  // or they would wait for this sync
   std::uint64_t number = 0;
   {
     const std::lock_guard guard(mutex_);

@@ -22,6 +22,8 @@ class Driven {
     // Asks the host to call take_input() for as long as the descriptor is readable, or to stop
     // that. Called on any thread; must neither block nor call back. May be empty.
     std::function<void(int descriptor, bool is_wanted)> watch{};
+    // Sends the answers that the host has so far. Called within drive(). May be empty.
+    std::function<void()> flush{};
   };
 
   // Makes the calling thread the only one that may call drive().

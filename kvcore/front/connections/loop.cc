@@ -121,7 +121,10 @@ void Loop::attach() {
     const int changed = epoll_ctl(epoll_, is_wanted ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, fd, &event);
     CONCLAVE_CHECK(changed == 0, "epoll refuses the handler's descriptor");
   };
-  driven_->attach({.wake = wake_, .replace = [this] { replace_thread(); }, .watch = watch});
+  driven_->attach({.wake = wake_,
+                   .replace = [this] { replace_thread(); },
+                   .watch = watch,
+                   .flush = [this] { flush_all(); }});
 }
 
 void Loop::change_driven() {
@@ -171,6 +174,8 @@ void Loop::poll(Time until) {
     is_late_ = is_late_ || (i > 0 && Clock::now() > late);
     static_cast<Pollable*>(event.data.ptr)->on_ready(event.events);
   }
+  // Other members' packets must not wait for their place among thousands of busy clients.
+  if (count == static_cast<int>(kEventsMax) && driven_ != nullptr) driven_->take_input();
   is_late_ = false;
   for (std::size_t i = 0; i < unread && !unread_.empty() && (i == 0 || Clock::now() <= late); ++i) {
     Pollable& pollable = *unread_.front();
