@@ -95,7 +95,10 @@ class Program {
     return written_;
   }
   const std::string& read_all() { return read_until(""); }
-  void signal(int number) const { kill(pid_, number); }
+  void signal(int number) const {
+    ASSERT_GT(pid_, 0);  // kill(-1) would reach every process
+    kill(pid_, number);
+  }
   int exit_status() {
     int status = 0;
     EXPECT_EQ(waitpid(pid_, &status, 0), pid_);
