@@ -76,7 +76,12 @@ Result<void> CoreThread::connect(transport::Options options, const replica::Memb
   if (Result<void> started = links->start(std::move(options), others); !started) return started;
   // Passes the links to the driving thread, which uses them from its next step on.
   const auto shared = std::make_shared<std::unique_ptr<PeerLinks>>(std::move(links));
-  post([this, shared] { links_ = std::move(*shared); });
+  post([this, shared] {
+    links_ = std::move(*shared);
+    const std::lock_guard guard(mutex_);
+    inbox_ = links_->inbox();
+    lend_inbox(true);
+  });
   return {};
 }
 
@@ -302,7 +307,7 @@ void CoreThread::carry_out(replica::Output output) {
   if (!peers_first) answer(output);
   if (!failure_) {
     if (!output.log_writes.empty()) disk_order_.add(std::move(output.log_writes));
-    if (unanswered_ > 1) write_log();
+    if (has_several_calls()) write_log();
     if (output.batch) store_thread_->commit(std::move(output.batch));
     if (output.defragment) store_thread_->defragment();
     for (auto& job : output.password_jobs) password_thread_->run_soon(std::move(job));

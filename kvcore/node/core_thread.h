@@ -54,6 +54,7 @@ class CoreThread final : public Node {
   void begin_stop() override;
   void stop() override;
   void attach(Host host) override;
+  void take_input() override;
   std::chrono::steady_clock::time_point drive() override;
   void detach() override;
   bool is_ready() const override { return ready_.load(std::memory_order_acquire); }
@@ -88,7 +89,8 @@ class CoreThread final : public Node {
 
   bool post(Event event);  // false once the core is closed: the event is dropped
 
-  void wake_driver();  // mutex_ must be held
+  void wake_driver();             // mutex_ must be held
+  void lend_inbox(bool is_lent);  // the same
 
   void enqueue(Submission submission);
   void give_up_abandoned();
@@ -96,7 +98,8 @@ class CoreThread final : public Node {
   void wait_for_work();
   void step();
   enum class Sync { none, done, replaced };
-  Sync sync_here();
+  Sync sync_here(const Host& host);
+  bool has_several_calls() const { return unanswered_ > 1 + replica_->waiting_for_turns(); }
   void await_host(std::unique_lock<std::mutex>& lock);
   void let_go();
   void carry_out(replica::Output output);
@@ -143,6 +146,7 @@ class CoreThread final : public Node {
   std::uint64_t syncs_here_ = 0;
   std::shared_ptr<const Host> host_;  // the front whose thread has attached
   std::thread::id attached_;          // none: the core thread drives
+  std::shared_ptr<transport::Inbox> inbox_;  // of the links; lent to host_ while there are both
   std::chrono::steady_clock::time_point next_step_{};
   std::uint64_t next_stream_ = 1;
 
@@ -164,6 +168,7 @@ class CoreThread final : public Node {
   Duration without_leader_{};
   Instant looked_for_leader_{};
   std::size_t unanswered_ = 0;
+  bool has_answered_ = false;  // in this drive(); watch events count
   std::vector<Submission> taken_submissions_;
   std::vector<Event> taken_events_;
   replica::DiskOrder disk_order_;

@@ -19,6 +19,22 @@ void CoreThread::wake_driver() {
   }
 }
 
+void CoreThread::lend_inbox(bool is_lent) {
+  if (inbox_ == nullptr || host_ == nullptr || !host_->watch) return;
+  host_->watch(inbox_->descriptor(), is_lent);
+  inbox_->set_lent(is_lent);
+}
+
+// The packets become events, which the next drive() finds without being woken.
+void CoreThread::take_input() {
+  std::shared_ptr<transport::Inbox> inbox;
+  {
+    const std::lock_guard guard(mutex_);
+    inbox = inbox_;
+  }
+  if (inbox != nullptr) inbox->receive();
+}
+
 void CoreThread::attach(Host host) {
   std::unique_lock lock(mutex_);
   ++attaching_;
@@ -26,17 +42,21 @@ void CoreThread::attach(Host host) {
   --attaching_;
   if (ending_) return;
   attached_ = std::this_thread::get_id();
+  lend_inbox(false);
   host_ = std::make_shared<const Host>(std::move(host));
+  lend_inbox(true);
 }
 
 void CoreThread::detach() {
   const std::lock_guard guard(mutex_);
   attached_ = {};
+  lend_inbox(false);
   host_.reset();
   changed_.notify_all();
 }
 
 steady_clock::time_point CoreThread::drive() {
+  std::shared_ptr<const Host> host;
   {
     const std::lock_guard guard(mutex_);
     if (attached_ != std::this_thread::get_id()) return steady_clock::time_point::max();
@@ -44,9 +64,11 @@ steady_clock::time_point CoreThread::drive() {
       return next_step_;
     }
     driven_ = true;
+    host = host_;
   }
+  has_answered_ = false;
   step();
-  const Sync sync = sync_here();
+  const Sync sync = sync_here(*host);
   if (sync == Sync::replaced) return steady_clock::time_point::max();
   if (sync == Sync::done) step();
   write_log();
@@ -58,12 +80,13 @@ steady_clock::time_point CoreThread::drive() {
 // A single request spends most of its time waiting for threads to wake each other. So, if the disk
 // is fast, this thread syncs the log itself. Meanwhile it does not own the replica: if the disk
 // hangs, another thread can take over.
-CoreThread::Sync CoreThread::sync_here() {
-  if (failure_ || disk_order_.is_installing() || unanswered_ > 1 || !disk_order_.wants_sync() ||
+CoreThread::Sync CoreThread::sync_here(const Host& host) {
+  if (failure_ || disk_order_.is_installing() || has_several_calls() || !disk_order_.wants_sync() ||
       !log_thread_->try_begin_here()) {
     return Sync::none;
   }
   const std::vector<replica::Output::LogWrite> writes = disk_order_.take_log_writes(false);
+  if (has_answered_ && host.flush) host.flush();  // or they would wait for this sync
   std::uint64_t number = 0;
   {
     const std::lock_guard guard(mutex_);
