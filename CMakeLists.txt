@@ -65,6 +65,7 @@ if(CONCLAVE_SERVER)
     bridges/mirror
     bridges/render
     bridges/xds
+    console
     cli
   )
 endif()

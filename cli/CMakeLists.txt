@@ -40,9 +40,14 @@ cli_folder(registry check_flags.cc discover.cc register.cc registry_text.cc regi
 cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc rendered_file.cc
   serving.cc catalog.cc fleetlock.cc file_access.cc xds.cc)
 
+cli_folder(status status.cc status_json.cc status_text.cc)
+
+cli_folder(console console.cc)
+
 conclave_room(cli
   SOURCES ${sources} exit_status.cc signals.cc
   DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
+          console
   LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc LINKS conclave_cli)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# clang-format, clang-tidy, ShellCheck, Pyflakes and mypy on the files that were added after release 0.1. A moved file is
-# not new.
+# clang-format, clang-tidy, ShellCheck, Pyflakes, mypy, ESLint and tsc on the files that were added after release 0.1.
+# A moved file is not new.
 #
 #   scripts/lint.sh            all of them
 #   scripts/lint.sh FILE...    only these, whatever their age
@@ -23,9 +23,14 @@ ending_in sh | xargs -r shellcheck
 ending_in py | xargs -r pyflakes3
 ending_in py | { grep -v '^tests/' || true; } | xargs -r mypy --strict --cache-dir=/dev/null --no-error-summary
 ending_in 'cc|h' | xargs -r clang-format --dry-run --Werror
+if [ -n "$(ending_in 'm?js|ts')" ]; then
+  modules=$PWD/build/node/node_modules # from scripts/setup.sh lint
+  ending_in 'm?js' | NODE_PATH=$modules xargs -r "$modules/.bin/eslint" --config scripts/eslint.config.cjs
+  "$modules/.bin/tsc" --checkJs --project console/page
+fi
 
 # Its own build directory, so that it can run beside the tests. Only the generated headers are made there.
 cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release > /dev/null
 ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$' | xargs ninja -C build-lint --quiet
 ending_in 'cc|h' | xargs -r scripts/tidy_files.py build-lint "${JOBS:-$(nproc)}"
-echo "lint: no findings in $(ending_in 'cc|h|sh|py' | wc -l) files"
+echo "lint: no findings in $(ending_in 'cc|h|sh|py|m?js' | wc -l) files"

@@ -37,6 +37,7 @@ case "$what" in
     packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format)
+    packages+=(chromium chromium-driver fonts-inter) # for the console
     ;;
   fuzz)
     packages+=(clang-14 libclang-rt-14-dev)
@@ -44,6 +45,7 @@ case "$what" in
     ;;
   lint)
     packages+=(clang-format clang-tidy-22 shellcheck pyflakes3 mypy)
+    command -v npm >/dev/null || packages+=(npm)
     peers=()
     ;;
   tidy)
@@ -139,6 +141,10 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
     for package in "$peers_dir"/packages/*.deb; do dpkg -x "$package" "$peers_dir"; done
   fi
   echo "setup: done"
+fi
+if [ "$what" = lint ] && [ ! -x build/node/node_modules/.bin/tsc ]; then
+  # Debian's ESLint is too old to parse the console's scripts.
+  npm install --prefix build/node --no-audit --no-fund --ignore-scripts eslint@9 @eslint/js@9 globals@15 typescript@5
 fi
 if [ "$what" = long ]; then get_gateways; fi
 if $wants_current_etcd; then build_current_etcd; fi

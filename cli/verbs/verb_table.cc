@@ -48,6 +48,12 @@ static std::vector<VerbRow> rows_of_all_tables() {
 
   CONCLAVE_TABLE(xds_verbs);
 
+  job = "Seeing what is going on";
+
+  CONCLAVE_TABLE(status_verbs);
+
+  CONCLAVE_TABLE(console_verbs);
+
   job = "Keys and leases";
 
   CONCLAVE_TABLE(put_get_del_verbs);

@@ -92,6 +92,11 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
 
 }  // namespace
 
+std::string machine_of(const Instance& instance) {
+  const Result<HostPort> at = parse_host_port(instance.address);
+  return at ? canonical_host(at->host) : std::string();
+}
+
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
                                               const InstanceOverride& decided) {
   const Result<std::string> wanted = checked_host(host);

@@ -29,6 +29,9 @@ struct InstanceName {
   friend bool operator==(const InstanceName&, const InstanceName&) = default;
 };
 
+// The host of the instance's address, in the form in which hosts are compared. Does not block.
+std::string machine_of(const Instance& instance);
+
 // As Registry::decide() for each instance, in all services. Returns them.
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
                                               const InstanceOverride& decided);

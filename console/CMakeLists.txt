@@ -1,0 +1,18 @@
+# The page's files are a source of their own, so that a change of a script compiles nothing else.
+file(GLOB page_files CONFIGURE_DEPENDS page/*.html page/*.css page/*.js page/*.svg)
+set(embedded ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
+add_custom_command(OUTPUT ${embedded}
+  COMMAND ${CMAKE_COMMAND} "-DFILES=${page_files}" -DOUTPUT=${embedded} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake
+  DEPENDS ${page_files} embed_page.cmake
+  COMMENT "embedding the console's page" VERBATIM)
+
+conclave_batch(reading conclave_console_reading reading/findings.cc reading/follower.cc reading/key_copy.cc
+  reading/rights.cc reading/situation_keeper.cc reading/store_reading.cc acting/action.cc acting/carry_out.cc)
+conclave_batch(serving conclave_console_serving serving/access.cc serving/fleet_pages.cc serving/key_pages.cc
+  serving/page_text.cc serving/pages.cc serving/recipe_metrics.cc serving/site.cc serving/visitors.cc)
+
+conclave_room(console
+  SOURCES ${reading} ${serving} ${embedded}
+  DEPENDS base api client lock election semaphore rollout once registry http fleetlock
+  LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json)
+conclave_optimize_lightly(conclave_console)

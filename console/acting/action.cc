@@ -1,0 +1,167 @@
+#include "conclave/console/acting/action.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <functional>
+#include <utility>
+
+#include "conclave/election/standing/entries.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/host_override.h"
+#include "conclave/rollout/entries.h"
+#include "conclave/semaphore/entries.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::console {
+namespace {
+
+using ActionKind = Action::Kind;
+
+constexpr std::array<std::string_view, 17> kActionNames{
+    "break_lock", "hand_over",  "release", "set_limit",  "unfreeze",  "pause",
+    "resume",     "forgive",    "hold",    "unhold",     "skip",      "retry",
+    "drain",      "set_weight", "clear",   "drain_host", "clear_host"};
+
+// A holder or a leader stays the same while its key exists, whatever it writes there.
+bool is_about_turn(const Action& action) {
+  return action.kind <= ActionKind::hand_over;
+}
+
+std::vector<std::string> guarded_keys(const Action& action) {
+  if (action.kind <= ActionKind::release) return {action.key};
+  if (action.kind <= ActionKind::unfreeze) return {semaphore::Keys(action.name).limit};
+  if (action.is_about_host()) return {};
+  if (action.kind >= ActionKind::drain) {
+    return {registry::instance_key(action.name, action.target),
+            registry::override_key(action.name, action.target)};
+  }
+  const rollout::Keys keys(action.name);
+  if (action.kind == ActionKind::pause) return {keys.plan};
+  if (action.kind <= ActionKind::forgive) return {keys.plan, keys.failures};
+  return {keys.plan, rollout::Keys::of(keys.holders, action.target),
+          rollout::Keys::of(keys.records, action.target)};
+}
+
+Result<void> check_action_value(const Action& action) {
+  if (action.kind == ActionKind::set_limit) {
+    const Result<Share> limit = Share::parse("the limit", action.value);
+    if (!limit) return limit.error();
+  }
+  if (action.kind != ActionKind::set_weight) return {};
+  std::int64_t weight = 0;
+  const char* const end = action.value.data() + action.value.size();
+  const auto read = std::from_chars(action.value.data(), end, weight);
+  if (read.ec != std::errc() || read.ptr != end) {
+    return Error{Errc::invalid_argument, "the weight must be a number from 0 to 256"};
+  }
+  return InstanceOverride{.weight = weight}.check();
+}
+
+}  // namespace
+
+std::optional<Action::Kind> action_kind(std::string_view name) {
+  const auto* const found = std::ranges::find(kActionNames, name);
+  if (found == kActionNames.end()) return std::nullopt;
+  return static_cast<ActionKind>(found - kActionNames.begin());
+}
+
+std::vector<std::string> prefixes_of(const Action& action) {
+  if (action.kind == ActionKind::break_lock) return {session::queue_prefix(action.name)};
+  if (action.kind == ActionKind::hand_over) {
+    return {session::queue_prefix(action.name), election::Keys(action.name).root};
+  }
+  if (action.kind <= ActionKind::unfreeze) return {semaphore::Keys(action.name).root};
+  if (action.kind <= ActionKind::retry) return {rollout::Keys(action.name).root};
+  if (action.is_about_host()) return {registry::registry_prefix()};
+  return {registry::instance_prefix(action.name, action.target)};
+}
+
+std::vector<std::int64_t> seen_in(const KeyCopy& copy, const Action& action) {
+  const std::vector<std::string> keys = guarded_keys(action);
+  std::vector<std::int64_t> seen(keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const auto found = copy.recipes.find(keys[i]);
+    if (found == copy.recipes.end()) continue;
+    seen[i] = is_about_turn(action) ? found->second.create_revision : found->second.mod_revision;
+  }
+  return seen;
+}
+
+std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
+                                       const std::vector<InstancePointer>& instances) {
+  std::string all;
+  for (const InstancePointer& one : instances) {
+    const Action drain{ActionKind::drain, one->instance.service, one->instance.id};
+    all += registry::instance_prefix(drain.name, drain.target);
+    for (const std::int64_t revision : seen_in(copy, drain)) {
+      all.append(std::to_string(revision)).push_back(' ');
+    }
+  }
+  return {static_cast<std::int64_t>(std::hash<std::string>()(all) >> 1)};
+}
+
+std::vector<InstancePointer> instances_on(const Situation& situation, const std::string& host) {
+  std::vector<InstancePointer> found;
+  for (const auto& [name, service] : situation.services) {
+    for (const InstancePointer& one : service.view->instances()) {
+      if (machine_of(one->instance) == host) found.push_back(one);
+    }
+  }
+  return found;
+}
+
+Result<std::vector<Compare>> guard_of(const Action& action) {
+  if (action.name.empty()) return Error{Errc::invalid_argument, "the action names nothing"};
+  if (Result<void> good = check_action_value(action); !good) return good.error();
+  const std::vector<std::string> keys = guarded_keys(action);
+  const Error unguarded{Errc::invalid_argument, "the action does not say what the page showed"};
+  if (action.seen.size() != std::max<std::size_t>(keys.size(), 1)) return unguarded;
+  std::vector<Compare> guard;
+  guard.reserve(keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!keys[i].starts_with(prefixes_of(action).front())) return unguarded;
+    guard.push_back(is_about_turn(action) ? created_at(keys[i], action.seen[i])
+                                          : modified_at(keys[i], action.seen[i]));
+  }
+  // Everything that an action is about has a first key, so its absence cannot have been shown.
+  if (action.seen.front() <= 0) return unguarded;
+  return guard;
+}
+
+std::vector<std::string> command_of(const Action& action) {
+  const std::string& name = action.name;
+  std::vector<std::string> words;
+  switch (action.kind) {
+    case ActionKind::break_lock:
+      return {"lock", name, "--break", std::to_string(action.seen.front())};
+    case ActionKind::hand_over:
+      return {"elect", name, "--hand-over", action.target};
+    case ActionKind::release:
+      return {"semaphore", name, "--release", action.target};
+    case ActionKind::set_limit:
+      return {"semaphore", name, "--set-limit", action.value};
+    case ActionKind::unfreeze:
+      return {"semaphore", name, "--unfreeze"};
+    case ActionKind::set_weight:
+      return {"override", name, action.target, "--weight", action.value};
+    case ActionKind::clear:
+      return {"override", name, action.target, "--clear"};
+    case ActionKind::clear_host:
+      return {"override", "--host", name, "--clear"};
+    case ActionKind::drain:
+      words = {"override", name, action.target, "--status", "draining"};
+      break;
+    case ActionKind::drain_host:
+      words = {"override", "--host", name};
+      break;
+    default:
+      words = {"rollout", std::string(kActionNames.at(static_cast<std::size_t>(action.kind))),
+               name};
+      if (action.kind >= ActionKind::hold) words.push_back(action.target);
+  }
+  if (!action.reason.empty()) words.insert(words.end(), {"--reason", action.reason});
+  return words;
+}
+
+}  // namespace conclave::console

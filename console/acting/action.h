@@ -1,0 +1,68 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/console/reading/key_copy.h"
+#include "conclave/store/types.h"
+
+namespace conclave::console {
+
+// What an operator asks of the console. All functions here are pure.
+struct Action {
+  enum class Kind : std::uint8_t {
+    break_lock,
+    hand_over,
+    release,
+    set_limit,
+    unfreeze,
+    pause,
+    resume,
+    forgive,
+    hold,
+    unhold,
+    skip,
+    retry,
+    drain,
+    set_weight,
+    clear,
+    drain_host,
+    clear_host,
+  };
+  Kind kind = Kind::pause;
+  std::string name{};    // of the lock, election, semaphore, rollout, service or host
+  std::string target{};  // the successor's value, or the id of a permit, a host or an instance
+  std::string key{};     // of the holder or leader that the page showed
+  std::string value{};   // the limit or the weight
+  std::string reason{};
+  std::vector<std::int64_t> seen{};  // what seen_in() gave when the page was made
+
+  bool is_about_host() const { return kind >= Kind::drain_host; }
+};
+
+// From the enumerator's name.
+std::optional<Action::Kind> action_kind(std::string_view name);
+
+// The keys that the user must be allowed to read and write.
+std::vector<std::string> prefixes_of(const Action& action);
+
+// The revisions of the keys on which the decision for this action rests. `value`, `reason` and
+// `seen` do not matter.
+std::vector<std::int64_t> seen_in(const KeyCopy& copy, const Action& action);
+// The same for an action on a host, whose instances are too many to compare: one digest of them.
+std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
+                                       const std::vector<InstancePointer>& instances);
+std::vector<InstancePointer> instances_on(const Situation& situation, const std::string& host);
+
+// The compares that hold while those keys are as `seen` has them. None for an action on a host.
+// Errors: invalid_argument: the action is incomplete, or its value is wrong.
+Result<std::vector<Compare>> guard_of(const Action& action);
+
+// The words after `conclave` that do the same. The action must have passed guard_of().
+std::vector<std::string> command_of(const Action& action);
+
+}  // namespace conclave::console

@@ -1,0 +1,65 @@
+// The page's entry: from the address to a view, and from each answer to the screen.
+
+import { draw, visible } from "./dom.js";
+import { elections } from "./elections.js";
+import { applyTheme, framed, loginPage } from "./frame.js";
+import { jobs } from "./jobs.js";
+import { forgetValues, keys } from "./keys.js";
+import { follow, stopFollowing } from "./live.js";
+import { locks, semaphores } from "./locks.js";
+import { overview } from "./overview.js";
+import { rollout, rollouts } from "./rollouts.js";
+import { host, service, services } from "./services.js";
+import { routeOf, state } from "./state.js";
+import { capital } from "./text.js";
+
+/** @type {Record<string, (page: never, route: Route) => Child>} */
+const VIEWS = { overview, locks, semaphores, elections, rollouts, rollout, services, service, host, jobs, keys };
+
+/** Whether the routes show the same thing, perhaps filtered in another way. @param {Route} one @param {Route} other */
+const isSamePage = (one, other) => one.view === other.view && (one.name === other.name || one.view === "keys");
+
+function redraw() {
+  const { route, shown, frame, login } = state;
+  const problems = Object.values(frame?.problems ?? {}).reduce((sum, count) => sum + count, 0);
+  const words = [login ? "Log in" : route.name || capital(route.view), (frame ?? login)?.title, "Conclave"];
+  document.title = visible((problems > 0 ? `(${problems}) ` : "") + words.filter(Boolean).join(" · "));
+  if (login) {
+    forgetValues();
+    return draw("app", loginPage());
+  }
+  const isThere = shown && frame?.loaded && isSamePage(shown.route, route);
+  draw("app", framed(isThere && VIEWS[route.view](/** @type {never} */ (shown.page), shown.route)));
+}
+
+function navigate() {
+  const route = routeOf(location.hash);
+  if (!Object.hasOwn(VIEWS, route.view)) return location.replace("#/overview");
+  const isNew = !isSamePage(route, state.route);
+  state.route = route;
+  follow();
+  redraw();
+  if (!isNew) return;
+  scrollTo(0, 0);
+  // The link that had the focus may be gone.
+  if (document.activeElement === document.body) document.querySelector("main")?.focus({ preventScroll: true });
+}
+
+/** @param {KeyboardEvent} event */
+function focusSearch(event) {
+  if (event.key !== "/" || event.target instanceof HTMLInputElement) return;
+  const search = document.querySelector("input[type=search]");
+  if (!(search instanceof HTMLElement)) return;
+  event.preventDefault();
+  search.focus();
+}
+
+state.redraw = redraw;
+applyTheme();
+navigate();
+addEventListener("hashchange", navigate);
+addEventListener("keydown", focusSearch);
+// Another tab has logged in or out.
+addEventListener("storage", follow);
+document.addEventListener("visibilitychange", () => (document.hidden || state.pausedAt ? stopFollowing() : follow()));
+setInterval(() => document.hidden || redraw(), 1000); // for the ages

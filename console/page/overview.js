@@ -1,0 +1,78 @@
+import { chart } from "./charts.js";
+import { h } from "./dom.js";
+import { icon } from "./icons.js";
+import { badge, bar, card, heading, more, stacked, table, time } from "./parts.js";
+import { link, state } from "./state.js";
+import { bytes, capital, counted, number } from "./text.js";
+
+/** @param {Finding} finding */
+function findingRow({ problem, section, name, text, since_ms }) {
+  const noun = section !== "cluster" ? section.slice(0, -1) : name ? "member" : "cluster";
+  const view = name && (section === "rollouts" || section === "services") ? noun : section;
+  return h(section === "cluster" ? ".finding" : "a.finding", { href: section !== "cluster" && link({ view, name }) },
+    h("span.sign", { class: problem ? "bad" : "warn", role: "img", "aria-label": problem ? "Problem" : "Notice" },
+      icon(problem ? "warn" : "info")),
+    h("span.what", null, h("b", null, name || capital(section)), " ", h("span", null, text)),
+    h("span.kind", null, icon(section), capital(noun)),
+    h("span.when", null, since_ms > 0 && time(since_ms)));
+}
+
+/** @param {Overview} page @param {number} problems */
+function attention(page, problems) {
+  const isStale = state.frame?.trouble || state.offline;
+  return h("section.card.attention", null,
+    problems > 0
+      ? h("header", null, h("h2", null, "Needs attention", h("span.count", null, number(problems))))
+      : h("header.calm", null, h("span.sign", { class: isStale ? "warn" : "good" }, icon(isStale ? "info" : "good")),
+        h("h2", null, isStale ? "Nothing needed attention when the store last answered" : "Nothing needs attention")),
+    page.findings.map(findingRow),
+    more(page.findings.length, page.total));
+}
+
+/** @param {string} section @param {number} count */
+function tile(section, count) {
+  const problems = state.frame?.problems[section] ?? 0;
+  return h("a.card.tile", { href: link({ view: section }) },
+    h("span.tile-name", null, icon(section), capital(section)),
+    h("b", null, number(count)),
+    h("span.tile-note", { class: problems > 0 && "bad" },
+      problems > 0 ? [icon("warn"), counted(problems, "problem")] : count > 0 ? "No problems" : "None"));
+}
+
+/** @param {Member} member */
+function memberRow(member) {
+  const answers = member.role !== "unreachable" && member.role !== "unknown";
+  const quota = member.quota_bytes;
+  return [
+    stacked(member.name, member.address),
+    badge(member.role),
+    answers && (member.lag > 0 ? `${number(member.lag)} behind` : "In step"),
+    answers && h(".space", { title: `${bytes(member.used_bytes)} in use` },
+      h("span", null, bytes(member.size_bytes), quota > 0 && h("span.faint", null, ` of ${bytes(quota)}`)),
+      quota > 0 && bar([["used", member.size_bytes]], quota)),
+    member.version,
+  ];
+}
+
+/** @param {Overview} page */
+export function overview(page) {
+  const problems = state.frame?.problems ?? {};
+  const answering = page.members.filter((member) => member.role !== "unreachable").length;
+  /** @param {1 | 2 | 3 | 4} column @returns {[number, number | null][]} */
+  const series = (column) => page.samples.map((sample) => [sample[0], sample[column]]);
+  const isIll = problems.cluster > 0 || state.frame?.trouble;
+  return [
+    heading("Overview", "What needs attention, and how the cluster is doing."),
+    attention(page, Object.values(problems).reduce((sum, count) => sum + count, 0)),
+    h(".tiles", null, ["locks", "semaphores", "elections", "rollouts", "services", "jobs"].map((section) =>
+      tile(section, page.counts[section]))),
+    h(".charts", null,
+      chart("Writes per second", series(1), number),
+      chart("Size of the store", series(2), bytes),
+      chart("Locks and permits held", series(3), number),
+      chart("Instances serving", series(4), number)),
+    card("Members",
+      page.members.length > 0 && badge(isIll ? "problem" : "healthy", `${answering} of ${page.members.length} answering`),
+      table(["Member", "Role", "Lag", "Space", "Version"], page.members.map(memberRow))),
+  ];
+}

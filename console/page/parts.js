@@ -1,0 +1,192 @@
+// The pieces that several pages are made of.
+
+import { h } from "./dom.js";
+import { icon } from "./icons.js";
+import { here, link, now, state } from "./state.js";
+import { capital, counted, duration, moment, number, relative } from "./text.js";
+
+/** The tone and the icon of each state. @type {Record<string, [string, string]>} */
+const LOOKS = {
+  done: ["good", "good"], up: ["good", "good"], succeeded: ["good", "good"], healthy: ["good", "good"],
+  holds: ["good", "locks"], leader: ["good", "elections"], open: ["good", "good"],
+  running: ["busy", "busy"], starting: ["busy", "busy"], "under way": ["busy", "busy"], standing: ["busy", "busy"],
+  failed: ["bad", "bad"], died: ["bad", "bad"], down: ["bad", "bad"], unreachable: ["bad", "bad"],
+  stopped: ["bad", "warn"], frozen: ["bad", "warn"], problem: ["bad", "warn"], "some failed": ["bad", "bad"],
+  overdue: ["warn", "warn"], draining: ["warn", "down"], paused: ["warn", "pause"], held: ["warn", "pause"],
+  skipped: ["plain", "skip"], aborted: ["plain", "skip"], idle: ["plain", "skip"],
+};
+
+/** A state, by colour, shape and word. @param {string} name @param {string} [text] */
+export function badge(name, text = capital(name)) {
+  const [tone, shape] = LOOKS[name] ?? ["plain", "idle"];
+  return h("span.badge", { class: tone }, icon(shape), text);
+}
+
+/** @param {number} ms @param {(ms: number) => string} [form] */
+export function time(ms, form = relative) {
+  return ms ? h("time", { title: moment(ms) }, form(ms)) : h("span.faint", null, "–");
+}
+
+/** @param {number} ms */
+export const since = (ms) => time(ms, (then) => duration(now() - then));
+
+/** @param {Process} process @param {string} [otherwise] */
+export function who(process, otherwise = "–") {
+  if (!process.host) return h("span.faint", null, otherwise);
+  return h("span", null, process.host, h("span.faint", null, `:${process.pid}`));
+}
+
+/** A name with a remark below it. @param {Child} main @param {Child} remark */
+export const stacked = (main, remark) => h("", null, h(".strong", null, main), remark && h(".remark", null, remark));
+
+/** @param {string} title @param {Child} subtitle @param {Child} [tools] @param {string} [parent]  a view */
+export function heading(title, subtitle, tools, parent) {
+  return h("header.heading", null,
+    h(".titles", null,
+      parent && h("a.back", { href: link({ view: parent }) }, capital(parent), icon("next")),
+      h("h1", null, title),
+      h("p", null, subtitle)),
+    h(".tools", null, tools));
+}
+
+/** @param {string} label */
+export function searchBox(label) {
+  /** @param {InputEvent & {target: HTMLInputElement}} event */
+  const oninput = (event) => {
+    const chosen = state.route.view === "keys" ? state.route.chosen : "";
+    location.replace(here({ filter: event.target.value, chosen, limit: "" }));
+  };
+  return h("label.search", null, icon("search"),
+    h("input", { type: "search", placeholder: label, "aria-label": label, value: state.route.filter, oninput }),
+    h("kbd", { "aria-hidden": "true" }, "/"));
+}
+
+/** @param {Child} title @param {Child} tools @param {...Child} body */
+export function card(title, tools, ...body) {
+  return h("section.card", null, h("header", null, h("h2", null, title), h(".tools", null, tools)), body);
+}
+
+/**
+ * On a narrow screen each row is a block, and each cell has its title before it.
+ * @param {string[]} titles  "": a column of buttons
+ * @param {Child[][]} rows
+ * @param {string} [kind]  a class that gives several tables the same columns
+ */
+export function table(titles, rows, kind = "") {
+  if (rows.length === 0) return null;
+  return h("table", { class: kind },
+    h("thead", null, h("tr", null, titles.map((title) =>
+      h("th", { scope: "col" }, title || h("span.unseen", null, "Actions"))))),
+    h("tbody", null, rows.map((cells) => h("tr", null, cells.map((cell, i) =>
+      h("td", { "data-title": titles[i], class: !titles[i] ? "buttons" : !cell && cell !== 0 && "blank" }, cell))))));
+}
+
+/** @param {number} shown @param {number} total @param {string} [href] */
+export function more(shown, total, href = here({ limit: String(Math.max(shown * 4, 200)) })) {
+  if (shown >= total) return null;
+  const canGrow = href !== here({}) && shown < 10000;
+  return h("p.more", null, `${number(shown)} of ${number(total)}`, canGrow && h("a", { href }, "Show more"));
+}
+
+/** @param {string} command */
+export function commandLine(command) {
+  /** @param {MouseEvent & {currentTarget: HTMLElement}} event */
+  const onclick = ({ currentTarget }) => {
+    // Without TLS a browser offers no clipboard, and the selection has to do.
+    if (currentTarget.previousSibling) getSelection()?.selectAllChildren(currentTarget.previousSibling);
+    navigator.clipboard?.writeText(command).catch(() => {});
+  };
+  return h(".command", null, h("code", null, command),
+    h("button.quiet", { type: "button", "aria-label": "Copy the command", title: "Copy", onclick }, icon("copy")));
+}
+
+/** @param {string} shape @param {string} title @param {string} text @param {string} [command] */
+export function empty(shape, title, text, command) {
+  return h("section.card.empty", null,
+    h(".emblem", null, icon(shape)), h("h2", null, title), h("p", null, text), command && commandLine(command));
+}
+
+/** @param {Finding[]} findings */
+export function alerts(findings) {
+  return h(".alerts", null, findings.map((finding) =>
+    h("p.alert", { class: finding.problem ? "bad" : "warn" }, icon(finding.problem ? "warn" : "info"),
+      h("span", null, finding.text.replace(/^(is|has|runs|stopped|paused)\b/, capital)),
+      finding.since_ms > 0 && time(finding.since_ms))));
+}
+
+/**
+ * The page of a section.
+ * @template T
+ * @param {List<T>} page
+ * @param {{noun: string, about: string, hint: string, command: string}} texts
+ * @param {(items: T[]) => Child} body
+ */
+export function listPage(page, { noun, about, hint, command }, body) {
+  const { view, name, filter } = state.route;
+  return [
+    name ? heading(name, about, null, view)
+      : heading(capital(view), about, (page.all > 0 || filter) && searchBox(`Filter ${counted(page.all, noun)}`)),
+    alerts(page.findings),
+    page.total > 0 ? body(page.items)
+    : name || filter ? empty("search", `No such ${noun}`, "None has this name at present.")
+    : empty(view, `No ${noun}s`, hint, command),
+    more(page.items.length, page.total),
+  ];
+}
+
+/** Shares of a whole, as one bar. @param {[string, number][]} counts @param {number} whole */
+export function bar(counts, whole) {
+  const present = counts.filter(([, count]) => count > 0);
+  const rest = whole - present.reduce((sum, [, count]) => sum + count, 0);
+  const label = present.map(([name, count]) => `${count} ${name}`).join(", ") || "none";
+  return h(".bar", { role: "img", "aria-label": label },
+    present.map(([name, count]) => h("i", { class: `is-${name}`, title: `${count} ${name}`, vars: { share: count } })),
+    (rest > 0 || present.length === 0) && h("i", { vars: { share: Math.max(rest, 1) } }));
+}
+
+/** @param {[string, number][]} counts */
+export function legend(counts) {
+  return h(".legend", null, counts.filter(([, count]) => count > 0).map(([name, count]) =>
+    h("span", null, h("i.mark", { class: `is-${name}` }), h("b", null, number(count)), ` ${name}`)));
+}
+
+/** @type {WeakMap<Zone[], VNode>} thousands of cells are described once for each answer */
+const grids = new WeakMap();
+const NAMED_CELLS_MAX = 80;
+
+/**
+ * A click on a cell chooses it for the table below, whose filter does the same for a keyboard.
+ * @param {Zone[]} zones
+ * @param {string} markedAs  what the mark of a cell means
+ */
+export function grid(zones, markedAs) {
+  const known = grids.get(zones);
+  if (known) return known;
+  const isNamed = zones.reduce((sum, zone) => sum + zone.cells.length, 0) <= NAMED_CELLS_MAX;
+  /** @param {Zone["cells"][0]} cell */
+  const draw = ([id, name, marked]) => {
+    const title = `${id}: ${name}${marked ? `, ${markedAs}` : ""}`;
+    const choose = () => here({ chosen: id === state.route.chosen ? "" : id, filter: "" });
+    if (!isNamed) {
+      return h("i.mark", { class: `is-${name}${marked ? " marked" : ""}`, title, onclick: () => location.assign(choose()) });
+    }
+    return h("a.cell", { class: `is-${name}`, href: choose(), title, "aria-current": id === state.route.chosen && "true" },
+      h("i.mark"), h("span", null, id), marked && icon("pause"));
+  };
+  const made = h(".grid", { class: isNamed ? "named" : "dense" }, zones.map((zone) => h(".zone", null,
+    h("h3", null, zone.zone || "No zone", h("span.faint", null, ` ${number(zone.cells.length)}`)),
+    h(".cells", null, zone.cells.map(draw)))));
+  grids.set(zones, made);
+  return made;
+}
+
+/** Beside a table of which one row is chosen. */
+export function chosenChip() {
+  return state.route.chosen && h("a.button", { href: here({ chosen: "" }) }, icon("bad"), "Show all");
+}
+
+/** @param {[string, Child][]} pairs */
+export function facts(pairs) {
+  return h("dl.facts", null, pairs.filter(([, value]) => value).map(([title, value]) =>
+    h("", null, h("dt", null, title), h("dd", null, value))));
+}

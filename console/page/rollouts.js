@@ -1,0 +1,136 @@
+import { REASON, actionButton } from "./actions.js";
+import { h } from "./dom.js";
+import {
+  alerts, badge, bar, card, chosenChip, empty, facts, grid, heading, legend, listPage, more, searchBox, stacked, table, time,
+} from "./parts.js";
+import { link, state } from "./state.js";
+import { capital, counted, duration, number } from "./text.js";
+
+/** @param {RolloutSummary} rollout */
+function stateBadge({ outcome, paused, version }) {
+  if (outcome !== "under_way") return badge(outcome.replace("_", " "));
+  return badge(paused ? "paused" : version ? "under way" : "standing");
+}
+
+/** @param {RolloutSummary} rollout */
+function progress({ counts, fleet, version }) {
+  const shares = Object.entries(counts);
+  const whole = Math.max(fleet, shares.reduce((sum, [, count]) => sum + count, 0));
+  return h(".progress", null,
+    h("p", null, h("b", null, number(version ? counts.done : counts.running + counts.overdue)),
+      h("span.faint", null, !version ? " at work" : fleet ? ` of ${counted(fleet, "host")} done` : " done")),
+    bar(shares, whole), legend(shares));
+}
+
+/** @param {RolloutSummary} rollout */
+const subtitle = ({ version }) => (version ? `Version ${version}` : "A standing plan, without a version");
+
+/** @param {List<RolloutSummary>} page */
+export function rollouts(page) {
+  return listPage(page, {
+    noun: "rollout", about: "Upgrades and reboots, a few hosts at a time.",
+    hint: "A rollout is shown once it has a plan. This makes one:",
+    command: "conclave rollout start upgrades --version 2026-12 --fleet 40 --limit 10%",
+  }, (items) => items.map((one) => card(
+    [h("a", { href: link({ view: "rollout", name: one.name }) }, one.name), stateBadge(one)],
+    h("span.faint", null, subtitle(one)),
+    alerts(one.findings), progress(one),
+    h("p.more", null, h("span", null, one.outcome === "under_way" && !one.paused && capital(one.obstacles[0]?.text ?? "")),
+      h("a", { href: link({ view: "rollout", name: one.name }) }, "Hosts and waves")))));
+}
+
+/** @param {Rollout} rollout */
+function rolloutButtons({ name, may, seen, seen_plan, paused, failures, outcome }) {
+  return [
+    (failures > 0 || outcome === "stopped") && actionButton(may, {
+      action: { kind: "forgive", name, seen }, verb: "Forgive", title: `Forgive ${counted(failures, "failure")} of ${name}?`,
+      text: "The count begins anew, and a stop by failures ends. Hosts that have failed still wait for a retry.",
+      done: `Forgave the failures of ${name}`,
+    }),
+    actionButton(may, paused ? {
+      action: { kind: "resume", name, seen }, verb: "Resume", title: `Resume ${name}?`, done: `Resumed ${name}`,
+      text: "Hosts are admitted again, unless something else stops them.",
+    } : {
+      action: { kind: "pause", name, seen: seen_plan }, verb: "Pause", title: `Pause ${name}?`, done: `Paused ${name}`,
+      text: "No further host begins. Those that are at work go on.", field: REASON,
+    }),
+  ];
+}
+
+/** @param {Rollout} rollout @param {Host} host */
+function hostRow({ name, may, version }, host) {
+  const { id } = host;
+  /** @param {string} kind */
+  const action = (kind) => ({ kind, name, target: id, seen: host.seen });
+  const isAtWork = host.state === "running" || host.state === "overdue";
+  return [
+    stacked(id, host.zone),
+    h(".badges", null, badge(host.state), host.held && badge("held")),
+    host.note || (isAtWork && host.deadline_ms > 0 && ["due ", time(host.deadline_ms)]),
+    time(host.since_ms),
+    [
+      ["failed", "overdue", "skipped"].includes(host.state) && actionButton(may, {
+        action: action("retry"), verb: "Retry", title: `Let ${id} try again?`, done: `${id} may try again`,
+        text: "It runs when it asks next and the plan admits it.",
+      }),
+      actionButton(may, host.held ? {
+        action: action("unhold"), verb: "Unhold", title: `End the hold of ${id}?`, done: `Ended the hold of ${id}`,
+        text: "It is admitted again like every other host.",
+      } : {
+        action: action("hold"), verb: "Hold", title: `Hold ${id}?`, done: `Holding ${id}`, field: REASON,
+        text: "It is not admitted, in any version, until the hold ends. If it is at work, it goes on.",
+      }),
+      version && host.state !== "done" && host.state !== "skipped" && actionButton(may, {
+        action: action("skip"), verb: "Skip", title: `Skip ${id}?`, done: `Skipped ${id}`, field: REASON, dangerous: isAtWork,
+        text: `It does without ${version}.${isAtWork ? " It loses its permit, and its command is killed." : ""}`,
+      }),
+    ],
+  ];
+}
+
+/** @param {Rollout} rollout */
+function waves({ plan, wave, outcome }) {
+  return plan.waves.length > 0 && h("ol.waves", null, plan.waves.map((size, i) => {
+    const stage = outcome === "succeeded" || i + 1 < wave ? "over" : i + 1 === wave ? "present" : "to come";
+    return h("li", { class: stage === "to come" ? "" : stage },
+      h("b", null, `Wave ${i + 1}`), h("span", null, `${size > 0 ? `up to ${number(size)}` : "everybody"} · ${stage}`));
+  }));
+}
+
+/** @param {Rollout} rollout */
+function planFacts(rollout) {
+  const { plan, obstacles } = rollout;
+  const waitsFor = obstacles.map((one) => h("", null, capital(one.text)));
+  return facts([
+    ["Why it waits", rollout.outcome !== "succeeded" && (waitsFor.length > 0 ? waitsFor : "Nothing holds it up")],
+    ["At once", `${counted(plan.limit, "host")}${plan.zone_limit ? `, ${plan.zone_limit} in each zone` : ""}`],
+    ["Failures", `${rollout.failures}; it stops at ${Math.max(plan.failure_budget, 1)}`],
+    ["Soak", plan.soak_ms > 0 && duration(plan.soak_ms)],
+    ["Windows", plan.windows.join("; ") || "Always open"],
+    ["Open until", rollout.window_closes],
+    ["Next window", rollout.next_window && [rollout.next_window, h(".remark", null, time(rollout.next_window_ms))]],
+    ["Estimated end", rollout.estimated_end_ms > 0 && time(rollout.estimated_end_ms)],
+  ]);
+}
+
+/** @param {Rollout | null} page */
+export function rollout(page) {
+  const { name, filter } = state.route;
+  if (!page) {
+    return [heading(name, null, null, "rollouts"), empty("search", "No such rollout", "None has this name at present.")];
+  }
+  return [
+    heading(name, [stateBadge(page), subtitle(page)], rolloutButtons(page), "rollouts"),
+    alerts(page.findings),
+    h(".columns", null,
+      card("Progress", h("span.faint", null, "Started ", time(page.started_ms)), progress(page), waves(page),
+        page.zones.length > 0 && grid(page.zones, "held")),
+      card("Plan", null, planFacts(page))),
+    card("Hosts", [chosenChip(), searchBox("Host, zone or state")],
+      table(["Host", "State", "Note", "Since", ""], page.hosts.map((host) => hostRow(page, host))),
+      page.total === 0 && h("p.more", null, filter ? "No such host has asked."
+        : "No host has asked yet. Each one does by conclave rollout run.",
+      filter && h("a", { href: link({ view: "rollout", name, chosen: filter }) }, `Hold or skip ${filter}`)),
+      more(page.hosts.length, page.total)),
+  ];
+}

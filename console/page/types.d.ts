@@ -1,0 +1,85 @@
+// What console/serving sends, for `tsc --checkJs`. Times are milliseconds since 1970; 0: none.
+
+interface Route { view: string; name: string; filter: string; chosen: string; limit: string }
+interface Frame {
+  title: string; color: string; user: string; refusal: string; loaded: boolean; limited: boolean;
+  trouble: string; trouble_since_ms: number; problems: Record<string, number>;
+}
+interface Finding { problem: boolean; section: string; name: string; kind: string; text: string; since_ms: number }
+interface Item { name: string; findings: Finding[] }
+interface List<T> { all: number; total: number; findings: Finding[]; items: T[] }
+interface Process { host: string; pid: number; label: string; since_ms: number }
+
+interface Member {
+  name: string; address: string; role: string; version: string; lag: number;
+  size_bytes: number; used_bytes: number; quota_bytes: number;
+}
+interface Overview {
+  total: number; counts: Record<string, number>; findings: Finding[]; members: Member[];
+  samples: [time_ms: number, writes: number | null, bytes: number, holders: number, instances: number][];
+}
+
+interface Contender extends Process {
+  position: number; holds: boolean; shared: boolean; detached: boolean; key: string; fence: string; lease: string;
+}
+interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: Contender[] }
+interface Candidate extends Contender { value: string; takes_part: boolean; priority: string; hindrance: string }
+interface Term { value: string; fence: string; began_ms: number; ended_ms: number }
+interface Election extends Item {
+  may: boolean; has_leader: boolean; count: number; successor: string;
+  candidates: Candidate[]; aside: Candidate[]; terms: Term[];
+}
+interface Permit extends Process {
+  id: string; zone: string; weight: number; durable: boolean; overdue: boolean; deadline_ms: number;
+  key: string; seen: string;
+}
+interface Semaphore extends Item {
+  may: boolean; seen: string; limit: string; limit_text: string; capacity: number; used: number;
+  frozen: boolean; holding: number; count: number; holders: Permit[];
+  queue: (Process & { position: number; zone: string; weight: number })[];
+  unfinished: (Process & { id: string; reason: string })[];
+}
+interface Run extends Process {
+  number: number; attempt: number; state: string; status: number; duration_ms: number; left_out: number;
+}
+interface Job extends Item { last_success_ms: number; runs: Run[] }
+
+interface Zone { zone: string; cells: [id: string, state: string, marked?: boolean][] }
+interface RolloutSummary extends Item {
+  version: string; outcome: string; paused: boolean; fleet: number; wave: number;
+  counts: Record<string, number>; obstacles: { reason: string; text: string }[];
+}
+interface Host {
+  id: string; zone: string; state: string; held: boolean; note: string; since_ms: number;
+  deadline_ms: number; seen: string;
+}
+interface Rollout extends RolloutSummary {
+  may: boolean; seen: string; seen_plan: string; failures: number; started_ms: number; estimated_end_ms: number;
+  plan: {
+    waves: number[]; limit: number; zone_limit: number; soak_ms: number; failure_budget: number; windows: string[];
+  };
+  window_closes: string; next_window: string; next_window_ms: number; total: number; hosts: Host[]; zones: Zone[];
+}
+interface Instance {
+  service: string; id: string; address: string; host: string; zone: string; version: string; state: string;
+  weight: number; tags: string[]; overridden: boolean; reason: string; may: boolean; seen: string;
+}
+interface ServiceSummary extends Item { count: number; zone_count: number; counts: Record<string, number> }
+interface Service extends ServiceSummary { total: number; instances: Instance[]; zones: Zone[] }
+interface Machine { name: string; may: boolean; seen: string; drained: boolean; total: number; instances: Instance[] }
+
+interface Folder { folder: string; total: number; entries: { path: string; keys: number }[] }
+interface Keys { all: number; revision: string; levels: Folder[] }
+interface Version {
+  version: number; revision: string; created: string; lease: string; bytes: number; cut: boolean; value: string;
+}
+interface Versions { versions: Version[]; end: "more" | "first" | "compacted"; next: string }
+
+interface Action { kind: string; name: string; target?: string; key?: string; seen: string }
+interface Question {
+  action: Action; verb: string; title: string; text: string; done: string; dangerous?: boolean;
+  field?: { name: "value" | "reason"; label: string; value?: string };
+}
+
+interface VNode { tag: string; props: Record<string, unknown>; children: (VNode | string)[] }
+type Child = VNode | string | number | false | null | undefined | Child[];

@@ -1,0 +1,117 @@
+#include "conclave/console/reading/key_copy.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/console/reading/rights.h"
+#include "conclave/election/standing/entries.h"
+#include "conclave/once/entries.h"
+#include "conclave/registry/entries.h"
+#include "conclave/rollout/entries.h"
+#include "conclave/semaphore/entries.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::console {
+namespace {
+
+// Runs each task at once, on the caller's thread.
+class ImmediateExecutor final : public Executor {
+ public:
+  Instant now() const override { return BootClock::now(); }
+  void post(Task task) override { task(); }
+  TimerId run_at(Instant, Task) override { return 0; }
+  void cancel(TimerId) override {}
+};
+
+Executor& immediate_executor() {
+  static ImmediateExecutor executor;
+  return executor;
+}
+
+}  // namespace
+
+std::optional<Owner> recipe_of(std::string_view key) {
+  if (!key.starts_with('+')) return std::nullopt;
+  const std::string services = registry::registry_prefix();
+  const std::pair<std::string_view, Section> roots[] = {
+      {services, Section::services},
+      {rollout::kAllRollouts, Section::rollouts},
+      {semaphore::kAllSemaphores, Section::semaphores},
+      {once::kAllJobs, Section::jobs},
+      {election::kElectionsRoot, Section::locks}};
+  for (const auto& [root, section] : roots) {
+    if (!key.starts_with(root)) continue;
+    const std::size_t slash = key.find('/', root.size());
+    if (slash == std::string_view::npos || slash == root.size()) return std::nullopt;
+    if (section == Section::semaphores && key.substr(slash).starts_with("/c/")) return std::nullopt;
+    return Owner{section, session::decode_part(key.substr(root.size(), slash - root.size()))};
+  }
+  return std::nullopt;
+}
+
+std::optional<Owner> owner_of(const KeyValue& kv) {
+  if (std::optional<Owner> recipe = recipe_of(kv.key)) return recipe;
+  const std::size_t slash = kv.key.rfind('/');
+  if (kv.lease == 0 || slash == std::string::npos || slash == 0) return std::nullopt;
+  const std::string_view key = kv.key;
+  const bool may_contend = session::has_our_tag(key.substr(0, slash + 1), key) ||
+                           key.ends_with(hex(static_cast<std::uint64_t>(kv.lease)));
+  if (!may_contend) return std::nullopt;
+  return Owner{Section::locks, kv.key.substr(0, slash)};
+}
+
+std::int64_t KeyCopy::mod_revision(std::string_view key) const {
+  const auto found = recipes.find(key);
+  return found == recipes.end() ? 0 : found->second.mod_revision;
+}
+
+CopyStore::CopyStore(const KeyCopy& copy, std::string leased_prefix)
+    : PartialStore(immediate_executor()), copy_(copy), leased_prefix_(std::move(leased_prefix)) {}
+
+GetResult CopyStore::read(const Get& get) const {
+  const KeyRange range = KeyRange::of_request(get.key, get.range_end);
+  GetResult result;
+  result.revision = copy_.revision;
+  for (auto each = copy_.recipes.lower_bound(range.begin);
+       each != copy_.recipes.end() && range.is_before_end(each->first); ++each) {
+    result.kvs.push_back(each->second);
+  }
+  if (get.sort_target == SortTarget::create_revision) {
+    std::ranges::stable_sort(result.kvs, {}, &KeyValue::create_revision);
+  }
+  if (get.sort_order == SortOrder::descending) std::ranges::reverse(result.kvs);
+  result.count = std::ssize(result.kvs);
+  result.more = get.limit > 0 && result.count > get.limit;
+  if (result.more) result.kvs.resize(static_cast<std::size_t>(get.limit));
+  return result;
+}
+
+void CopyStore::get(Get get, Instant /*deadline*/, Done<GetResult> done) {
+  done(read(get));
+}
+
+void CopyStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
+  if (!txn.compares.empty()) return refuse(std::move(done));
+  TxnResult result{.revision = copy_.revision, .succeeded = true, .results = {}};
+  result.results.reserve(txn.success.size());
+  for (const Op& op : txn.success) {
+    const Get* get = std::get_if<Get>(&op);
+    if (get == nullptr) return refuse(std::move(done));
+    result.results.emplace_back(read(*get));
+  }
+  done(std::move(result));
+}
+
+void CopyStore::leases(Instant /*deadline*/, Done<std::vector<LeaseId>> done) {
+  std::vector<LeaseId> ids;
+  for (auto each = copy_.recipes.lower_bound(leased_prefix_);
+       each != copy_.recipes.end() && each->first.starts_with(leased_prefix_); ++each) {
+    ids.push_back(each->second.lease);
+  }
+  done(std::move(ids));
+}
+
+}  // namespace conclave::console

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "conclave/console/reading/partial_store.h"
+#include "conclave/console/reading/situation.h"
+
+namespace conclave::console {
+
+// The lock, rollout or the like that a key is part of. Locks and elections are both `locks` here:
+// only their whole queue tells them apart.
+struct Owner {
+  Section section = Section::locks;
+  std::string name{};
+};
+// By the key's name alone, which does not tell a contender from data. Checkpoints have none.
+std::optional<Owner> recipe_of(std::string_view key);
+// Also of contenders. nullopt: it is data, whose value the console does not keep.
+std::optional<Owner> owner_of(const KeyValue& kv);
+
+// What the console keeps of a store: the keys of the recipes, and the names of all keys.
+struct KeyCopy {
+  std::int64_t revision = 0;
+  std::map<std::string, KeyValue, std::less<>> recipes{};
+  std::map<std::string, std::int64_t, std::less<>> names{};  // with their mod revisions
+
+  // Of a key of the recipes; 0: it is absent.
+  std::int64_t mod_revision(std::string_view key) const;
+};
+
+// Answers reads from a copy, so that the recipes' own functions decode it. Their blocking calls
+// return at once. leases() lists those of the keys below `leased_prefix`.
+class CopyStore final : public PartialStore {
+ public:
+  explicit CopyStore(const KeyCopy& copy, std::string leased_prefix = {});
+
+  void get(Get get, Instant deadline, Done<GetResult> done) override;
+  void txn(Txn txn, Instant deadline, Done<TxnResult> done) override;
+  void leases(Instant deadline, Done<std::vector<LeaseId>> done) override;
+
+ private:
+  GetResult read(const Get& get) const;
+
+  const KeyCopy& copy_;
+  std::string leased_prefix_;
+};
+
+}  // namespace conclave::console

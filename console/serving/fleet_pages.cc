@@ -1,0 +1,227 @@
+// The pages of one rollout, one service and one host.
+
+#include <array>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "conclave/console/serving/page_json.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/host_override.h"
+
+namespace conclave::console {
+namespace {
+
+// Beyond it, a grid leaves out the last of those that are done or up.
+constexpr std::size_t kCellsMax = 20'000;
+
+// A grid, from cells in the order of their importance: for each zone its cells, by id.
+class Grid {
+ public:
+  void add(std::string_view zone, std::string_view id, std::string_view state, bool is_marked) {
+    if (cells_.size() < kCellsMax) cells_.emplace_back(zone, id, state, is_marked);
+  }
+
+  Json json() {
+    std::ranges::sort(cells_);
+    Json zones = Json::array();
+    for (auto cell = cells_.begin(); cell != cells_.end();) {
+      const std::string_view zone = std::get<0>(*cell);
+      Json cells = Json::array();
+      for (; cell != cells_.end() && std::get<0>(*cell) == zone; ++cell) {
+        Json& one = cells.emplace_back(Json::array());
+        one.emplace_back(page_text(std::get<1>(*cell)));
+        one.emplace_back(std::get<2>(*cell));
+        if (std::get<3>(*cell)) one.emplace_back(true);
+      }
+      zones.emplace_back(Json{{"zone", page_text(zone)}})["cells"] = std::move(cells);
+    }
+    return zones;
+  }
+
+ private:
+  std::vector<std::tuple<std::string_view, std::string_view, std::string_view, bool>> cells_;
+};
+
+Json rollout_host_json(const Knowledge& known, const std::string& name, const RolloutHost& host) {
+  return {{"id", page_text(host.id)},
+          {"zone", label_text(host.zone)},
+          {"state", name_of(host.state)},
+          {"held", host.held},
+          {"note", label_text(host.note)},
+          {"since_ms", host.since_ms},
+          {"deadline_ms", host.deadline_ms},
+          {"seen", seen_json(seen_in(known.keeper.keys(), {Action::Kind::hold, name, host.id}))}};
+}
+
+Json plan_json(const RolloutPlan& plan) {
+  Json waves = Json::array();
+  for (const std::int64_t size : plan.wave_sizes()) {
+    waves.push_back(size == RolloutPlan::kEverybody ? plan.fleet : size);
+  }
+  return {{"waves", std::move(waves)},
+          {"limit", plan.limit.of(plan.fleet)},
+          {"zone_limit", plan.zone_limit ? plan.zone_limit->of(plan.fleet) : 0},
+          {"soak_ms", plan.soak.count()},
+          {"failure_budget", plan.failure_budget},
+          {"windows", first_of(plan.windows, kCellsMax, label_text)}};
+}
+
+// As the page tells them apart: "idle" is up with the weight 0.
+std::string_view state_of(const KnownInstance& known) {
+  const bool is_idle = known.instance.status == InstanceStatus::up && !known.gets_requests();
+  return is_idle ? "idle" : name_of(known.instance.status);
+}
+
+Json instance_json(const Knowledge& known, const KnownInstance& one) {
+  const Instance& instance = one.instance;
+  const Action drain{Action::Kind::drain, instance.service, instance.id};
+  return {{"service", page_text(instance.service)},
+          {"id", page_text(instance.id)},
+          {"address", label_text(instance.address)},
+          {"host", page_text(machine_of(instance))},
+          {"zone", label_text(instance.zone)},
+          {"version", label_text(instance.version)},
+          {"state", state_of(one)},
+          {"weight", instance.weight},
+          {"tags", first_of(instance.tags, 8, label_text)},
+          {"overridden", one.decided.has_value()},
+          {"reason", one.decided ? label_text(one.decided->reason) : ""},
+          {"may", may_do(known, drain)},
+          {"seen", seen_json(seen_in(known.keeper.keys(), drain))}};
+}
+
+bool instance_matches(const KnownInstance& one, const std::string& filter) {
+  const Instance& instance = one.instance;
+  const auto has_it = [&filter](std::string_view text) { return matches(text, filter); };
+  return has_it(instance.id) || has_it(instance.address) || has_it(instance.zone) ||
+         has_it(instance.version) || has_it(state_of(one)) ||
+         std::ranges::any_of(instance.tags, has_it) ||
+         std::ranges::any_of(instance.metadata, [&](const auto& at) { return has_it(at.second); });
+}
+
+}  // namespace
+
+Json rollout_summary(const RolloutRecord& rollout) {
+  const RolloutState& state = rollout.state;
+  const auto obstacle = [](const RolloutRefusal& one) {
+    return Json{{"reason", name_of(one.reason)}, {"text", label_text(one.text)}};
+  };
+  const std::int64_t overdue = overdue_holders(state);
+  return {{"version", label_text(state.plan.version)},
+          {"outcome", name_of(state.outcome)},
+          {"paused", state.paused},
+          {"fleet", state.plan.fleet},
+          {"wave", state.wave},
+          {"counts",
+           {{"done", state.done},
+            {"skipped", state.skipped},
+            {"failed", state.failed},
+            {"overdue", overdue},
+            {"running", state.running - overdue},
+            {"waiting", state.waiting}}},
+          {"obstacles", first_of(state.obstacles, kCellsMax, obstacle)}};
+}
+
+Json rollout_page(const Knowledge& known, const PageQuery& query) {
+  const auto found = known.keeper.situation().rollouts.find(query.name);
+  if (found == known.keeper.situation().rollouts.end()) return nullptr;
+  const RolloutRecord& rollout = found->second;
+  const RolloutState& state = rollout.state;
+  const auto seen = [&](Action::Kind kind) {
+    return seen_json(seen_in(known.keeper.keys(), {kind, query.name}));
+  };
+  Json out = rollout_summary(rollout);
+  out.update({{"name", page_text(query.name)},
+              {"may", may_do(known, {Action::Kind::pause, query.name})},
+              {"seen_plan", seen(Action::Kind::pause)},
+              {"seen", seen(Action::Kind::resume)},
+              {"findings", findings_json(known, Section::rollouts, query.name)},
+              {"plan", plan_json(state.plan)},
+              {"failures", state.failures},
+              {"started_ms", state.started_ms},
+              {"estimated_end_ms", state.estimated_end_ms},
+              {"window_closes", label_text(rollout.window_closes)},
+              {"next_window", label_text(rollout.next_window)},
+              {"next_window_ms", rollout.next_window_ms}});
+  Grid grid;
+  std::vector<const RolloutHost*> listed;
+  for (const RolloutHost& host : state.hosts) {
+    grid.add(host.zone, host.id, name_of(host.state), host.held);
+    const bool passes = matches(host.id, query.filter) || matches(host.zone, query.filter) ||
+                        matches(name_of(host.state), query.filter);
+    if (query.chosen.empty() ? passes : host.id == query.chosen) listed.push_back(&host);
+  }
+  std::ranges::stable_partition(listed, [](const RolloutHost* host) {
+    return host->state == RolloutHost::State::overdue || host->state == RolloutHost::State::failed;
+  });
+  // A host can be held or skipped before it has ever asked.
+  const RolloutHost stranger{.id = query.chosen};
+  if (listed.empty() && !query.chosen.empty()) listed.push_back(&stranger);
+  out["total"] = listed.size();
+  out["hosts"] = first_of(listed, query.limit, [&](const RolloutHost* host) {
+    return rollout_host_json(known, query.name, *host);
+  });
+  out["zones"] = grid.json();
+  return out;
+}
+
+Json service_summary(const ServiceRecord& service) {
+  std::map<std::string_view, int> counts;
+  std::map<std::string_view, int> zones;
+  for (const InstancePointer& one : service.view->instances()) {
+    ++counts[state_of(*one)];
+    if (!one->instance.zone.empty()) ++zones[one->instance.zone];
+  }
+  Json out = {{"count", service.view->instances().size()},
+              {"zone_count", zones.size()},
+              {"counts", Json::object()}};
+  for (const auto& [state, count] : counts) out["counts"][std::string(state)] = count;
+  return out;
+}
+
+Json service_page(const Knowledge& known, const PageQuery& query) {
+  const auto found = known.keeper.situation().services.find(query.name);
+  if (found == known.keeper.situation().services.end()) return nullptr;
+  std::vector<const KnownInstance*> all;
+  all.reserve(found->second.view->instances().size());
+  for (const InstancePointer& one : found->second.view->instances()) all.push_back(one.get());
+  std::ranges::stable_partition(all,
+                                [](const KnownInstance* one) { return !one->gets_requests(); });
+  Grid grid;
+  for (const KnownInstance* one : all) {
+    grid.add(one->instance.zone, one->instance.id, state_of(*one), one->decided.has_value());
+  }
+  std::erase_if(all, [&query](const KnownInstance* one) {
+    return query.chosen.empty() ? !instance_matches(*one, query.filter)
+                                : one->instance.id != query.chosen;
+  });
+  Json out = service_summary(found->second);
+  out["name"] = page_text(query.name);
+  out["findings"] = findings_json(known, Section::services, query.name);
+  out["total"] = all.size();
+  out["instances"] = first_of(all, query.limit,
+                              [&](const KnownInstance* one) { return instance_json(known, *one); });
+  out["zones"] = grid.json();
+  return out;
+}
+
+Json host_page(const Knowledge& known, const PageQuery& query) {
+  const KeyCopy& copy = known.keeper.keys();
+  const std::vector<InstancePointer> all = instances_on(known.keeper.situation(), query.name);
+  const bool is_drained = std::ranges::any_of(all, [&](const InstancePointer& one) {
+    const auto kv =
+        copy.recipes.find(registry::override_key(one->instance.service, one->instance.id));
+    return kv != copy.recipes.end() && !registry::host_mark_of(kv->second).host.empty();
+  });
+  Json out = {{"name", page_text(query.name)},
+              {"may", may_do(known, {Action::Kind::drain_host, query.name})},
+              {"seen", seen_json(seen_of_host(copy, all))},
+              {"drained", is_drained},
+              {"total", all.size()}};
+  out["instances"] = first_of(
+      all, query.limit, [&](const InstancePointer& one) { return instance_json(known, *one); });
+  return out;
+}
+
+}  // namespace conclave::console

@@ -1,0 +1,16 @@
+#pragma once
+
+#include <span>
+#include <string_view>
+
+namespace conclave::console {
+
+struct PageFile {
+  std::string_view name;
+  std::string_view bytes;
+};
+
+// The files of console/page, which embed_page.cmake has put into the program.
+std::span<const PageFile> page_files();
+
+}  // namespace conclave::console

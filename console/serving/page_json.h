@@ -1,0 +1,59 @@
+#pragma once
+
+// For the sources that make the pages; the library is slow to compile.
+
+#include <algorithm>
+#include <cctype>
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "conclave/console/acting/action.h"
+#include "conclave/console/reading/follower.h"
+#include "conclave/console/serving/page_text.h"
+#include "conclave/console/serving/pages.h"
+
+namespace conclave::console {
+
+using Json = nlohmann::ordered_json;
+
+// The beginning of a text that is only shown.
+inline std::string label_text(std::string_view bytes) {
+  constexpr std::size_t kBytesMax = 400;
+  return page_text(bytes.substr(0, kBytesMax)) + (bytes.size() > kBytesMax ? "…" : "");
+}
+
+// Whether the text has the filter in it, apart from capital letters of ASCII.
+inline bool matches(std::string_view text, std::string_view filter) {
+  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+  return filter.empty() || !std::ranges::search(text, filter, {}, lower, lower).empty();
+}
+
+// The first `limit` items.
+template <class Items, class ToJson>
+Json first_of(const Items& items, std::size_t limit, const ToJson& to_json) {
+  Json list = Json::array();
+  for (const auto& item : items) {
+    if (list.size() == limit) break;
+    list.push_back(to_json(item));
+  }
+  return list;
+}
+
+// The revisions as one text, which the page sends back with its action: they may have more digits
+// than JavaScript's numbers.
+Json seen_json(const std::vector<std::int64_t>& seen);
+bool may_do(const Knowledge& known, const Action& action);
+Json findings_json(const Knowledge& known, Section section, const std::string& name);
+
+Json rollout_summary(const RolloutRecord& rollout);
+Json rollout_page(const Knowledge& known, const PageQuery& query);
+Json service_summary(const ServiceRecord& service);
+Json service_page(const Knowledge& known, const PageQuery& query);
+Json host_page(const Knowledge& known, const PageQuery& query);
+Json keys_page(const Knowledge& known, const PageQuery& query);
+
+}  // namespace conclave::console

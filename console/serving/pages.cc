@@ -1,0 +1,344 @@
+#include "conclave/console/serving/pages.h"
+
+#include <array>
+#include <charconv>
+#include <set>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/console/serving/page_json.h"
+#include "conclave/semaphore/entries.h"
+
+namespace conclave::console {
+namespace {
+
+constexpr std::size_t kUsualLimit = 50;
+constexpr std::size_t kLargestLimit = 10'000;
+// The rows of an item in a list of many.
+constexpr std::size_t kRowsInList = 8;
+constexpr std::size_t kCandidateValueBytesMax = 4'096;
+
+std::optional<Section> section_of_view(std::string_view view) {
+  if (view == "overview") return Section::cluster;
+  if (view == "rollout") return Section::rollouts;
+  if (view == "service" || view == "host") return Section::services;
+  for (std::size_t number = 1; number < kSections; ++number) {
+    if (view == name_of(static_cast<Section>(number))) return static_cast<Section>(number);
+  }
+  return std::nullopt;
+}
+
+Json finding_json(const Finding& finding) {
+  return {{"problem", finding.is_problem},   {"section", name_of(finding.section)},
+          {"name", page_text(finding.name)}, {"kind", finding.kind},
+          {"text", page_text(finding.text)}, {"since_ms", finding.since_ms}};
+}
+
+Json process_json(const HolderInfo& info) {
+  return {{"host", label_text(info.host)},
+          {"pid", info.pid},
+          {"label", label_text(info.label)},
+          {"since_ms", info.since_ms}};
+}
+
+Json contender_json(const Contender& contender) {
+  Json out = process_json(contender.info.value_or(HolderInfo()));
+  out["position"] = contender.position;
+  out["holds"] = contender.holds;
+  out["shared"] = contender.shared;
+  out["detached"] = contender.info && contender.info->detached_ttl_s != 0;
+  out["key"] = page_text(contender.key);
+  out["fence"] = std::to_string(contender.fence.revision);
+  out["lease"] = hex(static_cast<std::uint64_t>(contender.lease));
+  return out;
+}
+
+Json lock_json(const Knowledge& known, const std::string& name, const QueueState& queue,
+               std::size_t rows) {
+  Json out = {{"may", may_do(known, {Action::Kind::break_lock, name})},
+              {"count", queue.contenders.size()},
+              {"holding", std::ranges::count(queue.contenders, true, &Contender::holds)}};
+  out["contenders"] = first_of(queue.contenders, rows, contender_json);
+  return out;
+}
+
+Json candidate_json(const CandidateStatus& candidate) {
+  Json out = contender_json(candidate.contender);
+  out["value"] = page_text(candidate.contender.value.substr(0, kCandidateValueBytesMax));
+  out["takes_part"] = candidate.takes_part;
+  out["priority"] = candidate.priority ? std::to_string(*candidate.priority) : "";
+  out["hindrance"] = label_text(candidate.hindrance);
+  return out;
+}
+
+Json election_json(const Knowledge& known, const std::string& name, const ElectionRecord& election,
+                   std::size_t rows) {
+  const ElectionStatus& status = election.status;
+  Json out = {{"may", may_do(known, {Action::Kind::hand_over, name})},
+              {"has_leader", election.has_leader()},
+              {"count", status.candidates.size() + status.aside.size()},
+              {"successor", label_text(status.successor.value_or(""))}};
+  out["candidates"] = first_of(status.candidates, rows, candidate_json);
+  out["aside"] = first_of(status.aside, rows, candidate_json);
+  out["terms"] = first_of(election.terms, election.terms.size(), [](const Term& term) {
+    return Json{{"value", page_text(term.value)},
+                {"fence", std::to_string(term.fence)},
+                {"began_ms", term.began_ms},
+                {"ended_ms", term.ended_ms}};
+  });
+  return out;
+}
+
+Json permits_json(const KeyCopy& copy, const std::string& name, const SemaphoreState& state,
+                  std::size_t rows) {
+  const semaphore::Keys keys(name);
+  std::map<std::string, const KeyValue*> stored;  // by id
+  for (auto each = copy.recipes.lower_bound(keys.holders);
+       each != copy.recipes.end() && each->first.starts_with(keys.holders); ++each) {
+    if (const auto holder = semaphore::Holder::decode(keys, each->second)) {
+      stored.emplace(holder->run, &each->second);
+    }
+  }
+  std::vector<PermitHolder> holders = state.holders;
+  std::ranges::stable_partition(holders, &PermitHolder::overdue);
+  return first_of(holders, rows, [&](const PermitHolder& holder) {
+    Json out = process_json(holder.info);
+    out["id"] = page_text(holder.id);
+    out["zone"] = label_text(holder.zone);
+    out["weight"] = holder.weight;
+    out["durable"] = holder.durable;
+    out["overdue"] = holder.overdue;
+    out["deadline_ms"] = holder.deadline_ms;
+    const std::string key = stored.contains(holder.id) ? stored[holder.id]->key : "";
+    out["key"] = page_text(key);
+    out["seen"] = seen_json(seen_in(copy, {Action::Kind::release, name, holder.id, key}));
+    return out;
+  });
+}
+
+Json semaphore_json(const Knowledge& known, const std::string& name, const SemaphoreState& state,
+                    std::size_t rows) {
+  const Action set_limit{Action::Kind::set_limit, name};
+  Json out = {{"may", may_do(known, set_limit)},
+              {"seen", seen_json(seen_in(known.keeper.keys(), set_limit))},
+              {"limit", state.limit.total.text()},
+              {"limit_text", state.limit.text()},
+              {"capacity", state.limit.total_weight()},
+              {"used", state.used()},
+              {"frozen", state.frozen},
+              {"holding", state.holders.size()},
+              {"count", state.holders.size() + state.queue.size() + state.unfinished.size()}};
+  out["holders"] = permits_json(known.keeper.keys(), name, state, rows);
+  out["queue"] = first_of(state.queue, rows, [](const PermitWaiter& waiter) {
+    Json one = process_json(waiter.info);
+    one["position"] = waiter.position;
+    one["zone"] = label_text(waiter.zone);
+    one["weight"] = waiter.weight;
+    return one;
+  });
+  out["unfinished"] = first_of(state.unfinished, rows, [](const UnfinishedRun& run) {
+    Json one = process_json(run.info);
+    one["id"] = page_text(run.id);
+    one["reason"] = label_text(run.reason);
+    return one;
+  });
+  return out;
+}
+
+Json job_json(const JobRecord& job) {
+  constexpr std::array<const char*, 4> kStates{"running", "succeeded", "failed", "died"};
+  Json out = {{"last_success_ms", job.last_success_ms}};
+  out["runs"] = first_of(job.runs, kUsualLimit, [&](const JobRun& run) {
+    Json one = process_json(run.info);
+    one["number"] = run.number;
+    one["attempt"] = run.attempt;
+    one["state"] = kStates.at(static_cast<std::size_t>(run.state));
+    one["status"] = run.status;
+    one["duration_ms"] = run.state == JobRun::State::running ? 0 : run.duration.count();
+    one["left_out"] = run.left_out;
+    return one;
+  });
+  return out;
+}
+
+// The items whose names pass the query, those with a problem first.
+template <class Item, class ToJson>
+Json list_page(const Knowledge& known, const PageQuery& query, Section section,
+               const std::map<std::string, Item>& items, const ToJson& to_json) {
+  std::set<std::string_view> troubled;
+  Json unreadable = Json::array();
+  for (const Finding& finding : known.keeper.findings()) {
+    if (finding.section != section) continue;
+    if (finding.is_problem) troubled.insert(finding.name);
+    if (finding.kind == "unreadable" && unreadable.size() < kRowsInList) {
+      unreadable.push_back(finding_json(finding));
+    }
+  }
+  std::vector<const std::pair<const std::string, Item>*> chosen;
+  for (const auto& item : items) {
+    if (query.name.empty() ? matches(item.first, query.filter) : item.first == query.name) {
+      chosen.push_back(&item);
+    }
+  }
+  std::ranges::stable_partition(chosen,
+                                [&](const auto* one) { return troubled.contains(one->first); });
+  const std::size_t rows = query.name.empty() ? kRowsInList : query.limit;
+  Json out = {{"all", items.size()}, {"total", chosen.size()}, {"findings", std::move(unreadable)}};
+  out["items"] = first_of(chosen, query.limit, [&](const auto* item) {
+    Json one = to_json(item->first, item->second, rows);
+    one["name"] = page_text(item->first);
+    one["findings"] = findings_json(known, section, item->first);
+    return one;
+  });
+  return out;
+}
+
+Json member_json(const MemberState& member) {
+  return {{"name", label_text(member.name)},
+          {"address", label_text(member.address)},
+          {"role", name_of(member.role)},
+          {"version", label_text(member.version)},
+          {"lag", member.lag},
+          {"size_bytes", member.size_bytes},
+          {"used_bytes", member.used_bytes},
+          {"quota_bytes", member.quota_bytes}};
+}
+
+Json overview_page(const Knowledge& known, const PageQuery& query) {
+  const Situation& now = known.keeper.situation();
+  Json out = {{"total", known.keeper.findings().size()},
+              {"counts",
+               {{"locks", now.locks.size()},
+                {"elections", now.elections.size()},
+                {"semaphores", now.semaphores.size()},
+                {"rollouts", now.rollouts.size()},
+                {"jobs", now.jobs.size()},
+                {"services", now.services.size()}}}};
+  out["findings"] = first_of(known.keeper.findings(), query.limit, finding_json);
+  out["members"] = first_of(now.cluster.members, kLargestLimit, member_json);
+  const Sample* before = nullptr;
+  out["samples"] = first_of(known.samples, kLargestLimit, [&before](const Sample& sample) {
+    // Null: unknown. A restore moves the revision without a write, and takes a while.
+    Json writes;
+    const std::int64_t time_ms = before == nullptr ? 0 : sample.time_ms - before->time_ms;
+    const std::int64_t revisions = before == nullptr ? 0 : sample.revision - before->revision;
+    if (time_ms > 0 && revisions >= 0 && revisions < time_ms * 1'000) {
+      writes = static_cast<double>(revisions * 1'000) / static_cast<double>(time_ms);
+    }
+    before = &sample;
+    return Json::array(
+        {sample.time_ms, std::move(writes), sample.size_bytes, sample.holders, sample.instances});
+  });
+  return out;
+}
+
+Json content_of(const Knowledge& known, const PageQuery& query) {
+  if (query.view == "rollout") return rollout_page(known, query);
+  if (query.view == "service") return service_page(known, query);
+  if (query.view == "host") return host_page(known, query);
+  const Situation& now = known.keeper.situation();
+  const Section section = section_of_view(query.view).value_or(Section::cluster);
+  const auto list = [&](const auto& items, auto* to_json) {
+    return list_page(known, query, section, items, std::bind_front(to_json, std::cref(known)));
+  };
+  const auto summaries = [&](const auto& items, auto* to_json) {
+    return list_page(known, query, section, items,
+                     [&](const auto&, const auto& item, std::size_t) { return to_json(item); });
+  };
+  switch (section) {
+    case Section::locks:
+      return list(now.locks, lock_json);
+    case Section::elections:
+      return list(now.elections, election_json);
+    case Section::semaphores:
+      return list(now.semaphores, semaphore_json);
+    case Section::rollouts:
+      return summaries(now.rollouts, rollout_summary);
+    case Section::jobs:
+      return summaries(now.jobs, job_json);
+    case Section::services:
+      return summaries(now.services, service_summary);
+    case Section::keys:
+      return keys_page(known, query);
+    case Section::cluster:
+      break;
+  }
+  return overview_page(known, query);
+}
+
+// The part of the frame that changes.
+Json condition_json(const Knowledge& known) {
+  std::array<int, kSections> problems{};
+  for (const Finding& finding : known.keeper.findings()) {
+    problems.at(static_cast<std::size_t>(finding.section)) += finding.is_problem ? 1 : 0;
+  }
+  Json out = {{"loaded", known.is_loaded},
+              {"limited", known.is_loaded && !known.rights.reads_everything()},
+              {"trouble", known.trouble ? label_text(known.trouble->message) : ""},
+              {"trouble_since_ms", known.trouble ? known.trouble_since_ms : 0}};
+  for (std::size_t section = 0; section < kSections; ++section) {
+    out["problems"][std::string(name_of(static_cast<Section>(section)))] = problems.at(section);
+  }
+  return out;
+}
+
+}  // namespace
+
+Json seen_json(const std::vector<std::int64_t>& seen) {
+  std::string text;
+  for (const std::int64_t one : seen)
+    text.append(text.empty() ? "" : " ").append(std::to_string(one));
+  return text;
+}
+
+bool may_do(const Knowledge& known, const Action& action) {
+  return std::ranges::all_of(prefixes_of(action), [&known](const std::string& prefix) {
+    return known.rights.may_change(prefix);
+  });
+}
+
+Json findings_json(const Knowledge& known, Section section, const std::string& name) {
+  Json list = Json::array();
+  for (const Finding& finding : known.keeper.findings()) {
+    if (finding.section == section && finding.name == name) list.push_back(finding_json(finding));
+  }
+  return list;
+}
+
+std::optional<PageQuery> PageQuery::of(const http::Request& request) {
+  const auto text = [&](const char* name) {
+    return bytes_of_page_text(request.parameter(name).value_or(""));
+  };
+  PageQuery query{text("view"), text("name"), text("filter"), text("chosen"), kUsualLimit};
+  const std::string limit = text("limit");
+  std::from_chars(limit.data(), limit.data() + limit.size(), query.limit);
+  query.limit = std::clamp<std::size_t>(query.limit, 1, kLargestLimit);
+  if (!section_of_view(query.view)) return std::nullopt;
+  return query;
+}
+
+std::string page_stamp(const Knowledge& known, const PageQuery& query) {
+  const Section section = section_of_view(query.view).value_or(Section::cluster);
+  std::uint64_t generation = known.keeper.generation(section);
+  if (section == Section::cluster) {
+    for (std::size_t other = 1; other < static_cast<std::size_t>(Section::keys); ++other) {
+      generation += known.keeper.generation(static_cast<Section>(other));
+    }
+  }
+  const bool has_charts = section == Section::cluster && !known.samples.empty();
+  return Json::array(
+             {generation, has_charts ? known.samples.back().time_ms : 0, condition_json(known)})
+      .dump();
+}
+
+std::string page_json(const Knowledge& known, const PageQuery& query, const Frame& frame) {
+  Json out = {{"frame", condition_json(known)}};
+  out["frame"].update({{"title", label_text(frame.title)},
+                       {"color", frame.color},
+                       {"user", label_text(frame.user)},
+                       {"refusal", frame.refusal}});
+  out["page"] = content_of(known, query);
+  return out.dump();
+}
+
+}  // namespace conclave::console

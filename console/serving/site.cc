@@ -1,0 +1,347 @@
+#include "conclave/console/serving/site.h"
+
+#include <charconv>
+#include <sstream>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/text/base64.h"
+#include "conclave/console/acting/carry_out.h"
+#include "conclave/console/reading/store_reading.h"
+#include "conclave/console/serving/page_files.h"
+#include "conclave/console/serving/page_json.h"
+#include "conclave/console/serving/recipe_metrics.h"
+#include "conclave/session/wall_clock.h"
+
+namespace conclave::console {
+namespace {
+
+// Below the time after which common proxies give up.
+constexpr std::chrono::seconds kLongPoll(25);
+constexpr std::size_t kRenderedMax = 32;
+
+// Not a cookie: a browser would send that to every port of the host, and by itself.
+std::string_view token_in(const http::Request& request) {
+  return request.header("x-conclave-session").value_or("");
+}
+
+void send_protected(const http::Reply& reply, http::Response response) {
+  // The page tells ages by this clock, since its own may be wrong.
+  response.headers.emplace_back("X-Conclave-Time", std::to_string(session::wall_clock_ms()));
+  reply.send(with_protections(std::move(response)));
+}
+
+http::Response answer_of(int status, const Json& json) {
+  return http::json_response(status, http::Body::of(json.dump()));
+}
+
+http::Response error_answer(const Error& error) {
+  switch (error.code) {
+    case Errc::invalid_argument:
+      return http::text_response(400, error.message);
+    case Errc::permission_denied:
+      return http::text_response(403, error.message);
+    case Errc::unavailable:
+      return http::text_response(503, "the store does not answer: " + error.message);
+    case Errc::timed_out:
+    case Errc::cancelled:
+    case Errc::unknown_outcome:
+      return http::text_response(504, error.message);
+    default:
+      return http::text_response(409, error.message);
+  }
+}
+
+http::Response busy_answer() {
+  return http::text_response(503, "the console is busy; nothing was done");
+}
+
+http::Response file_answer(std::string_view name) {
+  constexpr std::pair<std::string_view, const char*> kTypes[] = {
+      {".html", "text/html; charset=utf-8"},
+      {".css", "text/css; charset=utf-8"},
+      {".js", "text/javascript; charset=utf-8"},
+      {".svg", "image/svg+xml"}};
+  for (const PageFile& file : page_files()) {
+    for (const auto& [ending, type] : kTypes) {
+      if (file.name != name || !name.ends_with(ending)) continue;
+      auto body = std::make_shared<http::Body>();
+      body->append(file.bytes);
+      return {200, {{"Content-Type", type}}, std::move(body)};
+    }
+  }
+  return http::text_response(404, "there is no such file");
+}
+
+// The texts of a flat JSON object; anything else counts as absent.
+std::map<std::string, std::string> fields_in(const std::string& body) {
+  std::map<std::string, std::string> fields;
+  const Json json = Json::parse(body, nullptr, /*allow_exceptions=*/false);
+  if (!json.is_object()) return fields;
+  for (const auto& item : json.items()) {
+    if (!item.value().is_string()) continue;
+    fields[item.key()] = bytes_of_page_text(item.value().get_ref<const std::string&>());
+  }
+  return fields;
+}
+
+Result<Action> action_in(const std::string& body) {
+  auto fields = fields_in(body);
+  const std::optional<Action::Kind> kind = action_kind(fields["kind"]);
+  if (!kind) return Error{Errc::invalid_argument, "there is no such action"};
+  Action action{*kind,         fields["name"],  fields["target"],
+                fields["key"], fields["value"], fields["reason"]};
+  std::istringstream seen(fields["seen"]);
+  for (std::int64_t revision = 0; seen >> revision;) action.seen.push_back(revision);
+  if (const auto guard = guard_of(action); !guard) return guard.error();
+  return action;
+}
+
+// A stranger's client may have a certificate, with which it could go on until the follower notices
+// that authentication is on.
+Result<void> check_still_open(Viewer& viewer, const std::stop_token& stop) {
+  if (!viewer.user().empty()) return {};
+  const Result<bool> is_closed = requires_login(viewer.client, stop);
+  if (!is_closed) return Error{Errc::unavailable, is_closed.error().message};
+  if (*is_closed) return Error{Errc::permission_denied, "authentication is on: log in"};
+  return {};
+}
+
+Result<void> act_as(Viewer& viewer, const Action& action, const std::stop_token& stop) {
+  if (Result<void> open = check_still_open(viewer, stop); !open) return open;
+  const auto is_as_shown = [&action](const Knowledge& known) {
+    const auto instances = instances_on(known.keeper.situation(), action.name);
+    return !known.trouble && seen_of_host(known.keeper.keys(), instances) == action.seen;
+  };
+  if (action.is_about_host() && !viewer.follower.look(is_as_shown)) return changed_meanwhile();
+  return carry_out(viewer.client, action, stop);
+}
+
+}  // namespace
+
+Site::Site(const http::Server& server, SiteOptions options)
+    : server_(server), options_(std::move(options)) {}
+
+Site::~Site() {
+  stop_.request_stop();
+}
+
+Result<std::unique_ptr<Site>> Site::open(const http::Server& server, SiteOptions options) {
+  std::unique_ptr<Site> site(new Site(server, std::move(options)));
+  Result<ViewerPointer> stranger = site->connect("", "");
+  if (!stranger) return stranger.error();
+  site->stranger_ = *std::move(stranger);
+  return site;
+}
+
+Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::string& password) {
+  ClientOptions store = options_.store;
+  store.user = user;
+  store.password = password;
+  Result<Client> client = Client::connect(std::move(store));
+  if (!client) return client.error();
+  const auto wake = [this] {
+    if (!is_waking_.exchange(true)) server_.post([this] { wake_waiters(); });
+  };
+  return std::make_shared<Viewer>(*std::move(client),
+                                  FollowOptions{options_.expected, user.empty(), wake});
+}
+
+Site::ViewerPointer Site::viewer_of(std::string_view token) {
+  if (ViewerPointer viewer = visitors_.by_token(token, BootClock::now())) return viewer;
+  return stranger_->needs_login() ? nullptr : stranger_;
+}
+
+void Site::tidy_up() {
+  for (ViewerPointer& viewer : visitors_.take_ended(BootClock::now())) {
+    undertaker_.run_soon([ended = std::move(viewer)]() mutable { ended.reset(); });
+  }
+}
+
+http::Response Site::login_request() const {
+  return answer_of(401, {{"title", label_text(options_.title)}, {"color", options_.color}});
+}
+
+http::Response Site::health() const {
+  // It serves its last view, so a balancer should not take it out while the store is away.
+  const std::string reason = stranger_->follower.look([](const Knowledge& known) {
+    return known.trouble && !known.needs_login ? "the store does not answer" : "";
+  });
+  return answer_of(200, {{"health", "true"}, {"reason", reason}});
+}
+
+void Site::handle(const http::Request& request, const http::Reply& reply) {
+  const std::string_view path = request.path;
+  const std::string_view file = path.substr(path.rfind('/') + 1);
+  const std::string_view folder = path.substr(0, path.size() - file.size());
+  const auto is = [&](std::string_view method, std::string_view ending) {
+    return request.method == method && path.ends_with(ending);
+  };
+  if (is("GET", "/health")) return send_protected(reply, health());
+  if (auto refusal = foreign_refusal(options_.access, request)) {
+    return send_protected(reply, *std::move(refusal));
+  }
+  if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
+  if (is("GET", "") && folder.ends_with("/assets/"))
+    return send_protected(reply, file_answer(file));
+  if (is("GET", "/metrics")) return serve_metrics(request, reply);
+  if (is("GET", "/api/page")) return serve_page(request, reply);
+  if (is("POST", "/api/login")) return serve_login(request, reply);
+  if (is("POST", "/api/logout")) {
+    visitors_.close_session(token_in(request));
+    wake_waiters();
+    return send_protected(reply, answer_of(200, Json::object()));
+  }
+  if (!is("GET", "/api/key") && !is("POST", "/api/command") && !is("POST", "/api/act")) {
+    return send_protected(reply, http::text_response(404, "the console's address ends in /"));
+  }
+  const ViewerPointer viewer = viewer_of(token_in(request));
+  if (!viewer) return send_protected(reply, login_request());
+  if (file == "key") return serve_key(viewer, request, reply);
+  serve_action(viewer, request, reply, /*only_shows=*/file == "command");
+}
+
+void Site::serve_page(const http::Request& request, const http::Reply& reply) {
+  std::optional<PageQuery> query = PageQuery::of(request);
+  if (!query) return send_protected(reply, http::text_response(404, "there is no such page"));
+  Waiter waiter{std::string(token_in(request)), *std::move(query),
+                std::string(request.parameter("after").value_or("")), reply};
+  if (answer_if_changed(waiter)) return;
+  const std::uint64_t number = ++last_waiter_;
+  reply.on_gone([this, number] { waiters_.erase(number); });
+  reply.after(kLongPoll, [this, number] {
+    if (const auto due = waiters_.extract(number)) send_protected(due.mapped().reply, {204});
+  });
+  waiters_.emplace(number, std::move(waiter));
+}
+
+bool Site::answer_if_changed(Waiter& waiter) {
+  const ViewerPointer viewer = viewer_of(waiter.token);
+  if (!viewer) {
+    if (waiter.tag == "login") return false;
+    send_protected(waiter.reply, login_request());
+    return true;
+  }
+  return viewer->follower.look([&](const Knowledge& known) {
+    std::string stamp = page_stamp(known, waiter.query);
+    if (stamp == waiter.stamp) return false;
+    if (rendered_.size() >= kRenderedMax) rendered_.clear();
+    Rendered& page = rendered_[{viewer.get(), waiter.query}];
+    // A new viewer may have the address of one that is gone.
+    if (page.stamp != stamp || page.viewer.expired()) {
+      const Frame frame{options_.title, options_.color, viewer->user(),
+                        action_refusal(options_.access, viewer != stranger_)};
+      std::string json = page_json(known, waiter.query, frame);
+      std::string tag = hex(std::hash<std::string>()(json));
+      page = {stamp, std::move(tag), http::Body::of(std::move(json)), viewer};
+    }
+    waiter.stamp = std::move(stamp);
+    if (page.tag == waiter.tag) return false;
+    http::Response response = http::json_response(200, page.body);
+    response.headers.emplace_back("X-Conclave-Tag", page.tag);
+    send_protected(waiter.reply, std::move(response));
+    return true;
+  });
+}
+
+void Site::wake_waiters() {
+  is_waking_ = false;
+  for (auto each = waiters_.begin(); each != waiters_.end();) {
+    each = answer_if_changed(each->second) ? waiters_.erase(each) : std::next(each);
+  }
+}
+
+void Site::answer_later(const ViewerPointer& viewer, const http::Reply& reply,
+                        std::function<http::Response(Viewer&)> work) {
+  const bool is_taken =
+      work_.run([viewer, reply, work = std::move(work)] { send_protected(reply, work(*viewer)); });
+  if (!is_taken) send_protected(reply, busy_answer());
+}
+
+void Site::serve_key(const ViewerPointer& viewer, const http::Request& request,
+                     const http::Reply& reply) {
+  std::int64_t revision = 0;
+  const std::string_view digits = request.parameter("revision").value_or("0");
+  std::from_chars(digits.data(), digits.data() + digits.size(), revision);
+  answer_later(viewer, reply,
+               [key = bytes_of_page_text(request.parameter("key").value_or("")), revision,
+                stop = stop_.get_token()](Viewer& as) {
+                 if (auto open = check_still_open(as, stop); !open)
+                   return error_answer(open.error());
+                 Result<std::string> json = key_versions(as.client, key, revision, stop);
+                 if (!json) return error_answer(json.error());
+                 return http::json_response(200, http::Body::of(*std::move(json)));
+               });
+}
+
+void Site::serve_action(const ViewerPointer& viewer, const http::Request& request,
+                        const http::Reply& reply, bool only_shows) {
+  const Result<Action> action = action_in(request.body);
+  if (!action) return send_protected(reply, error_answer(action.error()));
+  const std::string command = options_.command_line(command_of(*action), viewer->user());
+  if (only_shows) return send_protected(reply, answer_of(200, {{"command", page_text(command)}}));
+  const std::string refusal = action_refusal(options_.access, viewer != stranger_);
+  if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
+  answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
+    const Result<void> done = act_as(as, action, stop_.get_token());
+    options_.tell(command + (done ? ": done" : ": " + done.error().message));
+    return done ? answer_of(200, Json::object()) : error_answer(done.error());
+  });
+}
+
+void Site::log_in(const std::string& user, const std::string& password, const http::Reply& reply,
+                  std::function<void(const Result<ViewerPointer>&)> then) {
+  // Without a name, the client would be the user of the console's certificate.
+  if (user.empty()) return then(Error{Errc::permission_denied, "the user's name is empty"});
+  const ViewerPointer known = visitors_.by_password(user, password, BootClock::now());
+  const bool is_taken = logins_.run([this, user, password, known, then = std::move(then)] {
+    const Result<void> good = check_password(stranger_->client, user, password, stop_.get_token());
+    Result<ViewerPointer> viewer = !good ? good.error() : known ? known : connect(user, password);
+    if (viewer) (*viewer)->follower.wait_for_first_look(stop_.get_token());
+    server_.post([this, then, viewer = std::move(viewer)] {
+      then(viewer ? visitors_.add(*viewer, BootClock::now()) : viewer);
+      tidy_up();
+    });
+  });
+  if (!is_taken) send_protected(reply, busy_answer());
+}
+
+void Site::serve_login(const http::Request& request, const http::Reply& reply) {
+  auto fields = fields_in(request.body);
+  log_in(fields["user"], fields["password"], reply,
+         [this, reply](const Result<ViewerPointer>& viewer) {
+           if (!viewer) return send_protected(reply, error_answer(viewer.error()));
+           const Result<std::string> token = visitors_.open_session(*viewer, BootClock::now());
+           send_protected(
+               reply, token ? answer_of(200, {{"token", *token}}) : error_answer(token.error()));
+         });
+}
+
+void Site::serve_metrics(const http::Request& request, const http::Reply& reply) {
+  const auto serve = [this, reply](const Result<ViewerPointer>& viewer) {
+    if (!viewer && viewer.error().code != Errc::permission_denied) {
+      return send_protected(reply, error_answer(viewer.error()));
+    }
+    if (!viewer) {
+      http::Response refusal = http::text_response(401, "log in as a user of the store");
+      refusal.headers.emplace_back("WWW-Authenticate", "Basic realm=\"conclave\"");
+      return send_protected(reply, std::move(refusal));
+    }
+    MetricsText text;
+    (*viewer)->follower.look([&text](const Knowledge& known) { add_recipe_metrics(text, known); });
+    server_.add_metrics(text);
+    send_protected(reply, {200,
+                           {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}},
+                           http::Body::of(text.take())});
+  };
+  if (!stranger_->needs_login()) return serve(stranger_);
+  constexpr std::string_view kBasic = "Basic ";
+  const std::string_view given = request.header("authorization").value_or("");
+  const std::string login =
+      given.starts_with(kBasic) ? from_base64(given.substr(kBasic.size())).value_or("") : "";
+  const std::string user = login.substr(0, login.find(':'));
+  const std::string password = login.substr(std::min(user.size() + 1, login.size()));
+  if (auto known = visitors_.by_password(user, password, BootClock::now())) return serve(known);
+  log_in(user, password, reply, serve);
+}
+
+}  // namespace conclave::console

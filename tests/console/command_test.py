@@ -1,0 +1,112 @@
+"""`conclave status`, and the console without a browser."""
+import base64
+import json
+import urllib.request
+from typing import Any
+
+from console_rig import ConsoleRig, ask, fields
+from rig import BIN, PEERS
+
+
+class Command(ConsoleRig):
+    def page(self, query: str, **headers: str) -> Any:
+        def load() -> Any:
+            status, text = ask(self.console_port, f"/api/page?view={query}", **headers)
+            return status == 200 and json.loads(text)["frame"]["loaded"] and json.loads(text)
+        self.until(query, load)
+        return load()
+
+    def pause(self, name: str, **headers: str) -> dict[str, str]:
+        return {"kind": "pause", "name": name, "seen": self.page(f"rollout&name={name}", **headers)["page"]["seen_plan"]}
+
+    def make_trouble(self) -> None:
+        self.do("rollout", "start", "os", "--version", 1)
+        self.conclave("rollout", "run", "os", "--id", "web-1", "--state-dir", self.folder / "state", "--", "false").wait()
+        self.conclave("once", "report", "--every", "1h", "--", "false").wait()
+        self.do("once", "cleanup", "--every", "1h", "--", "true")
+        self.do("semaphore", "backups", "--set-limit", 1)
+        self.do("semaphore", "backups", "--freeze")
+        self.put_all({"+sem/backups/h//db-1+1": fields(host="db-1", pid=1, since_ms=1, deadline_ms=2),
+                      "+svc/web/a/instance": fields(address="10.0.0.1:80", status="down"), "+rollout/bad/s/plan": "?"})
+
+    def test_status_and_metrics_tell_what_needs_attention(self) -> None:
+        self.assertIn("Cluster: healthy\n", self.output("status"))
+        self.make_trouble()
+        code, shown = self.status("--expect-elections", "master")
+        self.assertEqual((code, [(one["name"], one["kind"]) for one in shown["attention"]]), (2, [
+            ("master", "no_leader"), ("backups", "frozen"), ("backups", "overdue"), ("bad", "unreadable"), ("os", "stopped"),
+            ("os", "failed"), ("report", "failed"), ("web", "no_instance")]))
+        self.start_console("--expect-elections", "master")
+        self.assertEqual([one["text"] for one in self.page("overview")["page"]["findings"]],
+                         [one["text"] for one in shown["attention"]])
+        metrics = dict(line.rsplit(" ", 1) for line in ask(self.console_port, "/metrics")[1].splitlines())
+        for name, value in {'semaphore_overdue_holders{name="backups"}': 1, 'rollout_stopped{name="os"}': 1,
+                            'election_has_leader{name="master"}': 0, 'service_available_instances{name="web"}': 0,
+                            'job_last_success_timestamp_seconds{name="report"}': 0, "console_reaches_store": 1,
+                            'job_last_success_timestamp_seconds{name="cleanup"}': shown["jobs"][0]["last_success_ms"] // 1000,
+                            "problems": 8}.items():
+            self.assertEqual(float(metrics[f"conclave_{name}"]), value, name)
+
+    def test_status_fits_a_screen_and_follows_the_store(self) -> None:
+        self.put_all({f"+svc/s{number}\x1b/a/instance": fields(address="10.0.0.1:80") for number in range(100)})
+        text = self.output("status")
+        self.assertEqual((text.count("\n"), text.count("\x1b")), (40, 0))
+        self.assertEqual(self.output("status", "--all").count("1 of 1 up"), 100)
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", "--watch", output="watch")
+        self.until("the first state", lambda: "Services: 100" in (self.folder / "watch").read_text())
+        self.do("lock", "deploy", "--detach", "--label", "by hand", "--ttl", 600)
+        self.until("the lock", lambda: "(by hand)" in (self.folder / "watch").read_text())
+        next(iter(self.members.values())).kill()
+        code, shown = self.status("--command-timeout", "300ms")
+        self.assertEqual((code, shown["available"]), (122, False))
+        self.until("the outage", lambda: "NOT AVAILABLE" in (self.folder / "watch").read_text())
+
+    def test_other_sites_and_unguarded_actions_are_refused(self) -> None:
+        self.do("rollout", "start", "os")
+        self.start_console("--origin", "https://ops.example/conclave/")
+        action = self.pause("os")
+        for status, headers in [(421, {"Host": "other.example"}), (403, {"Origin": "http://other.example"}),
+                                (403, {"Origin": "null"}), (403, {"Sec_Fetch_Site": "same-site"})]:
+            for path, body in [("/api/act", action), ("/api/page?view=keys", None), ("/metrics", None)]:
+                self.assertEqual(ask(self.console_port, path, body, **headers)[0], status, (path, headers))
+        for body in [{**action, "seen": ""}, {**action, "seen": "0"}, {**action, "kind": "abort"}, [], "x"]:
+            self.assertEqual(ask(self.console_port, "/api/act", body)[0], 400, body)
+        self.assertFalse(self.item("rollouts", "os")["paused"])
+        for status in [200, 409]:
+            self.assertEqual(ask(self.console_port, "/any/path/api/act", action, Origin="https://ops.example")[0], status)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(self.url) as page:
+            self.assertIn("default-src 'none'; script-src 'self';", page.headers["Content-Security-Policy"])
+
+    def test_a_read_only_console_allows_no_action(self) -> None:
+        self.do("rollout", "start", "os")
+        self.start_console("--read-only")
+        self.assertEqual(ask(self.console_port, "/api/act", self.pause("os")),
+                         (403, "this console was started with --read-only\n"))
+        self.assertFalse(self.item("rollouts", "os")["paused"])
+
+    def test_rights_of_the_visitor_count_not_those_of_the_console(self) -> None:
+        for line in ["rollout start seen", "rollout start secret", "user add root:secret", "user add ann:hidden",
+                     "user add bob:none", "role add ops", "user grant-role ann ops",
+                     "role grant-permission ops read +rollout/seen/ --prefix", "auth enable"]:
+            self.do(*line.split())
+        for user, names in [("ann:hidden", ["seen"]), ("bob:none", []), ("root:secret", ["secret", "seen"])]:
+            self.assertEqual([one["name"] for one in self.status("--user", user)[1]["rollouts"]], names)
+        self.assertEqual(self.status(), (1, None))
+        self.start_console("--user", "root:secret")
+        self.until("a login", lambda: ask(self.console_port, "/api/page?view=keys")[0] == 401)
+        for path in ["/metrics", "/api/key?key=x"]:
+            self.assertEqual(ask(self.console_port, path, X_Conclave_Session="made-up")[0], 401)
+        for user, password in [("", ""), ("ann", ""), ("root", "hidden")]:
+            self.assertEqual(ask(self.console_port, "/api/login", {"user": user, "password": password})[0], 403)
+        login = ask(self.console_port, "/api/login", {"user": "ann", "password": "hidden"})
+        session = {"X_Conclave_Session": json.loads(login[1])["token"]}
+        self.assertEqual(ask(self.console_port, "/api/act", self.pause("seen", **session), **session)[0], 403)
+        self.assertEqual(ask(self.console_port, "/api/key?key=%2brollout/secret/s/plan", **session)[0], 403)
+        metrics = ask(self.console_port, "/metrics", Authorization="Basic " + base64.b64encode(b"ann:hidden").decode())[1]
+        self.assertEqual(("seen" in metrics, "secret" in metrics), (True, False))
+        self.do("--user", "root:secret", "user", "delete", "ann")
+        self.until("the session's end", lambda: ask(self.console_port, "/api/page?view=keys", **session)[0] == 401)
+
+
+class CommandOnEtcd(Command):
+    program = PEERS / "etcd"

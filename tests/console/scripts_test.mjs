@@ -1,0 +1,30 @@
+// The pure parts of the page's scripts, without a browser.
+import assert from "node:assert/strict";
+import test from "node:test";
+
+globalThis.location = { hash: "" };
+const { h, visible } = await import("../../console/page/dom.js");
+const { link, routeOf } = await import("../../console/page/state.js");
+const { bytes, duration, moment, shellWord } = await import("../../console/page/text.js");
+
+test("any name survives the address", () => {
+  for (const name of ["a/b", "+svc/x y", "?&=#%", "\u{10feff}\n", "größe"]) {
+    assert.equal(routeOf(link({ view: "keys", name })).name, name);
+  }
+  assert.equal(routeOf("").view, "overview");
+});
+
+test("what cannot be seen is spelled out", () => {
+  assert.equal(visible("a\u{10feff}\x00\u202eb\n"), "a\\xff\\x00\\u202eb\\x0a");
+  assert.deepEqual(h("samp", null, "a\n\r", 0, false).children, ["a\n\\x0d", "0", ""]);
+});
+
+test("numbers and times of any size have a text", () => {
+  assert.deepEqual([0, 999, 1500, 2e9].map(bytes), ["0 B", "999 B", "1.5 kB", "2 GB"]);
+  assert.deepEqual([-5, 59999, 60000, 7200000, 9e8].map(duration), ["0 s", "59 s", "1 min", "2 h", "10 d"]);
+  assert.doesNotThrow(() => moment(2 ** 63));
+});
+
+test("a word for the shell is quoted", () => {
+  assert.deepEqual(["a/b", "", "it's $HOME"].map(shellWord), ["a/b", "''", "'it'\\''s $HOME'"]);
+});
