@@ -39,6 +39,8 @@ docs: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS) --quiet conclave-reference
 	@$(BUILD)/bin/conclave-reference --write docs
 
+# Each story prints the address of its console, which is the same for all; an open page goes on to the next.
+demo: export DEMO_CONSOLE = on
 demo: $(BUILD)/build.ninja
 	@scripts/setup.sh demo
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave master_slave os_upgrade api_gateway

@@ -2,6 +2,8 @@
 set_source_files_properties(workloads/catalog_workload.cc workloads/election_workload.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_source_files_properties(workloads/rollout_workload.cc workloads/xds_workload.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(workloads/console_workload.cc PROPERTIES
+  SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 conclave_room(bench
   SOURCES workloads/auth_workload.cc load/checked_floods.cc load/connection.cc workloads/costly_client.cc workloads/costly_requests.cc workloads/costly_workload.cc
           load/event_loop.cc workloads/failover_workload.cc load/flood.cc report/floors.cc load/grpc_frame.cc
@@ -9,6 +11,7 @@ conclave_room(bench
           workloads/restart_workload.cc report/results.cc load/retrying_puts.cc rig.cc workloads/semaphore_workload.cc server_cluster.cc
           server_process.cc workloads/soak.cc load/sources.cc report/statistics.cc load/streams.cc workloads/three_member_workload.cc load/tls_client.cc workloads/tls_workload.cc workloads/unary_workloads.cc workloads/watch_workloads.cc
           workload.cc workloads/large_bridges.cc workloads/large_sizes.cc workloads/catalog_workload.cc
+          workloads/console_workload.cc
           workloads/xds_workload.cc workloads/election_workload.cc workloads/rollout_workload.cc
   DEPENDS base api client rollout semaphore registry shards tls xds
   LIBRARIES PkgConfig::NGHTTP2 Boost::program_options nlohmann_json::nlohmann_json)

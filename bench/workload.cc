@@ -2,6 +2,7 @@
 
 namespace conclave::bench {
 
+Result<std::vector<Row>> run_console(Rig& rig);
 Result<std::vector<Row>> run_election(Rig& rig);
 Result<std::vector<Row>> run_rollout(Rig& rig);
 Result<std::vector<Row>> run_xds_bridge(Rig& rig);
@@ -36,6 +37,7 @@ constexpr Workload kWorkloads[] = {
     {"W28", "catalog: from a change to the blocking queries", "w28-", 2, run_catalog},
     {"W29", "xDS: from a change to its last subscriber", "w29-", 2, run_xds_bridge},
     {"W30", "recipes and bridges at ten times their usual size", "w30-", 1, run_large_sizes},
+    {"W34", "console and status on a large store", "w34-", 1, run_console},
 };
 
 }  // namespace

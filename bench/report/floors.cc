@@ -59,6 +59,10 @@ constexpr Floor kFloors[] = {
     {"W29/", kTail, ours_at_most, 100'000},
     {"W29/", "times the CPU", ours_at_most, 1.5},
     {"W29/", "watches", ours_at_most, 1},
+    {"W34", "slowest page", ours_at_most, 1'000},
+    {"W34", "slowest change", ours_at_most, 250},
+    {"W34", "CPU at rest", ours_at_most, 5},
+    {"W34", "status", ours_at_most, 1'000},
 };
 
 }  // namespace

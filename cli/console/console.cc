@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/utf8.h"
 #include "conclave/cli/bridges/serving.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/status/expected_flags.h"
@@ -15,11 +16,17 @@
 namespace conclave::cli {
 namespace {
 
+// A page cannot show every byte, so a word with such bytes is spelled out for bash.
+std::string pastable_word(const std::string& word) {
+  if (is_utf8(word) && printable(word) == word) return shell_word(word);
+  return "$'" + hex_bytes(word) + "'";
+}
+
 // With the flags by which this process reaches the store.
 std::string console_command_line(const Arguments& arguments, const std::vector<std::string>& words,
                                  const std::string& user) {
   std::string line = "conclave";
-  for (const std::string& word : words) line.append(" ").append(shell_word(word));
+  for (const std::string& word : words) line.append(" ").append(pastable_word(word));
   for (const char* flag : {"endpoints", "cacert", "cert", "key"}) {
     if (!arguments.has(flag)) continue;
     line.append(" --").append(flag).append(" ").append(shell_word(arguments.text(flag)));

@@ -160,7 +160,11 @@ std::vector<std::string> command_of(const Action& action) {
                name};
       if (action.kind >= ActionKind::hold) words.push_back(action.target);
   }
-  if (!action.reason.empty()) words.insert(words.end(), {"--reason", action.reason});
+  if (action.reason.starts_with('-')) {
+    words.push_back("--reason=" + action.reason);
+  } else if (!action.reason.empty()) {
+    words.insert(words.end(), {"--reason", action.reason});
+  }
   return words;
 }
 

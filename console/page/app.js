@@ -19,6 +19,8 @@ const VIEWS = { overview, locks, semaphores, elections, rollouts, rollout, servi
 /** Whether the routes show the same thing, perhaps filtered in another way. @param {Route} one @param {Route} other */
 const isSamePage = (one, other) => one.view === other.view && (one.name === other.name || one.view === "keys");
 
+let revealed = "";
+
 function redraw() {
   const { route, shown, frame, login } = state;
   const problems = Object.values(frame?.problems ?? {}).reduce((sum, count) => sum + count, 0);
@@ -30,6 +32,11 @@ function redraw() {
   }
   const isThere = shown && frame?.loaded && isSamePage(shown.route, route);
   draw("app", framed(isThere && VIEWS[route.view](/** @type {never} */ (shown.page), shown.route)));
+  // The row of a cell that was chosen in a grid may lie far below it.
+  if (isThere && shown.route.chosen !== revealed) {
+    revealed = shown.route.chosen;
+    document.querySelector(".card:has(.chosen), .card.key")?.scrollIntoView({ block: "nearest" });
+  }
 }
 
 function navigate() {

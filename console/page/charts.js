@@ -16,6 +16,7 @@ function axis(from, to, marks) {
 /** @param {string} title @param {[number, number | null][]} samples @param {(value: number) => string} form */
 export function chart(title, samples, form) {
   const points = /** @type {[number, number][]} */ (samples.filter(([, value]) => value !== null));
+  if (points.length === 1) points.unshift([points[0][0] - 1000, points[0][1]]);
   const last = points.at(-1);
   const to = last?.[0] ?? now();
   const from = Math.min(points[0]?.[0] ?? to, to - 1000);

@@ -77,7 +77,8 @@ export function framed(page) {
   return h(".layout", { class: color && "colored", vars: { cluster: color ?? "" } },
     h("button.skip", { onclick: () => document.querySelector("main")?.focus() }, "Skip to the content"),
     h("aside", null, brand(state.frame?.title), h("nav", { "aria-label": "Pages" }, SECTIONS.map(navigationLink)), controls()),
-    h("main", { tabindex: -1, "data-view": page && view }, outage(), h(".page", { key: view === "keys" || `${view} ${name}` }, page)));
+    h("main", { tabindex: -1, "data-view": page && view },
+      outage(), h(".page", { key: view === "keys" || `${view} ${name}` }, page)));
 }
 
 let loginError = "";

@@ -4,7 +4,8 @@ import { h } from "./dom.js";
 const ring = (x, y, r) => `M${x - r} ${y}a${r} ${r} 0 1 0 ${2 * r} 0a${r} ${r} 0 1 0 ${-2 * r} 0`;
 /** @param {number} x @param {number} y @param {number} width @param {number} height */
 const box = (x, y, width, height) =>
-  `M${x + 1.5} ${y}h${width - 3}q1.5 0 1.5 1.5v${height - 3}q0 1.5-1.5 1.5h${3 - width}q-1.5 0-1.5-1.5v${3 - height}q0-1.5 1.5-1.5z`;
+  `M${x + 1.5} ${y}h${width - 3}q1.5 0 1.5 1.5v${height - 3}q0 1.5-1.5 1.5` +
+  `h${3 - width}q-1.5 0-1.5-1.5v${3 - height}q0-1.5 1.5-1.5z`;
 
 /** Strokes in a square of 20. @type {Record<string, string>} */
 const PATHS = {
@@ -12,7 +13,7 @@ const PATHS = {
   locks: `${box(4, 9, 12, 8.5)}M6.8 9V6.2a3.2 3.2 0 0 1 6.4 0V9M10 12.5v1.5`,
   semaphores: box(6, 2, 8, 16) + ring(10, 6, 0.7) + ring(10, 10, 0.7) + ring(10, 14, 0.7),
   elections: "M3 6l3.8 3.4L10 4l3.2 5.4L17 6l-1.4 8H4.4zM5 17h10",
-  rollouts: "M3 17v-4h4.7V9h4.6V5H17v12zM3.5 8.5l4-4M4.5 4h3.5v3.5",
+  rollouts: "M10 2.5l6.5 6.5H13v4.5H7V9H3.5zM7 17h6",
   services: `${box(3, 3.5, 14, 5.5) + box(3, 11.5, 14, 5.5)}M6 6.2h.5M6 14.2h.5`,
   jobs: `${ring(10, 10, 7.2)}M10 6v4.2l2.7 1.6`,
   keys: `${ring(6.5, 13.5, 3.5)}M9 11l7.5-7.5M14 6l2.3 2.3M11.7 8.3l1.6 1.6`,

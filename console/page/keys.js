@@ -110,7 +110,8 @@ export function keys(page, route) {
       searchBox("Search all names")),
     page.all === 0 ? empty("keys", "No keys", "This writes one:", "conclave put greeting hello")
       : h(".browser", null,
-        h("nav.card.tree", { "aria-label": "Keys" }, found > 0 ? tree(page.levels, 0) : h("p.more", null, "No name has this in it.")),
+        h("nav.card.tree", { "aria-label": "Keys" },
+          found > 0 ? tree(page.levels, 0) : h("p.more", null, "No name has this in it.")),
         valueCard(route.chosen, page.revision)),
   ];
 }

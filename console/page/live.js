@@ -4,9 +4,15 @@
 import { remembered, state } from "./state.js";
 
 const session = remembered("session");
-// The console answers after 25 s at the latest.
-const SILENCE_MS = 35000;
+// A page is answered after 5 s at the latest, and a hand-over after 20 s.
+const SILENCE_MS = 15000;
+const CALL_MS = 40000;
 const RETRY_MS = 1000;
+// A store that never rests must not take all of the browser's time.
+const BREATH_MS = 50;
+
+/** @param {number} ms */
+const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 /** @param {string} path @param {Record<string, unknown> | null} body @param {AbortSignal} [signal] */
 async function request(path, body, signal) {
@@ -30,7 +36,7 @@ async function failure(response) {
 
 /** @param {string} path @param {Record<string, unknown> | null} [body] */
 export async function call(path, body = null) {
-  const response = await request(path, body, AbortSignal.timeout(SILENCE_MS));
+  const response = await request(path, body, AbortSignal.timeout(CALL_MS));
   if (!response.ok) throw await failure(response);
   return response.json();
 }
@@ -87,12 +93,13 @@ export async function follow() {
       tag = await poll(tag, signal);
       // A browser has six connections to a host, so hidden tabs give theirs up.
       if (state.pausedAt || document.hidden) return;
+      await pause(BREATH_MS);
     } catch (error) {
       if (signal.aborted) return;
       tag = "";
       state.offline = messageOf(error);
       state.redraw();
-      await new Promise((wake) => setTimeout(wake, RETRY_MS));
+      await pause(RETRY_MS);
     }
   }
 }

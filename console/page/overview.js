@@ -62,14 +62,14 @@ export function overview(page) {
   const series = (column) => page.samples.map((sample) => [sample[0], sample[column]]);
   const isIll = problems.cluster > 0 || state.frame?.trouble;
   return [
-    heading("Overview", "What needs attention, and how the cluster is doing."),
+    heading("Overview", "The cluster, and what needs attention."),
     attention(page, Object.values(problems).reduce((sum, count) => sum + count, 0)),
     h(".tiles", null, ["locks", "semaphores", "elections", "rollouts", "services", "jobs"].map((section) =>
       tile(section, page.counts[section]))),
     h(".charts", null,
       chart("Writes per second", series(1), number),
       chart("Size of the store", series(2), bytes),
-      chart("Locks and permits held", series(3), number),
+      chart("Locks and permits", series(3), number),
       chart("Instances serving", series(4), number)),
     card("Members",
       page.members.length > 0 && badge(isIll ? "problem" : "healthy", `${answering} of ${page.members.length} answering`),

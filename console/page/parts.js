@@ -182,7 +182,7 @@ export function grid(zones, markedAs) {
 
 /** Beside a table of which one row is chosen. */
 export function chosenChip() {
-  return state.route.chosen && h("a.button", { href: here({ chosen: "" }) }, icon("bad"), "Show all");
+  return state.route.chosen && h("a.button.chosen", { href: here({ chosen: "" }) }, icon("bad"), "Show all");
 }
 
 /** @param {[string, Child][]} pairs */

@@ -91,9 +91,9 @@ function hostRow({ name, may, version }, host) {
 /** @param {Rollout} rollout */
 function waves({ plan, wave, outcome }) {
   return plan.waves.length > 0 && h("ol.waves", null, plan.waves.map((size, i) => {
-    const stage = outcome === "succeeded" || i + 1 < wave ? "over" : i + 1 === wave ? "present" : "to come";
-    return h("li", { class: stage === "to come" ? "" : stage },
-      h("b", null, `Wave ${i + 1}`), h("span", null, `${size > 0 ? `up to ${number(size)}` : "everybody"} · ${stage}`));
+    const stage = outcome === "succeeded" || i + 1 < wave ? "done" : i + 1 === wave ? "now" : "later";
+    return h("li", { class: stage }, h("p", null, h("b", null, `Wave ${i + 1}`), h("span", null, stage)),
+      size > 0 ? `Up to ${counted(size, "host")}` : "Everybody");
   }));
 }
 
@@ -104,7 +104,7 @@ function planFacts(rollout) {
   return facts([
     ["Why it waits", rollout.outcome !== "succeeded" && (waitsFor.length > 0 ? waitsFor : "Nothing holds it up")],
     ["At once", `${counted(plan.limit, "host")}${plan.zone_limit ? `, ${plan.zone_limit} in each zone` : ""}`],
-    ["Failures", `${rollout.failures}; it stops at ${Math.max(plan.failure_budget, 1)}`],
+    ["Failures", `${rollout.failures} of the ${Math.max(plan.failure_budget, 1)} that stop it`],
     ["Soak", plan.soak_ms > 0 && duration(plan.soak_ms)],
     ["Windows", plan.windows.join("; ") || "Always open"],
     ["Open until", rollout.window_closes],

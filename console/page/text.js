@@ -20,7 +20,8 @@ export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 /** @param {number} size */
 export function bytes(size) {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(size, 1)) / 3));
-  return `${number(size / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
+  const scaled = size / 1000 ** power;
+  return `${number(scaled < 100 ? scaled : Math.round(scaled))} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
 
 /** @param {number} ms */
@@ -28,6 +29,7 @@ export function duration(ms) {
   const seconds = Math.floor(Math.max(ms, 0) / 1000);
   if (seconds < 60) return `${seconds} s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
+  if (seconds < 10800 && seconds % 3600 >= 60) return `${Math.floor(seconds / 3600)} h ${duration((seconds % 3600) * 1000)}`;
   return seconds < 172800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86400)} d`;
 }
 

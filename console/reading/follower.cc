@@ -16,10 +16,12 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kPollInterval(2'000);
 constexpr milliseconds kProbeTimeout(3'000);
-// A right that is taken away shows at the next poll; one that is granted, after so many.
-constexpr int kPollsForRights = 5;
+// A right that is taken away shows at the next poll; one that is granted, at a thorough one.
+constexpr int kPollsUntilThorough = 5;
+// After a longer sleep than this, anything may have happened to the store.
+constexpr milliseconds kLongestSleep(6'000);
 // Deadlines pass without an event.
-constexpr milliseconds kClockInterval(200);
+constexpr milliseconds kClockInterval(100);
 constexpr milliseconds kLeastPause(20);
 constexpr milliseconds kPauseBetweenLoads(500);
 // etcd logs each attempt to find out that authentication is still on.
@@ -49,6 +51,10 @@ bool add_sample(Knowledge& known, std::int64_t now_ms) {
     return false;
   }
   const Situation& now = known.keeper.situation();
+  const auto is_away = [](const MemberState& one) {
+    return one.role == MemberState::Role::unreachable;
+  };
+  if (std::ranges::all_of(now.cluster.members, is_away)) return false;
   Sample sample{now_ms, std::max(now.cluster.revision, known.keeper.keys().revision)};
   for (const MemberState& member : now.cluster.members) {
     sample.size_bytes = std::max(sample.size_bytes, member.size_bytes);
@@ -128,13 +134,17 @@ void Follower::change(const std::function<bool(Knowledge&, std::int64_t)>& edit)
 
 void Follower::note_trouble(const Error& error) {
   if (error.code == Errc::cancelled) return;
-  change([&error](Knowledge& known, std::int64_t now_ms) {
+  // A user's token may be refused for a moment, while rights are being changed.
+  const bool is_nobody = client_.options().user.empty()
+                             ? !error.message.ends_with("permission denied")
+                             : error.message.find("password") != std::string::npos;
+  change([&](Knowledge& known, std::int64_t now_ms) {
     if (!known.trouble) known.trouble_since_ms = now_ms;
     known.trouble = error;
     if (error.code != Errc::permission_denied) return true;
     known.keeper.forget();
     known.is_loaded = false;
-    known.needs_login = !error.message.ends_with("permission denied");
+    known.needs_login = is_nobody;
     return true;
   });
 }
@@ -226,6 +236,7 @@ void Follower::take_events(const std::stop_token& stop) {
 
 void Follower::poll(const std::stop_token& stop) {
   for (int round = 1; !stop.stop_requested(); ++round) {
+    check_store(stop, round % kPollsUntilThorough == 0);
     const auto before = look([](const Knowledge& known) {
       return known.needs_login ? std::nullopt : std::optional(known.keeper.situation().cluster);
     });
@@ -236,17 +247,18 @@ void Follower::poll(const std::stop_token& stop) {
         if (!known.needs_login) known.keeper.set_cluster(std::move(cluster));
         return add_sample(known, now_ms);
       });
-      check_store(stop, round % kPollsForRights == 0);
     }
+    const Instant asleep = BootClock::now();
     pause_for(stop, kPollInterval);
+    if (BootClock::now() - asleep > kLongestSleep) inbox_->break_off();
   }
 }
 
 // A watch is silent while its store is away, and etcd lets it go on after the right to it is gone.
-void Follower::check_store(const std::stop_token& stop, bool with_rights) {
-  const auto [is_live, rights, revision] = look([](const Knowledge& known) {
-    return std::tuple(known.is_loaded && !known.trouble, known.rights,
-                      known.keeper.keys().revision);
+void Follower::check_store(const std::stop_token& stop, bool is_thorough) {
+  const auto [is_live, rights, revision, names] = look([](const Knowledge& known) {
+    return std::tuple(known.is_loaded && !known.trouble, known.rights, known.keeper.keys().revision,
+                      std::ssize(known.keeper.keys().names));
   });
   if (!is_live) return;
   Result<std::int64_t> probed = probe_ranges(client_, rights.reads, {kProbeTimeout, stop});
@@ -256,7 +268,11 @@ void Follower::check_store(const std::stop_token& stop, bool with_rights) {
   }
   if (!probed) note_trouble(probed.error());
   if (!probed || *probed < revision) return inbox_->break_off();
-  if (!with_rights || options_.is_for_strangers) return;
+  if (!is_thorough) return;
+  // A store that was wiped or restored between two polls may have passed its former revision.
+  const Result<std::int64_t> count = count_keys(client_, rights.reads, revision, stop);
+  if (count && *count != names) return inbox_->break_off();
+  if (options_.is_for_strangers) return;
   if (const auto now = read_rights(client_, stop); now && *now != rights) inbox_->break_off();
 }
 

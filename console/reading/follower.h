@@ -76,7 +76,7 @@ class Follower {
   void watch(const std::vector<KeyRange>& ranges, std::int64_t after);
   void take_events(const std::stop_token& stop);
   void poll(const std::stop_token& stop);
-  void check_store(const std::stop_token& stop, bool with_rights);
+  void check_store(const std::stop_token& stop, bool is_thorough);
   void note_trouble(const Error& error);
   // Lets `edit` change the knowledge; it returns whether that is news.
   void change(const std::function<bool(Knowledge&, std::int64_t now_ms)>& edit);

@@ -1,6 +1,7 @@
 #include "conclave/console/reading/situation_keeper.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <limits>
 
 #include "conclave/lock/lock_list.h"
@@ -22,6 +23,8 @@ constexpr std::size_t kCandidatesFollowedClosely = 50;
 constexpr std::size_t kTimersForVacancies = 10'000;
 // The estimate of a rollout's end moves with the time.
 constexpr std::int64_t kEstimateMs = 60'000;
+// Whoever shows the names walks all of them, so they are news only this often.
+constexpr std::int64_t kNamesIntervalMs = 120;
 
 std::unique_ptr<registry::DirectoryState> empty_directory() {
   // Gateways keep instances that have vanished together. An operator must see that they are gone.
@@ -128,11 +131,9 @@ void SituationKeeper::apply(std::vector<Event> events, std::int64_t now_ms) {
       if (!owner) owner = owner_of(old->second);
       copy_.recipes.erase(old);
     }
-    if (is_put) {
-      copy_.names[kv.key] = kv.mod_revision;
-    } else {
-      copy_.names.erase(kv.key);
-    }
+    const bool is_other_name = is_put ? copy_.names.insert_or_assign(kv.key, kv.mod_revision).second
+                                      : copy_.names.erase(kv.key) > 0;
+    are_names_new_ = are_names_new_ || is_other_name;
     if (!owner) continue;
     decode_at(owner->section, owner->name, 0);
     if (owner->section == Section::services) directory_->apply({}, kv.mod_revision, {event});
@@ -143,7 +144,7 @@ void SituationKeeper::apply(std::vector<Event> events, std::int64_t now_ms) {
     }
     if (is_kept) copy_.recipes[kv.key] = kv;
   }
-  if (!events.empty()) touch(Section::keys);
+  is_touched_ = is_touched_ || !events.empty();
 }
 
 void SituationKeeper::set_cluster(ClusterState cluster) {
@@ -159,6 +160,11 @@ bool SituationKeeper::refresh(std::int64_t now_ms) {
     return each.second <= now_ms;
   });
   for (const auto& [section, name] : due) decode(section, name, now_ms);
+  if (are_names_new_ && std::abs(now_ms - names_told_ms_) >= kNamesIntervalMs) {
+    are_names_new_ = false;
+    names_told_ms_ = now_ms;
+    touch(Section::keys);
+  }
   if (std::exchange(are_findings_old_, false)) findings_ = findings_of(situation_);
   return std::exchange(is_touched_, false);
 }

@@ -36,13 +36,13 @@ class SituationKeeper {
   void apply(std::vector<Event> events, std::int64_t now_ms);
   void set_cluster(ClusterState cluster);
   // Brings situation() and findings() up to date with the calls above, and with the time. Returns
-  // whether a generation has risen since the last call.
+  // whether anything may have changed since the last call.
   bool refresh(std::int64_t now_ms);
 
   const Situation& situation() const { return situation_; }
   const std::vector<Finding>& findings() const { return findings_; }
   const KeyCopy& keys() const { return copy_; }
-  // Rises whenever the section may have changed.
+  // Rises whenever the section may have changed; for keys, when one has come or gone.
   std::uint64_t generation(Section section) const {
     return generations_.at(static_cast<std::size_t>(section));
   }
@@ -71,6 +71,8 @@ class SituationKeeper {
   std::array<std::uint64_t, kSections> generations_{};
   bool is_touched_ = false;
   bool are_findings_old_ = false;
+  bool are_names_new_ = false;
+  std::int64_t names_told_ms_ = 0;
 };
 
 }  // namespace conclave::console

@@ -233,6 +233,21 @@ Result<std::int64_t> probe_ranges(Client& client, const std::vector<KeyRange>& r
   }
 }
 
+Result<std::int64_t> count_keys(Client& client, const std::vector<KeyRange>& ranges,
+                                std::int64_t revision, const std::stop_token& stop) {
+  std::int64_t count = 0;
+  for (const KeyRange& range : ranges) {
+    const Result<GetResult> read = client.get({.key = range.request_key(),
+                                               .range_end = range.request_end(),
+                                               .revision = revision,
+                                               .count_only = true},
+                                              {.stop = stop});
+    if (!read) return read.error();
+    count += read->count;
+  }
+  return count;
+}
+
 Result<Rights> read_rights(Client& client, const std::stop_token& stop) {
   const CallOptions options{.stop = stop};
   const Result<std::int64_t> all = probe_ranges(client, {KeyRange{}}, options);

@@ -19,6 +19,8 @@ Result<Rights> read_rights(Client& client, const std::stop_token& stop = {});
 // reads nothing.
 Result<std::int64_t> probe_ranges(Client& client, const std::vector<KeyRange>& ranges,
                                   const CallOptions& options);
+Result<std::int64_t> count_keys(Client& client, const std::vector<KeyRange>& ranges,
+                                std::int64_t revision, const std::stop_token& stop);
 // These ranges at one revision. No value of users' data is fetched.
 Result<KeyCopy> read_copy(Client& client, const std::vector<KeyRange>& ranges, bool with_names,
                           const std::stop_token& stop = {});

@@ -23,7 +23,12 @@ class Grid {
   }
 
   Json json() {
-    std::ranges::sort(cells_);
+    // So that web-9 stands before web-10.
+    std::ranges::sort(cells_, {}, [](const auto& cell) {
+      const std::string_view id = std::get<1>(cell);
+      return std::tuple(std::get<0>(cell), id.substr(0, id.find_first_of("0123456789")), id.size(),
+                        id);
+    });
     Json zones = Json::array();
     for (auto cell = cells_.begin(); cell != cells_.end();) {
       const std::string_view zone = std::get<0>(*cell);

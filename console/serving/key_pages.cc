@@ -53,7 +53,7 @@ Json version_json(const KeyValue& kv) {
 }  // namespace
 
 Json keys_page(const Knowledge& known, const PageQuery& query) {
-  constexpr std::size_t kOpenFoldersMax = 16;
+  constexpr std::size_t kOpenFoldersMax = 64;
   const KeyCopy& copy = known.keeper.keys();
   const auto chosen = copy.names.find(query.chosen);
   Json out = {{"all", copy.names.size()},

@@ -23,7 +23,10 @@ using Json = nlohmann::ordered_json;
 // The beginning of a text that is only shown.
 inline std::string label_text(std::string_view bytes) {
   constexpr std::size_t kBytesMax = 400;
-  return page_text(bytes.substr(0, kBytesMax)) + (bytes.size() > kBytesMax ? "…" : "");
+  if (bytes.size() <= kBytesMax) return page_text(bytes);
+  std::size_t size = kBytesMax;
+  while (size > kBytesMax - 3 && (bytes[size] & 0xc0) == 0x80) --size;  // within a character
+  return page_text(bytes.substr(0, size)) + "…";
 }
 
 // Whether the text has the filter in it, apart from capital letters of ASCII.

@@ -325,9 +325,11 @@ std::string page_stamp(const Knowledge& known, const PageQuery& query) {
       generation += known.keeper.generation(static_cast<Section>(other));
     }
   }
+  const auto chosen = known.keeper.keys().names.find(query.chosen);
+  const bool shows_key = section == Section::keys && chosen != known.keeper.keys().names.end();
   const bool has_charts = section == Section::cluster && !known.samples.empty();
-  return Json::array(
-             {generation, has_charts ? known.samples.back().time_ms : 0, condition_json(known)})
+  return Json::array({generation, shows_key ? chosen->second : 0,
+                      has_charts ? known.samples.back().time_ms : 0, condition_json(known)})
       .dump();
 }
 

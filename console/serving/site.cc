@@ -15,8 +15,9 @@
 namespace conclave::console {
 namespace {
 
-// Below the time after which common proxies give up.
-constexpr std::chrono::seconds kLongPoll(25);
+// A browser has six connections to a host. With more windows than that, a request waits for the end
+// of another's.
+constexpr std::chrono::seconds kLongPoll(5);
 constexpr std::size_t kRenderedMax = 32;
 
 // Not a cookie: a browser would send that to every port of the host, and by itself.

@@ -34,7 +34,7 @@ struct SiteOptions {
 // Answers the console's requests. Paths count from their end, so any prefix may stand before them.
 //
 //   GET  /, /assets/FILE       the page
-//   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 25 s
+//   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 5 s
 //   GET  /api/key?key=…        a key's versions
 //   POST /api/command          the command for an action
 //   POST /api/act, /api/login, /api/logout

@@ -1,5 +1,5 @@
 # All demos use this to start processes and to show what they do.
 conclave_room(play
-  SOURCES child.cc director.cc lines.cc screen.cc stage.cc
+  SOURCES child.cc console.cc director.cc lines.cc screen.cc stage.cc
   DEPENDS base)
 conclave_optimize_lightly(conclave_play)

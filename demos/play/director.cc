@@ -13,6 +13,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "conclave/play/console.h"
 #include "conclave/play/lines.h"
 
 namespace play {
@@ -109,7 +110,7 @@ bool Director::start_servers(int count) {
     const std::string ended = stage_.first_ended();
     if (ended.empty()) {
       screen_.event(now(), "server", "listens on " + endpoint_);
-      return true;
+      return checked(start_console(stage_, screen_, now(), endpoint_));
     }
     for (const std::string& line : stage_.recent_output(ended, 3)) screen_.text(line);
     for (const auto& [endpoint, name] : servers_) stage_.remove(name);

@@ -9,7 +9,7 @@ endfunction()
 
 console_test(console_command processes command_test.Command)
 console_test(console_pages processes pages_test.Pages)
-console_test(console_faults long pages_test.Faults)
+console_test(console_faults long pages_test.Faults command_test.Wiped)
 console_test(console_etcd long command_test.CommandOnEtcd pages_test.PagesOnEtcd pages_test.FaultsOnEtcd)
 
 find_program(NODE_PROGRAM node)

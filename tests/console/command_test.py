@@ -1,6 +1,8 @@
 """`conclave status`, and the console without a browser."""
 import base64
 import json
+import shutil
+import signal
 import urllib.request
 from typing import Any
 
@@ -48,7 +50,8 @@ class Command(ConsoleRig):
             self.assertEqual(float(metrics[f"conclave_{name}"]), value, name)
 
     def test_status_fits_a_screen_and_follows_the_store(self) -> None:
-        self.put_all({f"+svc/s{number}\x1b/a/instance": fields(address="10.0.0.1:80") for number in range(100)})
+        self.put_all({f"+svc/s{number}/a/instance": fields(address="10.0.0.1:80") for number in range(100)})
+        self.do("lock", "odd", "--detach", "--label", "\x1b[2J\n", "--ttl", 600)
         text = self.output("status")
         self.assertEqual((text.count("\n"), text.count("\x1b")), (40, 0))
         self.assertEqual(self.output("status", "--all").count("1 of 1 up"), 100)
@@ -106,6 +109,24 @@ class Command(ConsoleRig):
         self.assertEqual(("seen" in metrics, "secret" in metrics), (True, False))
         self.do("--user", "root:secret", "user", "delete", "ann")
         self.until("the session's end", lambda: ask(self.console_port, "/api/page?view=keys", **session)[0] == 401)
+
+
+class Wiped(ConsoleRig):
+    def test_a_store_that_has_passed_its_former_revision_unseen_is_read_again(self) -> None:
+        self.put_all({"old": ""})
+        console = self.start_console()
+        self.until("the key", lambda: '"old"' in ask(self.console_port, "/api/page?view=keys")[1])
+        console.send_signal(signal.SIGSTOP)
+        (port, member), = self.members.items()
+        member.kill()
+        member.wait()
+        shutil.rmtree(self.folder / f"m{port}")
+        self.start(*member.args)
+        self.until("the store", lambda: self.conclave("get", "x").wait() == 0)
+        self.put_all({"new-1": "", "new-2": ""})
+        console.send_signal(signal.SIGCONT)
+        self.until("the new keys", lambda: '"new-1"' in ask(self.console_port, "/api/page?view=keys")[1])
+        self.assertNotIn('"old"', ask(self.console_port, "/api/page?view=keys")[1])
 
 
 class CommandOnEtcd(Command):

@@ -136,7 +136,7 @@ class Pages(Acting):
         self.visit("rollouts")
         self.click("Hosts and waves")
         self.sees("Stopped")
-        self.sees("Wave 1 up to 1 · present")
+        self.sees("Wave 1 now Up to 1 host")
         self.fits_narrow_screens()
         self.act("Pause", "", ["rollout", "pause", MARKUP, "--reason", MARKUP], MARKUP)
         self.sees(f"Paused: {MARKUP}")
@@ -174,7 +174,7 @@ class Pages(Acting):
         self.sees("overridden")
         self.act("Drain", "other", ["override", MARKUP, "other", "--status", "draining", "--reason", MARKUP], MARKUP)
         self.sees("1 of 2 up")
-        listed = json.loads(self.output("discover", MARKUP, "--all", "-w", "json"))["instances"]
+        listed = json.loads(self.output("discover", MARKUP, "-w", "json"))["instances"]
         self.assertEqual([(one["status"], one["weight"]) for one in listed], [("up", 100), ("draining", 7)])
         self.act("Restore", "other", ["override", MARKUP, "other", "--clear"])
         self.click("10.0.0.1:80")

@@ -1,5 +1,6 @@
 """Fills a store with a made-up fleet, and takes the picture of its console that the README shows."""
 import pathlib
+import re
 import time
 
 from console_rig import BrowserRig, fields
@@ -41,9 +42,10 @@ def add_rollout(rig: BrowserRig, name: str, zones: int, per_zone: int) -> None:
            "1,25%,75%,100%", "--soak", "30m", "--failure-budget", 3, "--window", "daily 00:00-23:59")
     root = f"+rollout/{name}/"
     plan = rig.output("get", root + "s/plan", "--print-value-only")
-    round_ = next(line for line in plan.split() if line.startswith("round="))[6:]
+    round_ = ago(190)
     begun, running = fleet * 3 // 5, fleet // 10
-    keys = {root + "s/tally": fields(round=round_, begun=begun, first=1, past_first=1),
+    keys = {root + "s/plan": re.sub(r"round=\d+", f"round={round_}", plan[:-1]),
+            root + "s/tally": fields(round=round_, begun=begun, first=1, past_first=1),
             root + "s/failures": fields(round=round_, count=1), root + f"x/web-{fleet - 1:02}": "the sales week's canary"}
     for number in range(fleet):
         host, known = f"web-{number + 1:02}", {"round": round_, "zone": f"eu-{chr(97 + number % zones)}"}
@@ -79,10 +81,10 @@ class Picture(BrowserRig):
 
     def test_take_it(self) -> None:
         add_turns(self)
-        add_rollout(self, "os-upgrade", 3, 18)
+        add_rollout(self, "os-upgrade", 3, 14)
         add_services_and_jobs(self)
         self.start_console("--title", "production")
-        self.browser.look(1280, 760)
+        self.browser.look(1280, 744)
         self.visit("rollout?name=os-upgrade")
-        self.sees("web-54")
+        self.sees("web-42")
         self.browser.save_screenshot(PICTURE)

@@ -1,0 +1,1 @@
+conclave_test(console_test SOURCES console_test.cc LINKS conclave_console)

@@ -1,0 +1,226 @@
+// What the console decides: what needs attention, who may look and act, and what guards an action.
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "conclave/console/acting/action.h"
+#include "conclave/console/acting/carry_out.h"
+#include "conclave/console/reading/rights.h"
+#include "conclave/console/reading/situation_keeper.h"
+#include "conclave/console/serving/access.h"
+#include "conclave/console/serving/page_text.h"
+
+namespace conclave::console {
+namespace {
+
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+// "!name kind" for a problem, "name kind" for a notice.
+std::vector<std::string> briefly(const std::vector<Finding>& findings) {
+  std::vector<std::string> lines;
+  lines.reserve(findings.size());
+  for (const Finding& one : findings) {
+    lines.emplace_back(one.is_problem ? "!" : "").append(one.name).append(" ").append(one.kind);
+  }
+  return lines;
+}
+
+TEST(Findings, OfMembers) {
+  using Role = MemberState::Role;
+  Situation now;
+  now.cluster.members = {
+      {.name = "a", .role = Role::follower, .lag = 9'000},
+      {.name = "b", .role = Role::unreachable},
+      {.name = "c", .role = Role::unknown},
+      {.name = "d", .role = Role::follower, .size_bytes = 80, .quota_bytes = 100},
+      {.name = "e", .role = Role::follower, .size_bytes = 95, .quota_bytes = 100},
+      {.name = "f", .role = Role::learner, .size_bytes = 1, .errors = {"full"}}};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! no_leader", "!b unreachable", "!e space",
+                                                     "!f alarm", "a lagging", "d space"));
+  now.cluster = {.members = {{.name = "c", .role = Role::unknown}}};
+  EXPECT_THAT(findings_of(now), IsEmpty());
+}
+
+TEST(Findings, OfRolloutsTellAPauseFromAStopAndEndWithSuccess) {
+  Situation now;
+  RolloutState& state = now.rollouts["os"].state;
+  state.obstacles = {
+      {RolloutReason::paused}, {RolloutReason::window_closed}, {RolloutReason::full}};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("os paused"));
+  state.obstacles.push_back({RolloutReason::stopped});
+  state.hosts = {{.id = "a", .state = RolloutHost::State::overdue},
+                 {.id = "b", .state = RolloutHost::State::overdue}};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("!os stopped", "!os overdue", "os paused"));
+  EXPECT_EQ(findings_of(now)[1].text, "a and 1 more are overdue");
+  state.outcome = RolloutState::Outcome::succeeded;
+  EXPECT_THAT(findings_of(now), IsEmpty());
+}
+
+TEST(Findings, OfJobsGoByTheNewestRun) {
+  using State = JobRun::State;
+  Situation now;
+  now.jobs["dead"].runs = {{.state = State::died}, {.state = State::succeeded}};
+  now.jobs["mended"].runs = {{.state = State::succeeded}, {.state = State::failed}};
+  now.jobs["running"].runs = {{.state = State::running}};
+  now.jobs["slow"].runs = {{.state = State::running, .left_out = 1}};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("!dead failed", "!slow overdue"));
+}
+
+Event put_at(std::int64_t revision, const std::string& key, const std::string& value,
+             LeaseId lease = 0) {
+  return {Event::Type::put, {key, value, revision, revision, 1, lease}, std::nullopt};
+}
+
+Event erase_at(std::int64_t revision, const std::string& key) {
+  return {Event::Type::erase, {key, "", 0, revision}, std::nullopt};
+}
+
+TEST(SituationKeeper, KeepsNoValueOfDataOrCheckpoints) {
+  SituationKeeper keeper;
+  keeper.apply({put_at(2, "data/1", "large"), put_at(3, "data/2", "large", 7),
+                put_at(4, "+sem/s/c/id", "large"), put_at(5, "deploy/7", "", 7)},
+               1);
+  keeper.refresh(1);
+  EXPECT_EQ(keeper.keys().names.size(), 4U);
+  EXPECT_THAT(keeper.keys().recipes, ElementsAre(testing::Key("deploy/7")));
+  EXPECT_THAT(keeper.situation().locks, ElementsAre(testing::Key("deploy")));
+  keeper.apply({put_at(6, "deploy/7", "overwritten without its lease")}, 2);
+  keeper.refresh(2);
+  EXPECT_THAT(keeper.situation().locks, IsEmpty());
+}
+
+TEST(SituationKeeper, NotesEachTermAlsoWithinOneBatch) {
+  SituationKeeper keeper;
+  keeper.apply({put_at(2, "e/a", "A", 10), put_at(3, "e/b", "B", 11), put_at(4, "e/c", "C", 12)},
+               1);
+  keeper.refresh(1);
+  keeper.apply({erase_at(5, "e/a"), erase_at(6, "e/b")}, 2);
+  keeper.refresh(2);
+  const auto term = [](const char* value, std::int64_t ended_ms) {
+    return testing::AllOf(testing::Field(&Term::value, value),
+                          testing::Field(&Term::ended_ms, ended_ms));
+  };
+  EXPECT_THAT(keeper.situation().elections.at("e").terms,
+              ElementsAre(term("A", 2), term("B", 2), term("C", 0)));
+}
+
+TEST(SituationKeeper, WhatHasVanishedIsVacantForAnHourOrAsLongAsItIsExpected) {
+  SituationKeeper keeper({.services = {"db"}});
+  keeper.load({});
+  keeper.apply({put_at(2, "e/a", "A", 10), put_at(3, "+svc/web/a/instance", "address=a:1\n"),
+                put_at(4, "+svc/gone/a/override", "weight=1\n")},
+               1);
+  keeper.refresh(1);
+  EXPECT_THAT(briefly(keeper.findings()), ElementsAre("!db no_instance"));
+  keeper.load({});  // the store was wiped
+  keeper.refresh(5);
+  EXPECT_THAT(briefly(keeper.findings()),
+              ElementsAre("!e no_leader", "!db no_instance", "!web no_instance"));
+  keeper.refresh(4 + SituationKeeper::kVacancyMs);
+  EXPECT_EQ(keeper.findings().size(), 3U);
+  EXPECT_TRUE(keeper.refresh(5 + SituationKeeper::kVacancyMs));
+  EXPECT_THAT(briefly(keeper.findings()), ElementsAre("!db no_instance"));
+}
+
+TEST(Rights, RangesThatTouchCountAsOne) {
+  const std::string zero(1, '\0');
+  EXPECT_THAT(merged({{"c", "d"}, {"a", "b"}, {"b", "c"}, {"z", "y"}, {"x", ""}, {"y", "z"}}),
+              ElementsAre(KeyRange{"a", "d"}, KeyRange{"x", ""}));
+  const Rights rights{{KeyRange::of_request(zero, zero)},
+                      {KeyRange::of_prefix("a/"), KeyRange::of_request("b/", "")}};
+  EXPECT_TRUE(rights.reads_everything());
+  EXPECT_TRUE(rights.may_change("a/"));
+  EXPECT_TRUE(rights.may_change("a/b/"));
+  EXPECT_FALSE(rights.may_change("a"));
+  EXPECT_FALSE(rights.may_change("b/"));
+}
+
+TEST(Access, ActionsNeedLoopbackOrALoginOrAConsent) {
+  EXPECT_EQ(action_refusal({}, false), "");
+  EXPECT_NE(action_refusal({.listens_on_loopback = false}, false), "");
+  EXPECT_EQ(action_refusal({.listens_on_loopback = false}, true), "");
+  EXPECT_EQ(action_refusal({.listens_on_loopback = false, .allows_strangers = true}, false), "");
+  EXPECT_NE(action_refusal({.read_only = true}, true), "");
+  for (const char* host : {"localhost", "127.0.0.2", "::1"}) EXPECT_TRUE(is_loopback(host)) << host;
+  for (const char* host : {"0.0.0.0", "::", "127.example"}) EXPECT_FALSE(is_loopback(host)) << host;
+}
+
+TEST(Access, HostAndOriginMustBeTheConsolesOwn) {
+  const AccessRules rules{{"Ops-1"}, {normal_origin(" HTTPS://Ops.Example:443/path").value()}};
+  const auto status = [&rules](http::Fields headers) {
+    const auto refusal = foreign_refusal(rules, {"GET", "/api/page", {}, std::move(headers)});
+    return refusal ? refusal->status : 200;
+  };
+  for (const char* host : {"localhost:1", "[::1]:2390", "10.0.0.1", "ops-1:2390", "ops.example"}) {
+    EXPECT_EQ(status({{"host", host}}), 200) << host;
+  }
+  for (const char* host : {"", "[", "localhost.example", "127.0.0.1.example", "x.ops.example"}) {
+    EXPECT_EQ(status({{"host", host}}), 421) << host;
+  }
+  for (const char* origin : {"http://localhost:1", "https://ops.example"}) {
+    EXPECT_EQ(status({{"host", "localhost:1"}, {"origin", origin}}), 200) << origin;
+  }
+  for (const char* origin : {"", "null", "http://localhost:2", "http://ops.example"}) {
+    EXPECT_EQ(status({{"host", "localhost:1"}, {"origin", origin}}), 403) << origin;
+  }
+  for (const char* url : {"ops.example", "https://", "https://*.example", "ftp://a"}) {
+    EXPECT_FALSE(normal_origin(url)) << url;
+  }
+}
+
+TEST(Action, NeedsItsGuardAndAGoodValue) {
+  using Kind = Action::Kind;
+  EXPECT_TRUE(guard_of({Kind::break_lock, "a", "", "a/7", "", "", {5}}));
+  EXPECT_FALSE(guard_of({Kind::break_lock, "a", "", "a/7", "", "", {}}));
+  EXPECT_FALSE(guard_of({Kind::break_lock, "a", "", "a/7", "", "", {0}}));
+  EXPECT_FALSE(guard_of({Kind::break_lock, "a", "", "other/7", "", "", {5}}));
+  EXPECT_TRUE(guard_of({Kind::set_weight, "web", "a", "", "256", "", {5, 0}}));
+  for (const char* weight : {"", "257", "-1", "1.5", "99999999999999999999"}) {
+    EXPECT_FALSE(guard_of({Kind::set_weight, "web", "a", "", weight, "", {5, 0}})) << weight;
+  }
+}
+
+// A store in which the instance changes between the look at the guard and the write.
+class RacingStore final : public PartialStore {
+ public:
+  explicit RacingStore(Executor& executor) : PartialStore(executor) {}
+
+  void get(Get, Instant, Done<GetResult> done) override { done(GetResult{}); }
+  void txn(Txn txn, Instant, Done<TxnResult> done) override {
+    TxnResult result{.revision = 9, .succeeded = is_read_only(txn), .results = {}};
+    GetResult changed;
+    changed.kvs = {{.mod_revision = 9}};
+    if (!result.succeeded) result.results.assign(txn.failure.size(), changed);
+    compares = std::move(txn.compares);
+    done(std::move(result));
+  }
+
+  std::vector<Compare> compares;
+};
+
+TEST(Action, ItsGuardIsPartOfTheTransactionThatWrites) {
+  const KeyCopy nothing;
+  RacingStore store(CopyStore(nothing).executor());
+  const Result<void> done = carry_out(store, {Action::Kind::drain, "web", "a", "", "", "", {5, 0}});
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error(), changed_meanwhile());
+  EXPECT_THAT(store.compares,
+              testing::Contains(testing::AllOf(testing::Field(&Compare::key, "+svc/web/a/instance"),
+                                               testing::Field(&Compare::number, 5))));
+}
+
+TEST(PageText, AnyBytesComeBack) {
+  EXPECT_EQ(page_text("größe\n"), "größe\n");
+  EXPECT_EQ(page_text("\xff"), "\U0010feff");
+  for (const char* bytes : {"\xff\x80", "\U0010feff", "a\xf4\x8f\xbb", "\xc3", "\xed\xa0\x80"}) {
+    EXPECT_EQ(bytes_of_page_text(page_text(bytes)), bytes);
+  }
+}
+
+}  // namespace
+}  // namespace conclave::console
