@@ -45,7 +45,7 @@ const drawn = new WeakMap();
 /** @param {HTMLElement | SVGElement} element @param {string} name @param {unknown} value */
 function setProperty(element, name, value) {
   if (name.startsWith("on")) {
-    Reflect.set(element, name, value ?? null);
+    Reflect.set(element, name, value || null);
   } else if (name === "vars") {
     for (const [key, each] of Object.entries(value ?? {})) element.style.setProperty(`--${key}`, String(each));
   } else if (name === "value" && element instanceof HTMLInputElement) {
@@ -81,6 +81,7 @@ function patched(node, wanted) {
 
 /** @param {Element} parent @param {(VNode | string)[]} children */
 function patchChildren(parent, children) {
+  if (children.length === 0 && !parent.firstChild) return;
   const nodes = [...parent.childNodes];
   children.forEach((child, i) => {
     const node = patched(nodes[i], child);

@@ -89,7 +89,8 @@ function semaphoreCard(semaphore) {
       }),
     ],
     h(".usage", null, h("span", null, h("b", null, `${number(used)} of ${number(capacity)}`), " taken"),
-      bar([["used", used]], capacity), h("span.faint", null, semaphore.limit_text !== semaphore.limit && `Limit ${semaphore.limit_text}`)),
+      bar([["used", used]], capacity),
+      h("span.faint", null, semaphore.limit_text !== semaphore.limit && `Limit ${semaphore.limit_text}`)),
     alerts(semaphore.findings),
     table(["State", "Run", "What for", "Since", "Zone", ""], rows, "queue"),
     moreRows(semaphore, rows.length, semaphore.count));

@@ -152,6 +152,8 @@ export function legend(counts) {
 
 /** @type {WeakMap<Zone[], VNode>} thousands of cells are described once for each answer */
 const grids = new WeakMap();
+/** @type {Map<string, VNode>} the cells of the last grid, most of which the next one has, too */
+let marks = new Map();
 const NAMED_CELLS_MAX = 80;
 
 /**
@@ -163,19 +165,30 @@ export function grid(zones, markedAs) {
   const known = grids.get(zones);
   if (known) return known;
   const isNamed = zones.reduce((sum, zone) => sum + zone.cells.length, 0) <= NAMED_CELLS_MAX;
+  /** @param {string} id */
+  const choose = (id) => here({ chosen: id === state.route.chosen ? "" : id, filter: "" });
+  const before = marks;
+  marks = new Map();
   /** @param {Zone["cells"][0]} cell */
   const draw = ([id, name, marked]) => {
     const title = `${id}: ${name}${marked ? `, ${markedAs}` : ""}`;
-    const choose = () => here({ chosen: id === state.route.chosen ? "" : id, filter: "" });
-    if (!isNamed) {
-      return h("i.mark", { class: `is-${name}${marked ? " marked" : ""}`, title, onclick: () => location.assign(choose()) });
+    if (isNamed) {
+      const props = { class: `is-${name}`, href: choose(id), title, "aria-current": id === state.route.chosen && "true" };
+      return h("a.cell", props, h("i.mark"), h("span", null, id), marked && icon("pause"));
     }
-    return h("a.cell", { class: `is-${name}`, href: choose(), title, "aria-current": id === state.route.chosen && "true" },
-      h("i.mark"), h("span", null, id), marked && icon("pause"));
+    const mark = before.get(title) ??
+      { tag: "i", props: { class: `mark is-${name}${marked ? " marked" : ""}`, title }, children: [] };
+    marks.set(title, mark);
+    return mark;
+  };
+  /** @param {Zone} zone @returns {(event: MouseEvent & {target: Element, currentTarget: Element}) => void} */
+  const onclick = (zone) => (event) => {
+    const cell = zone.cells[[...event.currentTarget.children].indexOf(event.target)];
+    if (cell) location.assign(choose(cell[0]));
   };
   const made = h(".grid", { class: isNamed ? "named" : "dense" }, zones.map((zone) => h(".zone", null,
     h("h3", null, zone.zone || "No zone", h("span.faint", null, ` ${number(zone.cells.length)}`)),
-    h(".cells", null, zone.cells.map(draw)))));
+    h(".cells", { onclick: !isNamed && onclick(zone), vars: { cells: zone.cells.length } }, zone.cells.map(draw)))));
   grids.set(zones, made);
   return made;
 }

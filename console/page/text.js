@@ -24,7 +24,7 @@ export function bytes(size) {
   return `${number(scaled < 100 ? scaled : Math.round(scaled))} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
 
-/** @param {number} ms */
+/** @param {number} ms @returns {string} */
 export function duration(ms) {
   const seconds = Math.floor(Math.max(ms, 0) / 1000);
   if (seconds < 60) return `${seconds} s`;

@@ -9,8 +9,10 @@ endfunction()
 
 console_test(console_command processes command_test.Command)
 console_test(console_pages processes pages_test.Pages)
+console_test(console_visits long pages_test.Visits)
 console_test(console_faults long pages_test.Faults command_test.Wiped)
-console_test(console_etcd long command_test.CommandOnEtcd pages_test.PagesOnEtcd pages_test.FaultsOnEtcd)
+console_test(console_etcd long command_test.CommandOnEtcd pages_test.PagesOnEtcd pages_test.VisitsOnEtcd
+  pages_test.FaultsOnEtcd)
 
 find_program(NODE_PROGRAM node)
 if(NODE_PROGRAM)

@@ -59,19 +59,6 @@ class Pages(Acting):
         super().setUp()
         self.start_console("--title", MARKUP)
 
-    def test_empty_pages_name_commands_that_fill_them(self) -> None:
-        self.visit("overview")
-        self.sees("Nothing needs attention")
-        self.sees("1 of 1 answering")
-        self.sees(MARKUP, "aside")
-        self.fits_narrow_screens()
-        for view in reversed(VIEWS[1:]):
-            self.click(view.capitalize(), selector="aside nav a")
-            self.sees(f"No {view}")
-            self.conclave(*shlex.split(self.browser.text(".empty code"))[1:])
-            self.misses(f"No {view}")
-        self.assertEqual([len(self.status()[1][view]) for view in VIEWS[1:-1]], [1] * 6)
-
     def test_locks(self) -> None:
         self.visit("locks")
         first = self.hold(MARKUP, f"first {MARKUP}")
@@ -161,6 +148,9 @@ class Pages(Acting):
         self.assertEqual(shown("skipped"), [0])
         self.do("rollout", "set", MARKUP, "--window", "second Tue 02:00-02:01")
         self.sees("Next window Tue")
+        self.put_all({f"+rollout/{MARKUP}/x/many-{number}": "" for number in range(100)})
+        self.click("", selector="i[title='many-42: due, held']")
+        self.until("one host", lambda: self.browser.text("tbody .strong") == "many-42")
 
     def test_services(self) -> None:
         self.put_all({f"+svc/{service}/{name}/instance": fields(address=address, zone=MARKUP, version=MARKUP)
@@ -211,6 +201,25 @@ class Pages(Acting):
         self.sees("bytes", "pre")
         self.put_all({b"odd/\xff\x01": "changed"})
         self.sees("changed", "pre")
+
+
+class Visits(Acting):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_console("--title", MARKUP)
+
+    def test_empty_pages_name_commands_that_fill_them(self) -> None:
+        self.visit("overview")
+        self.sees("Nothing needs attention")
+        self.sees("1 of 1 answering")
+        self.sees(MARKUP, "aside")
+        self.fits_narrow_screens()
+        for view in reversed(VIEWS[1:]):
+            self.click(view.capitalize(), selector="aside nav a")
+            self.sees(f"No {view}")
+            self.conclave(*shlex.split(self.browser.text(".empty code"))[1:])
+            self.misses(f"No {view}")
+        self.assertEqual([len(self.status()[1][view]) for view in VIEWS[1:-1]], [1] * 6)
 
     def test_a_keyboard_is_enough_and_updates_can_be_paused(self) -> None:
         def tab_to(text: str) -> None:
@@ -338,6 +347,10 @@ class Faults(Acting):
 
 
 class PagesOnEtcd(Pages):
+    program = PEERS / "etcd"
+
+
+class VisitsOnEtcd(Visits):
     program = PEERS / "etcd"
 
 

@@ -82,7 +82,7 @@ Event erase_at(std::int64_t revision, const std::string& key) {
 
 TEST(SituationKeeper, KeepsNoValueOfDataOrCheckpoints) {
   SituationKeeper keeper;
-  keeper.apply({put_at(2, "data/1", "large"), put_at(3, "data/2", "large", 7),
+  keeper.apply({put_at(2, "data/1", "large"), put_at(3, "data/node-7", "large", 7),
                 put_at(4, "+sem/s/c/id", "large"), put_at(5, "deploy/7", "", 7)},
                1);
   keeper.refresh(1);
