@@ -173,7 +173,7 @@ Result<std::vector<Row>> run_console(Rig& rig) {
       {program, "console", "--endpoints", store, "--listen", "127.0.0.1:" + std::to_string(port)},
       folder.path() / "console");
   const auto is_ready = [&] {
-    return test::metric_at(port, "conclave_console_reaches_store") == 1;
+    return test::http_get(port, "/metrics").body.find("reaches_store 1") != std::string::npos;
   };
   if (!test::wait_until(is_ready)) return failure("W34: no console\n" + console.output());
 

@@ -204,6 +204,8 @@ class Pages(Acting):
 
 
 class Visits(Acting):
+    """Other ways to use the page."""
+
     def setUp(self) -> None:
         super().setUp()
         self.start_console("--title", MARKUP)
