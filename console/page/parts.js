@@ -96,7 +96,9 @@ export function commandLine(command) {
     if (currentTarget.previousSibling) getSelection()?.selectAllChildren(currentTarget.previousSibling);
     navigator.clipboard?.writeText(command).catch(() => {});
   };
-  return h(".command", null, h("code", null, command),
+  // A line should not end between the dashes of a flag and its name.
+  const pieces = command.split(/(?<= )(--[a-z-]+)/).map((piece, i) => (i % 2 === 1 ? h("span.flag", null, piece) : piece));
+  return h(".command", null, h("code", null, pieces),
     h("button.quiet", { type: "button", "aria-label": "Copy the command", title: "Copy", onclick }, icon("copy")));
 }
 
@@ -186,7 +188,8 @@ export function grid(zones, markedAs) {
     const cell = zone.cells[[...event.currentTarget.children].indexOf(event.target)];
     if (cell) location.assign(choose(cell[0]));
   };
-  const made = h(".grid", { class: isNamed ? "named" : "dense" }, zones.map((zone) => h(".zone", null,
+  const letters = isNamed ? Math.max(0, ...zones.flatMap((zone) => zone.cells.map(([id]) => id.length))) : 0;
+  const made = h(".grid", { class: isNamed ? "named" : "dense", vars: { letters } }, zones.map((zone) => h(".zone", null,
     h("h3", null, zone.zone || "No zone", h("span.faint", null, ` ${number(zone.cells.length)}`)),
     h(".cells", { onclick: !isNamed && onclick(zone), vars: { cells: zone.cells.length } }, zone.cells.map(draw)))));
   grids.set(zones, made);

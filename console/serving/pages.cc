@@ -3,6 +3,7 @@
 #include <array>
 #include <charconv>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -299,8 +300,15 @@ bool may_do(const Knowledge& known, const Action& action) {
 
 Json findings_json(const Knowledge& known, Section section, const std::string& name) {
   Json list = Json::array();
-  for (const Finding& finding : known.keeper.findings()) {
-    if (finding.section == section && finding.name == name) list.push_back(finding_json(finding));
+  using Place = std::tuple<bool, Section, std::string_view>;
+  const auto place_of = [](const Finding& one) {
+    return Place(!one.is_problem, one.section, one.name);
+  };
+  for (const bool is_notice : {false, true}) {
+    for (const Finding& finding : std::ranges::equal_range(
+             known.keeper.findings(), Place(is_notice, section, name), {}, place_of)) {
+      list.push_back(finding_json(finding));
+    }
   }
   return list;
 }
