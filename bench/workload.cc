@@ -4,6 +4,7 @@
 
 namespace conclave::bench {
 
+Result<std::vector<Row>> run_console(Rig& rig);
 Result<std::vector<Row>> run_election(Rig& rig);
 Result<std::vector<Row>> run_rollout(Rig& rig);
 Result<std::vector<Row>> run_xds_bridge(Rig& rig);
@@ -40,6 +41,7 @@ constexpr Workload kWorkloads[] = {
     {"W30", "recipes and bridges at ten times their usual size", "w30-", 1, run_large_sizes},
     {"W31", "locks through the library and the command", "w31-", 1, run_locks, 1, true},
     {"W32", "three members: locks through the library", "w31-", 1, run_locks, 3, true},
+    {"W34", "console and status on a large store", "w34-", 1, run_console},
 };
 
 }  // namespace

@@ -72,6 +72,10 @@ constexpr Floor kFloors[] = {
     {"W32/lock-1", kLessCpuThanGo, ours_at_least, kHalf},
     {"W32/etcd-2", kTimesGo, ours_at_least, 10},
     {"W32/", kTimesGo, ours_at_least, 1},
+    {"W34", "slowest page", ours_at_most, 1'000},
+    {"W34", "slowest change", ours_at_most, 250},
+    {"W34", "CPU at rest", ours_at_most, 5},
+    {"W34", "status", ours_at_most, 1'000},
 };
 
 }  // namespace
