@@ -47,6 +47,7 @@ if(CONCLAVE_SERVER)
     kvcore/auth
     kvcore/watch
     kvcore/replica
+    kvcore/etcd_snapshot
     kvcore/wal
     kvcore/lmdb
     kvcore/tls

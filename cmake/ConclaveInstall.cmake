@@ -13,7 +13,7 @@ endfunction()
 conclave_install_rooms(Client base api store client machine session lock election semaphore rollout once registry shards)
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
-                         node server embedded)
+                         etcd_snapshot node server embedded)
   install(TARGETS conclaved conclave RUNTIME DESTINATION bin COMPONENT programs)
 endif()
 

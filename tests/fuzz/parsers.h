@@ -22,6 +22,10 @@ void try_web(std::string_view bytes);
 // Single values: header fields, numbers, percent coding, compressed and JSON texts.
 void try_values(std::string_view bytes);
 
+// Not from the port: a file that is given as a snapshot of etcd's. It is refused with the place of
+// its fault, or nothing of it is lost on the way to our format and back.
+void try_etcd_snapshot(std::string_view bytes);
+
 struct Parser {
   std::string_view name;  // also of the folder with its corpus
   void (*try_bytes)(std::string_view bytes);
@@ -29,7 +33,7 @@ struct Parser {
 
 inline constexpr Parser kParsers[] = {
     {"http1", try_http1}, {"http2", try_http2},   {"grpc", try_grpc},
-    {"web", try_web},     {"values", try_values},
+    {"web", try_web},     {"values", try_values}, {"etcd_snapshot", try_etcd_snapshot},
 };
 
 }  // namespace conclave::fuzz

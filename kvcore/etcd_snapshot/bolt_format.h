@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+namespace conclave::etcd_snapshot::bolt {
+
+// A file of bbolt, etcd's database: numbered pages of equal size. Integers are little-endian.
+//
+//   page    = id:u64 kind:u16 count:u16 overflow:u32 ( meta / element* bytes )
+//   meta    = magic:u32 version:u32 page-size:u32 flags:u32 bucket free-list:u64 pages:u64
+//             transaction:u64 checksum:u64                  ; in pages 0 and 1
+//   element = at:u32 key-size:u32 child:u64                 ; of a branch
+//           / flags:u32 at:u32 key-size:u32 value-size:u32  ; of a leaf
+//   bucket  = root:u64 sequence:u64 [ page ]                ; the page is there if root is 0
+//
+// `overflow` counts further pages that continue this one. `at` leads from the element to its key,
+// which the value follows. The tree of the meta page holds the other buckets by their names.
+
+inline constexpr std::uint32_t kMagic = 0xed0cdaed;
+inline constexpr std::uint32_t kVersion = 2;
+inline constexpr std::uint64_t kMetaPages = 2;
+inline constexpr std::uint64_t kNoFreeList = ~std::uint64_t{0};
+
+inline constexpr std::size_t kHeaderBytes = 16;
+inline constexpr std::size_t kElementBytes = 16;
+inline constexpr std::size_t kBucketBytes = 16;
+inline constexpr std::size_t kMetaBytes = 64;
+
+inline constexpr std::uint16_t kBranch = 1;
+inline constexpr std::uint16_t kLeaf = 2;
+inline constexpr std::uint16_t kMeta = 4;
+inline constexpr std::uint32_t kBucketFlag = 1;
+
+// FNV-1a, of the fields before the checksum.
+constexpr std::uint64_t meta_checksum(std::string_view fields) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char byte : fields) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
+  return hash;
+}
+
+// What a meta page says of its file.
+struct Layout {
+  std::uint64_t page_bytes = 0;
+  std::uint64_t root = 0;
+  std::uint64_t page_count = 0;
+
+  friend bool operator==(const Layout&, const Layout&) = default;
+};
+
+}  // namespace conclave::etcd_snapshot::bolt
