@@ -17,7 +17,7 @@ cli_folder(verbs context.cc recipe_rights.cc repeated_command.cc verb_table.cc)
 cli_folder(keys key_verbs.cc kv.cc lease.cc watch.cc watch_handler.cc)
 
 cli_folder(cluster alarm.cc cluster.cc cluster_verbs.cc hash_agreement.cc leader.cc member.cc snapshot.cc
-  snapshot_file.cc snapshot_restore.cc)
+  snapshot_file.cc snapshot_restore.cc progress_bar.cc)
 
 cli_folder(accounts accounts.cc)
 

@@ -70,8 +70,8 @@ programs=$peers_dir/usr/bin
 # own modules, which replace some of their dependencies.
 build_current_etcd() {
   local module=$peers_dir/go suffix=${current_etcd%.*}
-  local etcd=$programs/etcd-$suffix etcdctl=$programs/etcdctl-$suffix
-  if "$etcd" --version 2>/dev/null | grep -qF "$current_etcd" && [ -x "$etcdctl" ]; then
+  local etcd=$programs/etcd-$suffix etcdctl=$programs/etcdctl-$suffix etcdutl=$programs/etcdutl-$suffix
+  if "$etcd" --version 2>/dev/null | grep -qF "$current_etcd" && [ -x "$etcdctl" ] && [ -x "$etcdutl" ]; then
     return
   fi
   if ! command -v go >/dev/null; then
@@ -83,7 +83,9 @@ build_current_etcd() {
   if (
     export CGO_ENABLED=0
     cd "$module" && go mod init peers &&
-      go get "go.etcd.io/etcd/server/v3@v$current_etcd" "go.etcd.io/etcd/etcdctl/v3@v$current_etcd" &&
+      go get "go.etcd.io/etcd/server/v3@v$current_etcd" "go.etcd.io/etcd/etcdctl/v3@v$current_etcd" \
+        "go.etcd.io/etcd/etcdutl/v3@v$current_etcd" &&
+      go build -trimpath -ldflags='-s -w' -o "$etcdutl" go.etcd.io/etcd/etcdutl/v3 &&
       go build -trimpath -ldflags='-s -w' -o "$etcdctl" go.etcd.io/etcd/etcdctl/v3 &&
       go build -trimpath -ldflags='-s -w' -o "$etcd" go.etcd.io/etcd/server/v3
   ) > "$peers_dir/go.log" 2>&1; then

@@ -120,7 +120,7 @@ InputKind kind_of_flag(const Flag& flag) {
       is_among(name, {"key", "dest-key", "check-key", "copy", "to", "check", "exec", "until"})) {
     return InputKind::line;
   }
-  if (is_among(name, {"on-leader", "on-follower", "on-demote", "priority-from"})) {
+  if (is_among(name, {"on-leader", "on-follower", "on-demote", "priority-from", "to-etcd"})) {
     return InputKind::line;
   }
   if (name.ends_with("limit") || is_among(name, {"write-out", "listen", "domain", "skydns", "lease",

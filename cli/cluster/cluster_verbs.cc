@@ -17,6 +17,7 @@ int run_move_leader(const Invocation& invocation);
 int run_snapshot_save(const Invocation& invocation);
 int run_snapshot_status(const Invocation& invocation);
 int run_snapshot_restore(const Invocation& invocation);
+int run_snapshot_export(const Invocation& invocation);
 int run_alarm_list(const Invocation& invocation);
 int run_alarm_disarm(const Invocation& invocation);
 int run_version(const Invocation& invocation);
@@ -70,15 +71,32 @@ constexpr std::string_view kMoveLeaderDetails =
     "Asks the leader, which must be among the endpoints, to hand over the leadership to the\n"
     "member ID. That takes some milliseconds, in which writes wait or are refused.";
 constexpr std::string_view kRestoreDetails =
-    "Takes files that a conclaved has saved, not those of etcd. Run it once for each member of\n"
-    "the new cluster, with the same file and with the flags that conclaved is then started\n"
-    "with. Members of the old cluster cannot join the new one. Keys and leases are those of the\n"
-    "snapshot.\n"
+    "Takes the files that snapshot status does. Run it once for each member of the new cluster,\n"
+    "with the same file and with the flags that conclaved is then started with. Members of the\n"
+    "old cluster cannot join the new one. Keys, leases, users and roles are those of the file.\n"
     "\n"
     "Revisions, and with them the fences of locks, begin far above those of the old cluster,\n"
     "and all older ones are compacted: so a resource that refuses lower fences accepts the next\n"
     "holder, and watchers learn that they have missed events. --keep-revisions keeps revisions\n"
-    "and history; use it only if no client of the old cluster will use the new one.";
+    "and history; use it only if the old cluster took no write after the snapshot, or if none\n"
+    "of its clients will use the new one.";
+constexpr std::string_view kSnapshotStatusDetails =
+    "FILE is a snapshot of conclaved or of etcd 3.4 to 3.7, or member/snap/db of a stopped etcd.\n"
+    "FILE - is standard input; a file of etcd's is then copied to $TMPDIR.\n"
+    "-w json and -w fields have the fields of etcdutl 3.7.";
+constexpr std::string_view kSnapshotExportDetails =
+    "etcdutl restores OUT for etcd 3.4 to 3.7, with the same revisions, hashkv, users and roles.\n"
+    "Leases begin their TTL anew. OUT is written completely or not at all, and must not exist.\n"
+    "FILE - is standard input, which is copied to $TMPDIR; OUT - is standard output. The summary\n"
+    "is that of FILE.";
+constexpr Flag kSkipHashFlag{
+    "skip-hash-check", 0, FlagKind::boolean, "",
+    "ignore the SHA-256 at the end of FILE; a db has none, and needs no flag"};
+constexpr Flag kFileLockFlag{"timeout", 0, FlagKind::duration, "2s",
+                             "how long to wait for an etcd that has FILE open"};
+constexpr Flag kSnapshotStatusFlags[] = {kSkipHashFlag, kFileLockFlag};
+constexpr Flag kSnapshotExportFlags[] = {
+    {"to-etcd", 0, FlagKind::text, "", "OUT, the file to write"}, kSkipHashFlag, kFileLockFlag};
 constexpr Flag kRestoreFlags[] = {
     {"name", 0, FlagKind::text, "default", "name of the member"},
     {"data-dir", 0, FlagKind::text, "", "data directory to create (without it: NAME.conclave)"},
@@ -93,6 +111,11 @@ constexpr Flag kRestoreFlags[] = {
     {"mark-compacted", 0, FlagKind::boolean, "",
      "accepted from scripts for etcdutl; earlier revisions are always compacted"},
     {"keep-revisions", 0, FlagKind::boolean, "", "as --bump-revision 0"},
+    {"wal-dir", 0, FlagKind::text, "", "directory for the log (without it: the data directory)"},
+    {"initial-memory-map-size", 0, FlagKind::number, "",
+     "accepted from scripts for etcdutl; the map grows by itself"},
+    kSkipHashFlag,
+    kFileLockFlag,
 };
 
 constexpr std::string_view kSnapshotDetails =
@@ -187,8 +210,9 @@ constexpr VerbRow kClusterRows[] = {
       .operands_min = 1,
       .operands_max = 1,
       .summary = "check a saved snapshot, and summarize it",
-      .details = "FILE - is standard input.",
-      .example = "  conclave snapshot status backup.db"},
+      .details = kSnapshotStatusDetails,
+      .example = "  conclave snapshot status backup.db",
+      .flags = kSnapshotStatusFlags},
      run_snapshot_status},
     {{.name = "snapshot restore",
       .operands = "FILE",
@@ -201,6 +225,15 @@ constexpr VerbRow kClusterRows[] = {
                  "    --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
       .flags = kRestoreFlags},
      run_snapshot_restore},
+    {{.name = "snapshot export",
+      .operands = "FILE",
+      .operands_min = 1,
+      .operands_max = 1,
+      .summary = "write a saved snapshot as one of etcd's",
+      .details = kSnapshotExportDetails,
+      .example = "  conclave snapshot export backup.db --to-etcd etcd.db",
+      .flags = kSnapshotExportFlags},
+     run_snapshot_export},
     {{.name = "alarm list",
       .summary = "list the alarms that keep the store from taking writes",
       .details = kAlarmDetails,

@@ -37,7 +37,7 @@ SnapshotFile::~SnapshotFile() {
   if (file_.valid() && part_ != path_) ::unlink(part_.c_str());
 }
 
-Result<SnapshotFile> SnapshotFile::create(const std::string& named) {
+Result<SnapshotFile> SnapshotFile::create(const std::string& named, Existing existing) {
   if (named == "-") {
     UniqueFd output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0));
     if (!output.valid()) return failed("write to", "standard output");
@@ -51,6 +51,9 @@ Result<SnapshotFile> SnapshotFile::create(const std::string& named) {
     return SnapshotFile(named, named, std::move(file));
   }
   const std::string path = place->path.string();
+  if (existing == Existing::keep && ::access(path.c_str(), F_OK) == 0) {
+    return Error{Errc::io, named + " exists; remove it, or choose another name"};
+  }
   const std::string part = path + ".part";
   UniqueFd file(::open(part.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (!file.valid()) return failed("create", part);
@@ -64,11 +67,21 @@ Result<SnapshotFile> SnapshotFile::create(const std::string& named) {
   if (::ftruncate(file.get(), 0) != 0 || ::fchmod(file.get(), 0600) != 0) {
     return failed("empty", part);
   }
-  return SnapshotFile(path, part, std::move(file));
+  SnapshotFile created(path, part, std::move(file));
+  created.existing_ = existing;
+  return created;
 }
 
 Result<void> SnapshotFile::append(std::string_view bytes) {
   hash_.add(bytes);
+  return write_out(bytes);
+}
+
+Result<void> SnapshotFile::append_sha256() {
+  return write_out(hash_.end());
+}
+
+Result<void> SnapshotFile::write_out(std::string_view bytes) {
   size_ += bytes.size();
   while (!bytes.empty()) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
@@ -79,6 +92,17 @@ Result<void> SnapshotFile::append(std::string_view bytes) {
   return {};
 }
 
+// Sets errno if it fails.
+bool SnapshotFile::rename_part() const {
+  if (existing_ == Existing::replace) return std::rename(part_.c_str(), path_.c_str()) == 0;
+  if (::renameat2(AT_FDCWD, part_.c_str(), AT_FDCWD, path_.c_str(), RENAME_NOREPLACE) == 0) {
+    return true;
+  }
+  // NFS does not know that flag.
+  return errno == EINVAL && ::link(part_.c_str(), path_.c_str()) == 0 &&
+         ::unlink(part_.c_str()) == 0;
+}
+
 Result<void> SnapshotFile::commit() {
   const bool in_place = part_ == path_;
   // A pipe or a terminal cannot be synced, which fsync reports as EINVAL.
@@ -87,9 +111,7 @@ Result<void> SnapshotFile::commit() {
     file_.reset();
     return {};
   }
-  if (std::rename(part_.c_str(), path_.c_str()) != 0) {
-    return failed("rename " + part_ + " to", path_);
-  }
+  if (!rename_part()) return failed("rename " + part_ + " to", path_);
   file_.reset();
   // The new name is durable only once the directory has been synced.
   std::string folder = std::filesystem::path(path_).parent_path().string();

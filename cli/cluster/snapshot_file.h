@@ -21,15 +21,21 @@ namespace conclave::cli {
 // overwrite. Errors are io and name the path.
 class SnapshotFile {
  public:
+  // What becomes of a file that is at the path. To keep it is an error.
+  enum class Existing : std::uint8_t { replace, keep };
+
   // If the path is a FIFO, blocks until it has a reader.
-  static Result<SnapshotFile> create(const std::string& path);
+  static Result<SnapshotFile> create(const std::string& path,
+                                     Existing existing = Existing::replace);
   SnapshotFile(SnapshotFile&&) noexcept = default;
   SnapshotFile& operator=(SnapshotFile&&) = delete;
   // Removes PATH.part, unless commit() has succeeded.
   ~SnapshotFile();
 
   Result<void> append(std::string_view bytes);
-  // A file that was at the path is replaced.
+  // Appends the hash of all bytes so far, as a snapshot of etcd's ends. Call it in place of
+  // sha256().
+  Result<void> append_sha256();
   Result<void> commit();
 
   // Whether the bytes go to standard output. Then nothing else may be written there.
@@ -41,12 +47,15 @@ class SnapshotFile {
 
  private:
   SnapshotFile(std::string path, std::string part, UniqueFd file);
+  Result<void> write_out(std::string_view bytes);
+  bool rename_part() const;
 
   std::string path_;
   std::string part_;  // the path that is written to: PATH.part, or PATH for a FIFO or device
   UniqueFd file_;     // closed once committed or moved from
   server::Sha256 hash_;
   std::uint64_t size_ = 0;
+  Existing existing_ = Existing::replace;
 };
 
 }  // namespace conclave::cli

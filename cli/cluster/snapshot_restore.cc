@@ -1,12 +1,19 @@
+#include <csignal>
+#include <cstdio>
+#include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/url.h"
+#include "conclave/cli/cluster/progress_bar.h"
+#include "conclave/cli/cluster/snapshot_file.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/node/restore.h"
@@ -16,13 +23,24 @@ namespace {
 
 using server::SnapshotSummary;
 
+// Only `snapshot status` counts the keys, and has etcdutl's fields.
 Result<std::string> show(const Arguments& arguments, const SnapshotSummary& summary) {
+  const bool is_status = arguments.verb->name == "snapshot status";
   const std::string format = arguments.text("write-out");
   const auto number = [](auto value) { return std::to_string(value); };
   if (format == "json") {
     Json out = Json::object().add("revision", summary.revision).add("index", summary.index);
     out.add("records", summary.records).add("leases", summary.leases);
-    return out.add("bytes", summary.bytes).add("checksum", summary.checksum).line();
+    out.add("bytes", summary.bytes).add("checksum", summary.checksum);
+    if (!is_status) return out.line();
+    out.add("hash", summary.checksum).add("totalKey", summary.keys);
+    return out.add("totalSize", summary.database_bytes).add("version", summary.etcd_version).line();
+  }
+  if (format == "fields" && is_status) {
+    return "\"Hash\" : " + number(summary.checksum) +
+           "\n\"Revision\" : " + number(summary.revision) + "\n\"Keys\" : " + number(summary.keys) +
+           "\n\"Size\" : " + number(summary.database_bytes) +
+           "\n\"Version\" : " + summary.etcd_version + "\n";
   }
   if (format == "table") {
     return draw_table({"HASH", "REVISION", "RECORDS", "LEASES", "SIZE"},
@@ -53,6 +71,7 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
   options.name = arguments.text("name");
   options.data_dir = arguments.text("data-dir");
   if (options.data_dir.empty()) options.data_dir = options.name + ".conclave";
+  options.wal_dir = arguments.text("wal-dir");
   options.cluster_token = arguments.text("initial-cluster-token");
   const auto urls = parse_urls(arguments.text("initial-advertise-peer-urls"));
   if (!urls) return wrong_flag("initial-advertise-peer-urls", urls.error().message);
@@ -86,18 +105,37 @@ Result<std::int64_t> revision_bump_of(const Arguments& arguments) {
   return keeps ? 0 : bump;
 }
 
-// The file is read once from its beginning to its end, so it may be a pipe.
-std::string snapshot_operand(const Arguments& arguments) {
+using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& file,
+                                                           const server::ReadOptions& reading)>;
+
+// Runs the work with a progress bar, and returns its summary as text. A signal makes the work fail,
+// so that it removes what it has made, and then ends the process.
+Result<std::string> work_on_snapshot(const Arguments& arguments, const SnapshotWork& work) {
+  // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
+  if (auto shown = show(arguments, {}); !shown) return shown;
+  // A file that grows beyond `ulimit -f` is then an error like a full disk.
+  (void)std::signal(SIGXFSZ, SIG_IGN);
+  const Signals signals(false);
+  StopOnSignal stop(signals);
+  ProgressBar bar;
   const std::string& file = arguments.operands.at(0);
-  return file == "-" ? "/dev/stdin" : file;
+  const Result<SnapshotSummary> summary =
+      work(file == "-" ? "/dev/stdin" : file,
+           {.skips_hash_check = arguments.is_set("skip-hash-check"),
+            .lock_timeout = arguments.duration("timeout"),
+            .stop = stop.token(),
+            .on_progress = std::bind_front(&ProgressBar::show, &bar)});
+  bar.clear();
+  const std::optional<int> signal = stop.finish();
+  if (summary) return show(arguments, *summary);
+  if (signal) die_by(*signal);
+  return summary.error();
 }
 
 }  // namespace
 
 int run_snapshot_status(const Invocation& invocation) {
-  const auto summary = server::inspect_snapshot(snapshot_operand(invocation.arguments));
-  if (!summary) return fail(summary.error());
-  return print(show(invocation.arguments, *summary));
+  return print(work_on_snapshot(invocation.arguments, server::inspect_snapshot));
 }
 
 int run_snapshot_restore(const Invocation& invocation) {
@@ -106,12 +144,31 @@ int run_snapshot_restore(const Invocation& invocation) {
   if (!options) return fail(options.error());
   const auto revision_bump = revision_bump_of(arguments);
   if (!revision_bump) return fail(revision_bump.error());
-  // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
-  if (const auto shown = show(arguments, {}); !shown) return fail(shown.error());
-  const auto summary =
-      server::restore_snapshot(snapshot_operand(arguments), *options, *revision_bump);
-  if (!summary) return fail(summary.error());
-  return print(show(arguments, *summary));
+  return print(work_on_snapshot(arguments, [&](const std::string& file, const auto& reading) {
+    return server::restore_snapshot(file, *options, *revision_bump, reading);
+  }));
+}
+
+int run_snapshot_export(const Invocation& invocation) {
+  const std::string path = invocation.arguments.text("to-etcd");
+  if (path.empty()) return fail(wrong_flag("to-etcd", "must name the file to write"));
+  bool fills_standard_output = false;
+  const auto write_file = [&](const std::string& file,
+                              const server::ReadOptions& reading) -> Result<SnapshotSummary> {
+    Result<SnapshotFile> out = SnapshotFile::create(path, SnapshotFile::Existing::keep);
+    if (!out) return out.error();
+    fills_standard_output = out->is_standard_output();
+    Result<SnapshotSummary> summary = server::export_snapshot(
+        file, [&](std::string_view bytes) { return out->append(bytes); }, reading);
+    if (!summary) return summary;
+    if (Result<void> sealed = out->append_sha256(); !sealed) return sealed.error();
+    if (Result<void> committed = out->commit(); !committed) return committed.error();
+    return summary;
+  };
+  const Result<std::string> text = work_on_snapshot(invocation.arguments, write_file);
+  if (!text || !fills_standard_output) return print(text);
+  std::fputs(text->c_str(), stderr);
+  return 0;
 }
 
 }  // namespace conclave::cli

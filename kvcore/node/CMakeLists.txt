@@ -2,8 +2,8 @@
 conclave_room(node
   SOURCES core_thread.cc core_thread_answers.cc core_thread_calls.cc core_thread_driving.cc
           data_directory.cc identity.cc node.cc node_threads.cc password_thread.cc passwords.cc peer_links.cc replica_metrics.cc restore.cc sha256.cc
-          member_start.cc directory_check.cc
-  DEPENDS base api front replica wal lmdb transport
+          member_start.cc directory_check.cc snapshot_input.cc
+  DEPENDS base api etcd_snapshot front replica wal lmdb transport
   LIBRARIES OpenSSL::Crypto PkgConfig::CRYPT)
 
 # The name under which release 0.1 exports this room.

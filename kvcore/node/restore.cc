@@ -1,16 +1,18 @@
 #include "conclave/node/restore.h"
 
 #include <filesystem>
-#include <fstream>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/bytes.h"
+#include "conclave/etcd_snapshot/export.h"
+#include "conclave/etcd_snapshot/records.h"
 #include "conclave/lmdb/store.h"
 #include "conclave/node/data_directory.h"
 #include "conclave/node/identity.h"
 #include "conclave/node/member_texts.h"
-#include "conclave/node/snapshot_seal.h"
+#include "conclave/node/snapshot_input.h"
 #include "conclave/replica/snapshots/snapshot.h"
 #include "conclave/wal/log.h"
 
@@ -18,49 +20,6 @@ namespace conclave::server {
 namespace {
 
 namespace fs = std::filesystem;
-
-constexpr std::size_t kPieceBytes = 1 << 20;
-
-// Recognises a snapshot of etcd's, which is a bbolt file, by its first bytes.
-bool is_of_etcd(std::string_view bytes) {
-  constexpr std::string_view kMagic = "\xed\xda\x0c\xed";
-  constexpr std::size_t kMagicAt = 16;
-  return bytes.size() > kMagicAt && bytes.substr(kMagicAt).starts_with(kMagic);
-}
-
-// Passes the whole file to the reader, and checks its hash. The caller finishes the reader.
-Result<void> read_all(const std::string& path, replica::SnapshotReader& reader) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return Error{Errc::io, "cannot read " + path};
-  std::vector<char> piece(kPieceBytes);
-  SealCheck seal;
-  while (file) {
-    file.read(piece.data(), static_cast<std::streamsize>(piece.size()));
-    const std::string_view bytes(piece.data(), static_cast<std::size_t>(file.gcount()));
-    seal.add(bytes);
-    if (reader.byte_count() == 0 && is_of_etcd(bytes)) {
-      return Error{Errc::refused, path + " is a snapshot of etcd's, which only etcd can read; " +
-                                      "etcdctl make-mirror copies keys from a running etcd"};
-    }
-    if (Result<void> added = reader.add(bytes); !added) {
-      return Error{added.error().code, path + ": " + added.error().message};
-    }
-  }
-  if (file.bad()) return Error{Errc::io, "cannot read " + path};
-  if (reader.is_sealed() && !seal.holds()) {
-    return Error{Errc::corrupt, path + ": the snapshot is damaged: its SHA-256 is wrong"};
-  }
-  return {};
-}
-
-Result<SnapshotSummary> finish(const std::string& path, replica::SnapshotReader& reader) {
-  if (Result<void> finished = reader.finish(); !finished) {
-    return Error{finished.error().code, path + ": " + finished.error().message};
-  }
-  return SnapshotSummary{reader.head()->revision(), reader.head()->place().index(),
-                         reader.record_count(),     reader.lease_count(),
-                         reader.byte_count(),       reader.checksum()};
-}
 
 // The log begins after the snapshot and names no founders, so no store is ever made from it alone.
 Result<void> make_log(const DataDirectory& directory, const Identity& identity,
@@ -85,21 +44,25 @@ std::string token_of(const std::string& token, const replica::SnapshotReader& re
 }
 
 Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::string& file,
-                                     NodeOptions options, std::int64_t revision_bump) {
+                                     NodeOptions options, std::int64_t revision_bump,
+                                     const ReadOptions& reading) {
   if (Result<void> marked = directory.begin_restore(); !marked) return marked.error();
+  Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::feed_once, reading);
+  if (!input) return input.error();
   auto store = lmdb::Store::open(directory.store());
   if (!store) return store.error();
   replica::SnapshotReader reader(store->get());
-  if (Result<void> read = read_all(file, reader); !read) return read.error();
+  if (Result<void> read = input->feed(reader, "restoring"); !read) return read.error();
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
   const replica::Membership members(initial_members(options));
-  if (Result<void> begun = reader.begin_anew({members.encode(), revision_bump}); !begun) {
-    return Error{begun.error().code, file + ": " + begun.error().message};
-  }
-  const Result<SnapshotSummary> summary = finish(file, reader);
+  const replica::NewBeginning beginning{members.encode(), revision_bump};
+  const Result<SnapshotSummary> summary = input->finish(reader, &beginning);
   if (!summary) return summary;
   const Result<Identity> identity = new_identity(options);
   if (!identity) return identity.error();
+  if (!options.wal_dir.empty()) {
+    if (Result<void> placed = directory.place_log(options.wal_dir); !placed) return placed.error();
+  }
   if (Result<void> made = make_log(directory, *identity, *reader.head()); !made) {
     return made.error();
   }
@@ -115,37 +78,76 @@ std::vector<fs::path> entries_of(const std::string& directory, std::error_code& 
   return entries;
 }
 
-// Keeps the directory itself if it existed before: it may be a link or a mount point.
-void remove_what_was_made(const std::string& directory, bool was_there) {
+// The directories on the way to `path` that do not exist, the innermost first.
+std::vector<fs::path> missing_on_the_way(fs::path path) {
+  std::vector<fs::path> missing;
   std::error_code error;
-  if (!was_there) {
-    fs::remove_all(directory, error);
-    return;
+  for (; path.has_relative_path() && !fs::exists(fs::symlink_status(path, error));
+       path = path.parent_path()) {
+    missing.push_back(path);
   }
-  for (const fs::path& entry : entries_of(directory, error)) fs::remove_all(entry, error);
+  return missing;
+}
+
+// Keeps the directory itself if it existed before: it may be a link or a mount point.
+void remove_what_was_made(const DataDirectory& directory, const std::vector<fs::path>& missing) {
+  std::error_code error;
+  const fs::path log_elsewhere = fs::read_symlink(directory.log(), error);
+  if (!error) fs::remove_all(log_elsewhere, error);
+  for (const fs::path& entry : entries_of(directory.path(), error)) fs::remove_all(entry, error);
+  for (const fs::path& made : missing) {
+    if (fs::is_directory(fs::symlink_status(made, error))) fs::remove(made, error);
+  }
 }
 
 }  // namespace
 
-Result<SnapshotSummary> inspect_snapshot(const std::string& file) {
-  replica::SnapshotReader reader(nullptr);
-  if (Result<void> read = read_all(file, reader); !read) return read.error();
-  return finish(file, reader);
+Result<SnapshotSummary> inspect_snapshot(const std::string& file, const ReadOptions& reading) {
+  Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::describe, reading);
+  if (!input) return input.error();
+  if (const std::optional<SnapshotSummary> summary = input->etcd_summary()) return *summary;
+  etcd_snapshot::HistoryCheck history(true);
+  etcd_snapshot::SnapshotTap tap(history, {});
+  replica::SnapshotReader reader(&tap);
+  if (Result<void> read = input->feed(reader, "checking"); !read) return read.error();
+  Result<SnapshotSummary> summary = input->finish(reader);
+  if (summary) summary->keys = history.key_count();
+  return summary;
+}
+
+Result<SnapshotSummary> export_snapshot(const std::string& file,
+                                        const std::function<Result<void>(std::string_view)>& write,
+                                        const ReadOptions& reading) {
+  Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::feed_twice, reading);
+  if (!input) return input.error();
+  SnapshotSummary summary;
+  std::string_view step = "planning";
+  const auto feed = [&](replica::SnapshotReader& reader) -> Result<void> {
+    if (auto read = input->feed(reader, std::exchange(step, "exporting")); !read) return read;
+    const Result<SnapshotSummary> finished = input->finish(reader);
+    if (!finished) return finished.error();
+    summary = *finished;
+    return {};
+  };
+  if (auto written = etcd_snapshot::export_database(feed, write); !written) return written.error();
+  return summary;
 }
 
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
-                                         std::int64_t revision_bump) {
+                                         std::int64_t revision_bump, const ReadOptions& reading) {
   if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
   const DataDirectory directory(options.data_dir);
   std::error_code error;
-  const bool was_there = fs::exists(options.data_dir, error);
+  std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
+  for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
   if (Result<void> made = directory.make(); !made) return made.error();
   if (!entries_of(options.data_dir, error).empty() || error) {
     return Error{Errc::refused,
                  options.data_dir + " is not empty; choose a directory that does not exist"};
   }
-  const Result<SnapshotSummary> restored = restore_into(directory, file, options, revision_bump);
-  if (!restored) remove_what_was_made(options.data_dir, was_there);
+  const Result<SnapshotSummary> restored =
+      restore_into(directory, file, options, revision_bump, reading);
+  if (!restored) remove_what_was_made(directory, missing);
   return restored;
 }
 

@@ -1,7 +1,11 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <functional>
+#include <stop_token>
 #include <string>
+#include <string_view>
 
 #include "conclave/base/result.h"
 #include "conclave/node/node.h"
@@ -16,12 +20,32 @@ struct SnapshotSummary {
   std::uint64_t records = 0;
   std::uint64_t leases = 0;
   std::uint64_t bytes = 0;
-  std::uint32_t checksum = 0;
+  std::uint32_t checksum = 0;        // of a file of etcd's: the hash that etcdutl shows
+  std::uint64_t keys = 0;            // that exist at the revision; only inspect_snapshot() counts
+  std::uint64_t database_bytes = 0;  // without what etcd has reserved, and without its SHA-256
+  std::string etcd_version{};        // of the file's schema, from etcd 3.6 on
+};
+
+// The functions below take a snapshot of ours, one of etcd 3.4 to 3.7, or the file `db` of a
+// stopped etcd; also from a pipe. Their memory does not grow with the values.
+struct ReadOptions {
+  bool skips_hash_check = false;              // of the SHA-256 at the end
+  std::chrono::milliseconds lock_timeout{0};  // the wait for an etcd that still has the file open
+  std::stop_token stop{};
+  // Called often, for each of several steps through the file. `total_bytes` is 0 for a pipe.
+  std::function<void(std::string_view step, std::uint64_t bytes, std::uint64_t total_bytes)>
+      on_progress{};
 };
 
 // Reads and checks the whole file. Errors: Errc::io; Errc::corrupt, naming the place;
-// Errc::refused: a later version wrote it.
-Result<SnapshotSummary> inspect_snapshot(const std::string& file);
+// Errc::refused: a later version wrote it, it is in use, or no snapshot; Errc::cancelled.
+Result<SnapshotSummary> inspect_snapshot(const std::string& file, const ReadOptions& reading = {});
+
+// Gives `write` a database that is a snapshot of etcd's once its SHA-256 is appended, with the same
+// revisions, leases and accounts. Checks the whole file first. Errors: as above; those of `write`.
+Result<SnapshotSummary> export_snapshot(const std::string& file,
+                                        const std::function<Result<void>(std::string_view)>& write,
+                                        const ReadOptions& reading = {});
 
 // Makes the data directory of a member of a new cluster, which begins with the keys and leases in
 // the file. Leases keep the time that they had left. Call it for every member with the same file
@@ -33,10 +57,12 @@ Result<SnapshotSummary> inspect_snapshot(const std::string& file);
 // reuses revisions that the old one issued after the snapshot. Members restored from different
 // files, or with different bumps, do not join each other.
 //
-// Uses these options: name, data_dir, peer_urls, initial_cluster, cluster_token. The directory must
-// be absent or empty, and is so again after an error. Errors: as of inspect_snapshot();
-// Errc::refused: the directory is not empty; Errc::invalid_argument: the bump is too large.
+// Uses these options: name, data_dir, wal_dir, peer_urls, initial_cluster, cluster_token. The
+// directory must be absent or empty, and is so again after an error. Errors: as of
+// inspect_snapshot(); Errc::refused: the directory is not empty; Errc::invalid_argument: the bump
+// is too large.
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
-                                         std::int64_t revision_bump = replica::kRevisionBump);
+                                         std::int64_t revision_bump = replica::kRevisionBump,
+                                         const ReadOptions& reading = {});
 
 }  // namespace conclave::server

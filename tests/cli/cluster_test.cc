@@ -86,7 +86,7 @@ class ClusterTest : public ::testing::Test {
   }
 
   bool is_ours() const { return std::filesystem::path(binary_).filename() == "conclaved"; }
-  // Each server has its own file format, which the other's command cannot read.
+  // Each server's file is judged by its own command.
   json snapshot_status(const std::string& path) {
     const Words words{"snapshot", "status", path, "-w", "json"};
     return parsed(is_ours() ? run(words).output : etcdctl(words));
@@ -304,15 +304,12 @@ TEST_F(ClusterTest, ASavedSnapshotIsWholeAndRestored) {
   ASSERT_TRUE(status.contains("revision")) << status;
   EXPECT_EQ(status["revision"], 11);
   const Ended restored = run({"snapshot", "restore", file("b.db"), "--data-dir", file("new")});
+  EXPECT_EQ(restored.status, 0) << restored.output;
+  EXPECT_THAT(restored.output, StartsWith("revision 1000000000011, "));
   if (is_ours()) {
-    EXPECT_EQ(restored.status, 0) << restored.output;
-    EXPECT_THAT(restored.output, StartsWith("revision 1000000000011, "));
     EXPECT_EQ(status["bytes"], saved["size"]);
-  } else {
-    EXPECT_EQ(restored.status, 1);
-    EXPECT_THAT(restored.output, HasSubstr("is a snapshot of etcd's"));
   }
-  EXPECT_EQ(std::filesystem::exists(file("new")), is_ours());
+  EXPECT_TRUE(std::filesystem::exists(file("new")));
 
   std::filesystem::resize_file(file("b.db"), 500'000);
   std::filesystem::create_directory(file("empty"));
