@@ -21,6 +21,29 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// Joins the reader's commits of a MiB each, since every commit waits for the disk.
+class JoinedCommits final : public etcd_snapshot::PassingStorage {
+ public:
+  explicit JoinedCommits(mvcc::Storage& storage) : storage_(&storage) {}
+
+  Result<void> commit(const mvcc::Batch& batch) override {
+    joined_.writes.insert(joined_.writes.end(), batch.writes.begin(), batch.writes.end());
+    joined_.byte_count += batch.byte_count;
+    if (joined_.byte_count < kJoinedBytes) return {};
+    return storage_->commit(std::exchange(joined_, {}));
+  }
+  Result<void> sync() override {
+    const Result<void> committed = storage_->commit(std::exchange(joined_, {}));
+    return committed ? storage_->sync() : committed;
+  }
+
+ private:
+  static constexpr std::uint64_t kJoinedBytes = 16 << 20;
+
+  mvcc::Storage* storage_;
+  mvcc::Batch joined_;
+};
+
 // The log begins after the snapshot and names no founders, so no store is ever made from it alone.
 Result<void> make_log(const DataDirectory& directory, const Identity& identity,
                       const replica::SnapshotHead& head) {
@@ -51,7 +74,8 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
   if (!input) return input.error();
   auto store = lmdb::Store::open(directory.store());
   if (!store) return store.error();
-  replica::SnapshotReader reader(store->get());
+  JoinedCommits commits(**store);
+  replica::SnapshotReader reader(&commits);
   if (Result<void> read = input->feed(reader, "restoring"); !read) return read.error();
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
   const replica::Membership members(initial_members(options));

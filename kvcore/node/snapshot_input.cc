@@ -75,6 +75,14 @@ Result<void> SnapshotInput::prepare(Use use) {
     return Error{Errc::refused, std::string("this file is compressed; unpack it with ") + unpacker};
   }
   const bool is_of_etcd = etcd_snapshot::bolt::has_magic(beginning_);
+  // Our format begins with the kind of its head.
+  if (!is_of_etcd && !beginning_.empty() && beginning_.front() != '\1') {
+    if (beginning_.size() < kBeginningBytes) {
+      return Error{Errc::corrupt, "this is no snapshot, or it is damaged: it ends at byte " +
+                                      std::to_string(beginning_.size())};
+    }
+    return Error{Errc::corrupt, "this is no snapshot, or it is damaged at byte 0 to 19"};
+  }
   if (!size_ && (is_of_etcd || use == Use::feed_twice)) {
     if (Result<void> copied = copy_to_temporary_file(); !copied) return copied;
   }

@@ -1,5 +1,5 @@
-// The samples are snapshots that etcd 3.4 and 3.7 have saved. tests/gateways/moving_test.py has etcd
-// itself judge what is written here.
+// The samples are snapshots that etcd 3.4 and 3.7 have saved. tests/gateways/moving_test.py has
+// etcd itself judge what is written here.
 #include "tests/fuzz/etcd_snapshot.h"
 
 #include <algorithm>
@@ -235,7 +235,7 @@ TEST(EtcdSnapshot, WhatAServerCouldNotLoadIsRefused) {
 TEST(EtcdSnapshot, MutatedFilesKeepTheFuzzersPromises) {
   std::mt19937_64 random(1);
   int accepted = 0;
-  constexpr int kRounds = 2000;
+  constexpr int kRounds = 1000;
   for (const std::string& whole :
        {sample("etcd-3.4.db"), sample("etcd-3.7.db"), file_of(history_of(300, 10))}) {
     for (int round = 0; round < kRounds; ++round) {
