@@ -5,6 +5,8 @@ function(bridge_client_test name label)
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE_DIR:conclave>;CONCLAVE_PEERS=${CONCLAVE_PEERS_DIR}")
 endfunction()
 
+bridge_client_test(moving processes moving_test.Files moving_test.WithCurrentEtcd)
+bridge_client_test(moving_old_etcd long moving_test.WithDebiansEtcd)
 bridge_client_test(gateways_catalog processes catalog_test)
 bridge_client_test(gateways_fleetlock processes fleetlock_test)
 bridge_client_test(gateways_render processes render_test)

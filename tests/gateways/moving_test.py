@@ -1,0 +1,223 @@
+"""Moves from etcd and back, by the steps and commands of docs/moving.md."""
+import fcntl
+import gzip
+import json
+import os
+import pathlib
+import pty
+import re
+import signal
+import subprocess
+from typing import Any
+
+from rig import BIN, PEERS, Process, Rig, get
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+SAMPLE = ROOT / "tests/fuzz/corpus/etcd_snapshot/etcd-3.7.db"
+CONCLAVE = BIN / "conclave"
+
+
+def commands_of(section: str) -> list[str]:
+    text = (ROOT / "docs/moving.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
+    return re.findall(r"^\$ (.*)$", text, re.MULTILINE)
+
+
+class Servers(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.public, self.private = self.port(), self.port()
+        self.endpoints = f"127.0.0.1:{self.public}"
+        self.peer = f"http://127.0.0.1:{self.port()}"
+        self.member = ["--initial-advertise-peer-urls", self.peer, "--initial-cluster", f"default={self.peer}"]
+
+    def serve(self, program: pathlib.Path, directory: str, port: int) -> Process:
+        url = f"http://127.0.0.1:{port}"
+        server = self.start(program, "--data-dir", directory, "--listen-peer-urls", self.peer, *self.member,
+                            "--listen-client-urls", url, "--advertise-client-urls", url, "--bcrypt-cost", 4)
+        self.until("a leader", lambda: get(port, "/health")[0] == 200)
+        return server
+
+    def json(self, *words: object) -> Any:
+        return json.loads(self.output(*words, "-w", "json"))
+
+
+class WithCurrentEtcd(Servers):
+    etcd = PEERS / "usr/bin/etcd-3.7"
+    etcdutl = PEERS / "usr/bin/etcdutl-3.7"
+
+    def follow(self, command: str, *more: str) -> None:
+        command = command.replace("12379", str(self.private)).replace("/var/lib/", "")
+        program, *words = command.split()
+        if "restore" in words:
+            words += self.member
+        process = self.start({"conclave": CONCLAVE, "etcdutl": self.etcdutl}[program], *words, *more)
+        self.assertEqual(process.wait(), 0, self.recent())
+
+    def state(self, port: int, revision: int) -> list[object]:
+        def ask(*words: object) -> str:
+            return self.output("--user", "root:r", *words)
+        self.endpoints, public = f"127.0.0.1:{port}", self.endpoints
+        hashed = json.loads(ask("endpoint", "hashkv", "--rev", revision, "-w", "json"))[0]["HashKV"]
+        state = [hashed["hash"], hashed["compact_revision"],
+                 json.loads(ask("get", "k", "--prefix", "-w", "json"))["kvs"], ask("get", "k", "--rev", "4"),
+                 re.sub(r"remaining\(\d+s\)", "", ask("lease", "timetolive", self.lease, "--keys")),
+                 ask("user", "list"), ask("user", "get", "ann"), ask("role", "get", "reader")]
+        self.endpoints = public
+        return state
+
+    def fill(self) -> None:
+        for value in range(4):
+            self.do("put", "k", value)
+        self.lease = self.output("lease", "grant", 3600).split()[1]
+        for line in (f"put k-leased x --lease {self.lease}", f"put k-long {'v' * 100_000}", "put k-gone x",
+                     "del k-gone", "compaction 4", "user add root:r", "user grant-role root root", "user add ann:p",
+                     "role add reader", "role grant-permission reader read k --prefix", "user grant-role ann reader",
+                     "auth enable"):
+            self.do(*line.split())
+
+    def move(self, server: Process, section: str, old: tuple[pathlib.Path, str],
+             new: tuple[pathlib.Path, str]) -> Process:
+        fences = self.folder / f"fences-{section}"
+        lock = ("--user", "root:r", "lock", "job", "--ttl", "6s", "--", "sh", "-c")
+        note = f"echo $CONCLAVE_FENCE >> {fences.name}"
+        holder = self.conclave(*lock, note + "; exec sleep 600")
+        self.until("a holder", lambda: fences.exists() and fences.read_text())
+
+        server.terminate()
+        server.wait()
+        server = self.serve(*old, self.private)
+        save, *others = commands_of(section)
+        # The holder's lease may end at any moment, so the hash is taken at the snapshot's revision.
+        self.follow(save, "--user", "root:r")
+        revision = self.json("snapshot", "status", save.split()[-1])["revision"]
+        before = self.state(self.private, revision)
+        server.terminate()
+        server.wait()
+        for command in others:
+            self.follow(command)
+        server = self.serve(*new, self.public)
+
+        self.assertEqual(self.state(self.public, revision), before)
+        self.assertEqual(holder.wait(60), 121, self.recent())
+        self.do(*lock, note)
+        first, second = map(int, fences.read_text().split())
+        self.assertGreater(second, revision)
+        self.assertGreaterEqual(revision, first)
+        self.assertLess(second, revision + 5, "revisions are kept")
+        self.do("--user", "ann:p", "get", "k")
+        for refused in (("--user", "ann:p", "put", "k", "x"), ("--user", "ann:x", "get", "k"), ("get", "k")):
+            self.assertEqual(self.conclave(*refused).wait(), 1, refused)
+        return server
+
+    def test_in_and_out_while_a_lock_is_held(self) -> None:
+        ours = (BIN / "conclaved", "conclave")
+        server = self.serve(self.etcd, "etcd", self.public)
+        self.fill()
+        server = self.move(server, "In", (self.etcd, "etcd"), ours)
+        # etcd has to check a password that conclaved has hashed.
+        self.do("--user", "root:r", "user", "add", "bob:q")
+        self.do("--user", "root:r", "user", "grant-role", "bob", "reader")
+        self.move(server, "Out", ours, (self.etcd, "etcd-new"))
+        self.do("--user", "bob:q", "get", "k")
+        self.do("--user", "root:r", "lease", "revoke", self.lease)
+        self.assertEqual(self.output("--user", "root:r", "get", "k-leased"), "")
+
+    def test_the_file_of_a_stopped_member(self) -> None:
+        server = self.serve(self.etcd, "etcd", self.public)
+        self.do("put", "k", "v")
+        restore = ("snapshot", "restore", "etcd/member/snap/db", "--data-dir", "new", *self.member)
+        self.assertEqual(self.conclave(*restore, "--timeout", "0").wait(), 1)
+        self.assertIn("another process is writing this file", self.recent())
+        server.terminate()
+        server.wait()
+        self.do(*restore)
+        self.serve(BIN / "conclaved", "new", self.public)
+        got = self.json("get", "k")
+        self.assertEqual((got["header"]["revision"], got["kvs"][0]["mod_revision"]), (10**12 + 2, 2))
+
+
+class WithDebiansEtcd(WithCurrentEtcd):
+    etcd = PEERS / "usr/bin/etcd"
+    etcdutl = PEERS / "usr/bin/etcdctl"
+
+
+class Files(Servers):
+    def refused(self, *words: object) -> str:
+        before = sorted(self.folder.rglob("*"))
+        ended = subprocess.run([str(word) for word in (CONCLAVE, "snapshot", *words)], cwd=self.folder,
+                               capture_output=True, text=True, check=False)
+        self.assertEqual((ended.returncode, ended.stdout, ended.stderr.count("\n")), (1, "", 1), ended.stderr)
+        self.assertEqual(sorted(self.folder.rglob("*")), before)
+        return ended.stderr
+
+    def test_scripts_for_etcdutl(self) -> None:
+        self.do("snapshot", "restore", SAMPLE, "--data-dir", "new", "--wal-dir", "wal", "--skip-hash-check",
+                "--initial-memory-map-size", 10**10, "--bump-revision", 100, "--mark-compacted", *self.member)
+        self.assertTrue(list(self.folder.glob("wal/log-1/*")))
+        self.serve(BIN / "conclaved", "new", self.public)
+        self.do("--user", "root:secret", "snapshot", "save", "ours.db")
+        ours = self.json("snapshot", "status", "ours.db")
+        self.assertEqual([ours[field] for field in ("revision", "totalKey", "totalSize", "hash")],
+                         [109, 4, (self.folder / "ours.db").stat().st_size, ours["checksum"]])
+        self.do("snapshot", "export", "ours.db", "--to-etcd", "back.db")
+        self.assertEqual(self.json("snapshot", "status", "back.db")["revision"], 109)
+        for file in (SAMPLE, "back.db"):
+            etcdutl = self.start(WithCurrentEtcd.etcdutl, "snapshot", "status", file, "-w", "json", output="theirs")
+            self.assertEqual(etcdutl.wait(), 0, self.recent())
+            theirs, status = json.loads((self.folder / "theirs").read_text()), self.json("snapshot", "status", file)
+            for field in ("hash", "totalKey", "totalSize", "version"):
+                self.assertEqual(status[field], theirs[field], field)
+
+    def test_a_damaged_file_leaves_nothing(self) -> None:
+        whole = SAMPLE.read_bytes()
+        in_a_value = whole.replace(b"0000001", b"0000002")
+        for damaged in (whole[:10_000], whole[:-7], in_a_value, whole[:8192] + bytes(len(whole) - 8192), b""):
+            (self.folder / "bad.db").write_bytes(damaged)
+            for words in (("status",), ("restore", "--data-dir", "a/b"), ("export", "--to-etcd", "out.db")):
+                self.assertRegex(self.refused(*words, "bad.db"), r"bad.db: .*damaged.* at byte \d+")
+
+    def test_other_files_are_called_by_their_names(self) -> None:
+        (self.folder / "packed").write_bytes(gzip.compress(SAMPLE.read_bytes()))
+        self.assertIn("gzip -dc", self.refused("status", "packed"))
+        self.assertIn("member/snap/db", self.refused("status", "."))
+        self.assertIn("no snapshot", self.refused("status", __file__))
+
+    def test_what_exists_is_kept(self) -> None:
+        (self.folder / "mine").mkdir()
+        (self.folder / "mine/file").write_text("precious")
+        self.assertIn("exists", self.refused("export", SAMPLE, "--to-etcd", "mine/file"))
+        self.assertIn("not empty", self.refused("restore", SAMPLE, "--data-dir", "mine"))
+        self.assertEqual((self.folder / "mine/file").read_text(), "precious")
+
+        # Also a file that appears while the export waits for its input.
+        (self.folder / "in.db").write_bytes(SAMPLE.read_bytes())
+        with open(self.folder / "in.db", "rb") as held:
+            fcntl.flock(held, fcntl.LOCK_EX)
+            export = self.conclave("snapshot", "export", "in.db", "--to-etcd", "late", "--timeout", "1m")
+            self.until("a part", (self.folder / "late.part").exists)
+            (self.folder / "late").write_text("precious")
+        self.assertEqual(export.wait(), 1)
+        self.assertEqual([file.read_text() for file in self.folder.glob("late*")], ["precious"])
+
+    def test_a_signal_leaves_nothing(self) -> None:
+        os.mkfifo(self.folder / "pipe")
+        for words in (("restore", "--data-dir", "new"), ("export", "--to-etcd", "new")):
+            process = self.conclave("snapshot", *words, "pipe")
+            with open(self.folder / "pipe", "wb"):
+                self.assertTrue(list(self.folder.glob("new*")))
+                process.terminate()
+                self.assertEqual(process.wait(), -signal.SIGTERM)
+            self.assertEqual(list(self.folder.glob("new*")), [])
+
+    def test_pipes_and_the_progress_bar(self) -> None:
+        terminal, its_device = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        self.addCleanup(os.close, its_device)
+        exported = subprocess.run([CONCLAVE, "snapshot", "export", "-", "--to-etcd", "-"], input=SAMPLE.read_bytes(),
+                                  stdout=subprocess.PIPE, stderr=its_device, check=True).stdout
+        shown = b""
+        while b"revision 9" not in shown:
+            shown += os.read(terminal, 10_000)
+        self.assertRegex(shown, rb"exporting \[[# ]+\] \d+% of ")
+        status = subprocess.run([CONCLAVE, "snapshot", "status", "-"], input=exported, capture_output=True, check=True)
+        self.assertEqual((status.stdout[:11], status.stderr), (b"revision 9,", b""))
