@@ -14,7 +14,7 @@ set(client_rooms base api store client machine session lock election semaphore r
 conclave_install_rooms(Client ${client_rooms})
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
-                         node server embedded)
+                         etcd_snapshot node server embedded)
   install(TARGETS conclaved conclave RUNTIME DESTINATION bin COMPONENT programs)
 endif()
 
