@@ -1,4 +1,4 @@
-// The samples are snapshots that etcd 3.4 and 3.7 have saved. tests/gateways/moving_test.py has
+// The samples are snapshots that etcd 3.4 and 3.7 have saved. tests/cli/moving_test.py has
 // etcd itself judge what is written here.
 #include "tests/fuzz/etcd_snapshot.h"
 

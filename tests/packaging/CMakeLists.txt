@@ -1,0 +1,7 @@
+# What the Debian packages bring, and the packages themselves in a fresh system.
+conclave_python_test(packaging_completion processes completion_test)
+conclave_python_test(packaging_files processes files_test)
+if(NOT CONCLAVE_SANITIZE)
+  add_test(NAME packaging_debian COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_packages.sh ${CMAKE_BINARY_DIR})
+  set_tests_properties(packaging_debian PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+endif()
