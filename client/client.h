@@ -52,10 +52,12 @@ struct CallOptions {
 // or run another program in the child.
 //
 // Threads: every method may be called from any thread at any time. The client owns one loop thread,
-// on which the asynchronous Store runs, and one for gRPC.
+// on which all your tasks and callbacks run; the clients of a process share one more for gRPC. A
+// blocking call may do the library's work on the calling thread, whose signals then wait for up to
+// about 10 ms.
 //
 // Blocking: each call returns at its answer, its timeout (30 ms later at most), or when `stop` is
-// requested, whichever comes first.
+// requested (about 10 ms later at most), whichever comes first.
 //
 // Errors: store/store.h says what each means for a mutation. A call that is ended by `stop` returns
 // Errc::cancelled; but a mutation that may have been sent returns Errc::unknown_outcome.
