@@ -121,6 +121,7 @@ int run_turn(const Invocation& invocation, const TurnVerb<Turn>& verb) {
   const Signals signals(command.has_value());
   ignore_broken_pipes();
   client::keep_grpc_until_exit();
+  client::turn_off_bandwidth_probes();
   // In a scope of its own: session and client are closed before a signal ends this process.
   const Outcome outcome = [&]() -> Outcome {
     auto client = Client::connect(std::move(*options));

@@ -14,6 +14,7 @@
 #include "conclave/api/token_text.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
+#include "conclave/client/grpc/own_program.h"
 #include "conclave/client/grpc/tls_files.h"
 
 namespace conclave::client {
@@ -377,6 +378,7 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
+  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, probes_bandwidth() ? 1 : 0);
   // etcd's clients expect the name of a local socket's file in its certificate.
   std::string name = options.tls.server_name;
   if (name.empty()) {

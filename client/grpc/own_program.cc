@@ -1,10 +1,17 @@
 #include "conclave/client/grpc/own_program.h"
 
+#include <atomic>
+
 #include <absl/synchronization/mutex.h>
 #include <grpcpp/grpcpp.h>
 #include <openssl/crypto.h>
 
 namespace conclave::client {
+namespace {
+
+std::atomic<bool> has_bandwidth_probes = true;
+
+}  // namespace
 
 void turn_off_deadlock_search() {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
@@ -16,6 +23,14 @@ void keep_grpc_until_exit() {
   // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
   [[maybe_unused]] static const auto* const idle = new std::shared_ptr<grpc::Channel>(
       grpc::CreateChannel("unix:/dev/null", grpc::InsecureChannelCredentials()));
+}
+
+void turn_off_bandwidth_probes() {
+  has_bandwidth_probes = false;
+}
+
+bool probes_bandwidth() {
+  return has_bandwidth_probes;
 }
 
 }  // namespace conclave::client
