@@ -1,5 +1,6 @@
 #include "conclave/transport/incoming_link.h"
 
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -80,6 +81,8 @@ void IncomingLink::on_called(bool ok) {
 Ticket IncomingLink::offer_direct_connection() {
   const Options& options = reception_.options;
   if (!hello_.lane || !writer_ || !options.opens_direct_connections) return {};
+  caller_ = context_.peer();
+  if (reception_.direct_failures.are_frequent(caller_, std::chrono::steady_clock::now())) return {};
   direct_ = std::make_shared<DirectSwitch>(
       reception_.loop, reception_.hub,
       DirectSwitch::Link{
@@ -107,7 +110,9 @@ void IncomingLink::on_read(bool ok) {
   }
   is_broken_ = true;
   writer_->close();
-  if (direct_ != nullptr) direct_->close();
+  if (direct_ != nullptr && direct_->close()) {
+    reception_.direct_failures.add(caller_, std::chrono::steady_clock::now());
+  }
   reception_.link_broken(*this);
   if (!writer_->is_writing()) finish();
 }

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include <grpcpp/grpcpp.h>
@@ -58,7 +59,8 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   grpc::ServerContext context_;
   grpc::ServerAsyncReaderWriter<LinkAnswer, PacketBatch> stream_;
   Hello hello_;
-  std::optional<LinkWriter> writer_;  // once the link is accepted
+  std::string caller_;                    // its address and port
+  std::optional<LinkWriter> writer_;      // once the link is accepted
   std::shared_ptr<DirectSwitch> direct_;  // if one was offered
   PacketBatch batch_;
   std::shared_ptr<PeerTraffic> traffic_;

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "conclave/transport/direct/direct_failures.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/events.h"
 #include "conclave/transport/links.h"
@@ -28,6 +29,7 @@ struct Reception {
   std::function<void(const IncomingLink&)> link_broken;
   std::function<std::shared_ptr<PeerTraffic>(MemberId)> traffic_with{};  // null for a stranger
 
+  DirectFailures direct_failures{};
   PeerService::AsyncService service{};
 };
 

@@ -62,10 +62,11 @@ void DirectSwitch::peer_switched() {
   connection_->begin_reading();
 }
 
-void DirectSwitch::close() {
+bool DirectSwitch::close() {
   is_closed_ = true;
-  hub_.redeem(ticket_);
+  const DirectSocket unused = hub_.redeem(ticket_);
   if (connection_ != nullptr) hub_.close(*connection_);
+  return connection_ != nullptr || unused.fd.valid();
 }
 
 }  // namespace conclave::transport

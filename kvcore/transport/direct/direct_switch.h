@@ -35,8 +35,9 @@ class DirectSwitch final : public std::enable_shared_from_this<DirectSwitch> {
 
   // The peer's mark has come, after all packets that it sent on the stream.
   void peer_switched();
-  // Delivers the packets that have arrived. Nothing of the link is used afterwards.
-  void close();
+  // Delivers the packets that have arrived. Nothing of the link is used afterwards. Returns
+  // whether a direct connection had been opened.
+  bool close();
 
  private:
   void try_dialling();

@@ -11,6 +11,7 @@
 
 #include "conclave/base/os/acceptor.h"
 #include "conclave/base/text/url.h"
+#include "conclave/transport/direct/direct_failures.h"
 #include "conclave/transport/direct/direct_hub.h"
 #include "conclave/transport/prober.h"
 
@@ -47,8 +48,11 @@ class DirectTest : public ::testing::TestWithParam<bool> {
     a_.start();
     b_.start();
     a_.links->set_peers({b_.as_peer()});
-    ASSERT_TRUE(a_.events.wait_for([&] { return a_.events.openings[2] == 2; }));
-    ASSERT_TRUE(b_.events.wait_for([&] { return b_.events.openings[1] == 2; }));
+    await_openings(2);
+  }
+  void await_openings(int count) {
+    ASSERT_TRUE(a_.events.wait_for([&] { return a_.events.openings[2] == count; }));
+    ASSERT_TRUE(b_.events.wait_for([&] { return b_.events.openings[1] == count; }));
   }
   // Sends numbered packets until one of them is found in the inbox, and expects all in order.
   static void send_until_direct(Member& from, Member& to) {
@@ -106,6 +110,35 @@ TEST_P(DirectTest, PacketsInALentInboxArriveBeforeTheLinkEnds) {
   b_.stop();
   EXPECT_FALSE(becomes_readable(inbox->descriptor(), milliseconds(0)));
   inbox->receive();
+}
+
+// A packet that is a little too long for B breaks a direct connection, but passes on a stream.
+TEST_P(DirectTest, AfterTwoBreaksOfOnlyTheDirectConnectionPacketsStayOnTheStream) {
+  b_.options.packet_bytes_max = 100;
+  const std::string breaking(101, 'x');
+  start();
+  for (const int openings : {3, 4}) {
+    send_until_direct(a_, b_);
+    a_.links->send(2, Lane::bulk, breaking);
+    await_openings(openings);
+  }
+  for (std::size_t sent = 1; sent <= 200; ++sent) {
+    a_.links->send(2, Lane::bulk, breaking);
+    ASSERT_TRUE(b_.events.wait_for(
+        [&] { return b_.events.packets.size() == sent || b_.events.openings[1] > 4; }));
+    ASSERT_EQ(b_.events.look([&] { return b_.events.openings[1]; }), 4);
+  }
+}
+
+TEST_P(DirectTest, RestartsOfTheCallerDoNotCountAsSuchBreaks) {
+  b_.start();
+  for (const int openings : {2, 4, 6}) {
+    a_.start();
+    a_.links->set_peers({b_.as_peer()});
+    await_openings(openings);
+    send_until_direct(a_, b_);
+    a_.stop();
+  }
 }
 
 TEST_P(DirectTest, WithAnOlderMemberPacketsStayOnTheStreams) {
@@ -205,6 +238,18 @@ TEST_F(DirectHubTest, AConnectionBreaksOnlyIfItsPingsAreNotAnswered) {
   EXPECT_EQ(caller->send(packet).packets, 1U);
   EXPECT_TRUE(test::wait_until([&] { return delivered_ == 1; }));
   EXPECT_EQ(broken_, 1);
+}
+
+TEST(DirectFailures, RareOnesDoNotCount) {
+  using std::chrono::hours;
+  const DirectFailures::Time start{};
+  DirectFailures failures;
+  failures.add("a", start);
+  failures.add("a", start + hours(1));
+  EXPECT_FALSE(failures.are_frequent("a", start + hours(1)));
+  failures.add("a", start + hours(1));
+  EXPECT_TRUE(failures.are_frequent("a", start + hours(1)));
+  EXPECT_FALSE(failures.are_frequent("b", start + hours(1)));
 }
 
 TEST(DirectFrames, AreFoundInPiecesOfAnySize) {
