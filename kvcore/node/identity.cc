@@ -180,6 +180,17 @@ Result<Identity> new_identity(const NodeOptions& options) {
   return identity;
 }
 
+void warn_if_alone(const NodeOptions& options, const Identity& identity,
+                   const replica::Membership& members) {
+  const bool is_alone = members.all().size() == 1 && members.find(identity.member_id) != nullptr;
+  const bool was_forced = identity.given_up != 0;
+  if (!is_alone || was_forced || options.initial_cluster.size() < 2 || !options.notice) return;
+  options.notice("--initial-cluster names " + std::to_string(options.initial_cluster.size()) +
+                 " members, but the data in " + options.data_dir +
+                 " are of a cluster of one, which shares no key or lock with the others. To found "
+                 "that cluster, move the data away, or restore with the same --initial-cluster");
+}
+
 Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory& directory,
                                  const Identity& identity) {
   if (options.wal_dir.empty()) return {};

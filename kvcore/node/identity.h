@@ -68,4 +68,9 @@ Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory
 // A random number from the system, different in every run.
 std::uint64_t drawn_from_system();
 
+// Data outrank --initial-cluster. Members that were first started or restored without it would each
+// serve alone, and look healthy.
+void warn_if_alone(const NodeOptions& options, const Identity& identity,
+                   const replica::Membership& members);
+
 }  // namespace conclave::server

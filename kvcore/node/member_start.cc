@@ -125,6 +125,7 @@ Result<OpenedMember> Start::run() {
   }
   if (!opened) return opened.error();
   if (Result<void> found = find_others(); !found) return found.error();
+  warn_if_alone(options_, member_.identity, member_.replica->state().membership());
   return std::move(member_);
 }
 
