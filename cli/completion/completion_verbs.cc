@@ -17,10 +17,11 @@ namespace {
 // The scripts know no verb and no flag: they ask this program. The line goes by standard input,
 // since it may have a password.
 constexpr std::string_view kBashScript = R"(_conclave() {
-  local rest
+  local rest program=${1/#\~/${HOME-}}
+  type -P "$program" > /dev/null || program=conclave  # an alias
   COMPREPLY=()
   while IFS= read -r rest; do COMPREPLY+=("$2$rest"); done < <(
-    printf %s "${COMP_LINE:0:COMP_POINT}" | "${1/#\~/$HOME}" completion bash --answer 2> /dev/null)
+    printf %s "${COMP_LINE:0:COMP_POINT}" | "$program" completion bash --answer 2> /dev/null)
 }
 complete -o default -F _conclave conclave
 )";

@@ -74,6 +74,10 @@ class Completion(Rig):
     def test_bash(self) -> None:
         self.check_shell(["bash", "--norc", "-i"], 'eval "$(conclave completion bash)"')
 
+    def test_an_alias_in_bash(self) -> None:
+        start = 'set -u; eval "$(conclave completion bash)"; alias c=conclave; complete -F _conclave c'
+        self.assertEqual(self.completed(["bash", "--norc", "-i"], start, "c rollout pau"), ["c", "rollout", "pause"])
+
     def test_zsh(self) -> None:
         self.check_shell(["zsh", "-f", "-i"], "bindkey -e; unsetopt automenu; conclave completion zsh > _conclave; "
                          "fpath=($PWD $fpath); autoload compinit; compinit -u")
