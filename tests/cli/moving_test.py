@@ -19,7 +19,8 @@ CONCLAVE = BIN / "conclave"
 
 def commands_of(section: str) -> list[str]:
     text = (ROOT / "docs/moving.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-    return re.findall(r"^\$ (.*)$", text, re.MULTILINE)
+    # tests/packaging/move_in.sh runs those that need the package.
+    return re.findall(r"^\$ ((?:conclave|etcdutl) .*)$", text, re.MULTILINE)
 
 
 class Servers(Rig):
@@ -42,11 +43,11 @@ class Servers(Rig):
 
 
 class WithCurrentEtcd(Servers):
-    etcd = PEERS / "usr/bin/etcd-3.7"
-    etcdutl = PEERS / "usr/bin/etcdutl-3.7"
+    etcd = PEERS / "etcd-3.7"
+    etcdutl = PEERS / "etcdutl-3.7"
 
     def follow(self, command: str, *more: str) -> None:
-        command = command.replace("12379", str(self.private)).replace("/var/lib/", "")
+        command = command.replace("12379", str(self.private)).replace("/var/lib/", "").replace("/data", "")
         program, *words = command.split()
         if "restore" in words:
             words += self.member
@@ -137,8 +138,8 @@ class WithCurrentEtcd(Servers):
 
 
 class WithDebiansEtcd(WithCurrentEtcd):
-    etcd = PEERS / "usr/bin/etcd"
-    etcdutl = PEERS / "usr/bin/etcdctl"
+    etcd = PEERS / "etcd"
+    etcdutl = PEERS / "etcdctl"
 
 
 class Files(Servers):
@@ -167,6 +168,16 @@ class Files(Servers):
             theirs, status = json.loads((self.folder / "theirs").read_text()), self.json("snapshot", "status", file)
             for field in ("hash", "totalKey", "totalSize", "version"):
                 self.assertEqual(status[field], theirs[field], field)
+
+    def test_a_member_that_was_restored_alone_says_so(self) -> None:
+        self.do("snapshot", "restore", SAMPLE, "--data-dir", "new")
+        server = self.serve(BIN / "conclaved", "new", self.public)
+        server.terminate()
+        server.wait()
+        self.assertNotIn("cluster of one", self.recent())
+        self.member[-1] += f",other=http://127.0.0.1:{self.port()}"
+        self.serve(BIN / "conclaved", "new", self.public)
+        self.assertIn("names 2 members, but the data in new are of a cluster of one", self.recent())
 
     def test_a_damaged_file_leaves_nothing(self) -> None:
         whole = SAMPLE.read_bytes()

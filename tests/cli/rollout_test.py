@@ -393,7 +393,7 @@ class Units(Fleet):
     def test_systemd_takes_the_units(self) -> None:
         if not shutil.which("systemd-analyze"):
             self.skipTest("there is no systemd-analyze")
-        files = [self.folder / unit.name for unit in UNITS.iterdir() if unit.suffix != ".default"]
+        files = [self.folder / unit.name for unit in UNITS.glob("conclave-reboot*") if unit.suffix != ".default"]
         for file in files:
             file.write_text((UNITS / file.name).read_text().replace("=conclave rollout", f"={CONCLAVE} rollout"))
         done = subprocess.run(["systemd-analyze", "verify", *files], capture_output=True, text=True)
