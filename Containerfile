@@ -1,7 +1,7 @@
 # Two images; Docker takes the same commands with `-f Containerfile`.
 #
 #   podman build -t conclave .                             the server and the command, on Debian
-#   podman run -p 2379:2379 -v conclave:/var/lib/conclave conclave --name a
+#   podman run -p 127.0.0.1:2379:2379 -v conclave:/var/lib/conclave conclave --name a
 #
 #   podman build -t conclave-dev --target development .    Debian 12 with everything that build and tests need
 #   podman run -it -v .:/conclave conclave-dev make test
@@ -28,6 +28,6 @@ RUN useradd --system --create-home --home-dir /var/lib/conclave conclave
 USER conclave
 VOLUME /var/lib/conclave
 # Flags win over variables. Clients on the host reach the published port as localhost, which is what is advertised.
-ENV CONCLAVE_DATA_DIR=/var/lib/conclave/data CONCLAVE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
+ENV CONCLAVE_DATA_DIR=/var/lib/conclave/data CONCLAVE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 CONCLAVE_CORS=none
 EXPOSE 2379 2380
 ENTRYPOINT ["conclaved"]

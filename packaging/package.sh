@@ -25,8 +25,10 @@ for file in packaging/systemd/*.default; do
 done
 install -D -m 644 packaging/systemd/conclaved.sysusers "$root/usr/lib/sysusers.d/conclaved.conf"
 doc=$root/usr/share/doc/conclave
-mkdir -p "$root/etc/conclave" "$doc"
-cp -r README.md CHANGELOG.md docs packaging/monitoring packaging/systemd/examples "$doc"
+mkdir -p "$root/etc/conclave" "${doc}d"
+packaging/documents.sh "$doc"
+ln -s packaging/monitoring packaging/systemd/examples "$doc"
+cp -r "$doc/licenses" "${doc}d"
 
 mkdir "$work/source"
 cp -r packaging/debian "$work/source"

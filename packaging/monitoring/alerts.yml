@@ -29,6 +29,11 @@ groups:
         annotations: {summary: "Syncs of {{ $labels.instance }} take over half a second."}
   - name: conclave-recipes
     rules:
+      - alert: ConclaveConsoleDown
+        expr: up == 0 and on (job, instance) last_over_time(conclave_console_reaches_store[1d])
+        for: 3m
+        labels: {severity: warning}
+        annotations: {summary: "The console {{ $labels.instance }} does not answer, so no alert of a recipe can fire."}
       - alert: ConclaveConsoleWithoutStore
         expr: conclave_console_reaches_store == 0
         for: 2m

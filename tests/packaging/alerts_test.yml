@@ -36,4 +36,4 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 14}]
+        exp_samples: [{labels: '{instance="sick"}', value: 15}]

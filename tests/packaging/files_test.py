@@ -40,6 +40,17 @@ class Files(Rig):
         self.assertNotIn(str(self.folder), said)
         self.run_tool("systemd-analyze", "security", "--offline=yes", "--threshold=20", self.folder / "conclaved.service")
 
+    def test_the_packaged_manual_is_whole(self) -> None:
+        if not shutil.which("dpkg-query"):
+            self.skipTest("the licences come from Debian's packages")
+        self.run_tool(PACKAGING / "documents.sh", ".")
+        self.assertEqual(self.run_tool("diff", "-r", PACKAGING.parent / "docs", "docs"), "")
+        for page in self.folder.rglob("*.md"):
+            for link in re.findall(r"\]\(([^)#:\s]+)[)#]", page.read_text()):
+                self.assertTrue((page.parent / link).exists(), f"{page}: {link}")
+        for package in ("libabsl-dev", "libgrpc-dev", "libprotobuf-dev", "libre2-dev"):
+            self.assertIn("Copyright", (self.folder / "licenses" / package).read_text())
+
     def test_the_alerts_fire(self) -> None:
         self.run_tool(PEERS / "promtool", "check", "rules", PACKAGING / "monitoring/alerts.yml")
         self.run_tool(PEERS / "promtool", "test", "rules", pathlib.Path(__file__).with_name("alerts_test.yml"))
@@ -53,9 +64,10 @@ class Files(Rig):
         self.run_tool(PEERS / "promtool", "check", "rules", "queries.yml")
 
         ports = list(self.start_store(BIN / "conclaved"))
-        for verb in ("console", "catalog", "fleetlock"):
+        # The console refuses other names than its own, and get() calls it web.
+        for words in (("console", "--origin", "http://web"), ("catalog",), ("fleetlock",)):
             ports.append(self.port())
-            self.conclave(verb, "--listen", f"127.0.0.1:{ports[-1]}")
+            self.conclave(*words, "--listen", f"127.0.0.1:{ports[-1]}")
         ports.append(self.port())
         self.conclave("xds", "--listen", f"127.0.0.1:{self.port()}", "--listen-metrics", f"127.0.0.1:{ports[-1]}")
         text = " ".join(queries) + (PACKAGING / "monitoring/alerts.yml").read_text()

@@ -17,6 +17,8 @@ cd /opt
 
 apt_get install ./first/conclave_*.deb
 test ! -e /usr/bin/conclaved
+ls /usr/share/doc/conclave/{README.md,CHANGELOG.md,docs/commands.md,monitoring/dashboard.json,licenses/libre2-dev}
+./move_in.sh
 apt_get install ./first/*.deb
 systemctl is-active conclaved
 test "$(stat -c '%U %a' /var/lib/conclave)" = 'conclave 700'
