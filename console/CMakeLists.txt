@@ -7,12 +7,13 @@ add_custom_command(OUTPUT ${embedded}
   COMMENT "embedding the console's page" VERBATIM)
 
 conclave_batch(reading conclave_console_reading reading/findings.cc reading/follower.cc reading/key_copy.cc
-  reading/rights.cc reading/situation_keeper.cc reading/store_reading.cc acting/action.cc acting/carry_out.cc)
+  reading/rights.cc reading/situation_keeper.cc reading/store_reading.cc reading/vanished.cc acting/action.cc
+  acting/carry_out.cc)
 conclave_batch(serving conclave_console_serving serving/access.cc serving/fleet_pages.cc serving/key_pages.cc
   serving/page_text.cc serving/pages.cc serving/recipe_metrics.cc serving/site.cc serving/visitors.cc)
 
 conclave_room(console
   SOURCES ${reading} ${serving} ${embedded}
-  DEPENDS base api client lock election semaphore rollout once registry http fleetlock
+  DEPENDS base api client lock election semaphore rollout once registry http
   LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json)
 conclave_optimize_lightly(conclave_console)

@@ -10,8 +10,8 @@
 
 #include "conclave/base/metrics.h"
 #include "conclave/fleetlock/protocol.h"
-#include "conclave/fleetlock/thread_pool.h"
 #include "conclave/http/server.h"
+#include "conclave/http/thread_pool.h"
 #include "conclave/rollout/rollout.h"
 
 namespace conclave::fleetlock {
@@ -52,9 +52,9 @@ class Bridge {
   std::atomic<std::uint64_t> returned_ = 0;
   // Apart, so that hosts which wait never hold up one that gives its permit back. A host for whose
   // long poll there is no thread is refused at once, which the protocol allows.
-  ThreadPool polls_{256, 0};
-  ThreadPool asks_{16, 20'000};
-  ThreadPool releases_{16, 20'000};
+  http::ThreadPool polls_{256, 0};
+  http::ThreadPool asks_{16, 20'000};
+  http::ThreadPool releases_{16, 20'000};
 };
 
 }  // namespace conclave::fleetlock

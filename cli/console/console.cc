@@ -26,12 +26,16 @@ std::string pastable_word(const std::string& word) {
 std::string console_command_line(const Arguments& arguments, const std::vector<std::string>& words,
                                  const std::string& user) {
   std::string line = "conclave";
-  for (const std::string& word : words) line.append(" ").append(pastable_word(word));
+  std::string operands;  // from "--" on
+  for (const std::string& word : words) {
+    (word == "--" || !operands.empty() ? operands : line).append(" ").append(pastable_word(word));
+  }
   for (const char* flag : {"endpoints", "cacert", "cert", "key"}) {
     if (!arguments.has(flag)) continue;
     line.append(" --").append(flag).append(" ").append(shell_word(arguments.text(flag)));
   }
-  return user.empty() ? line : line + " --user " + shell_word(user);
+  if (!user.empty()) line.append(" --user ").append(shell_word(user));
+  return line + operands;
 }
 
 Result<console::AccessRules> console_access(const Arguments& arguments) {

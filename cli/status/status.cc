@@ -13,6 +13,7 @@
 #include "conclave/cli/status/status_text.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/console/reading/store_reading.h"
+#include "conclave/console/reading/vanished.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::cli {
@@ -43,6 +44,8 @@ Result<void> read_once(Client& client, console::Knowledge& known) {
   known.keeper.load(*std::move(copy));
   known.rights = *std::move(rights);
   known.is_loaded = true;
+  known.keeper.refresh(session::wall_clock_ms());
+  known.keeper.set_vanished(console::find_vanished(client, known));
   return {};
 }
 
@@ -55,7 +58,6 @@ int show_status(const Arguments& arguments) {
   if (!read && read.error().code == Errc::permission_denied) return fail(read.error());
   if (!read) known.trouble = read.error();
   const std::int64_t now_ms = session::wall_clock_ms();
-  known.keeper.refresh(now_ms);
   known.keeper.set_cluster(cluster.get());
   known.keeper.refresh(now_ms);
   if (const int status = print(status_output(arguments, known, now_ms)); status != 0) return status;
@@ -116,8 +118,10 @@ constexpr std::string_view kOverallStatusDetails =
     "holder, host or job that is overdue or has failed; a service without an instance that gets\n"
     "requests. A pause, for example, is only a notice.\n"
     "\n"
-    "An election without candidates and a service without instances have no keys. To be told of\n"
-    "those, name them with --expect-elections and --expect-services.";
+    "An election without candidates and a service without instances have no keys. One that the\n"
+    "store's recent history shows is a notice, as it may have been given up. To make it a "
+    "problem,\n"
+    "name it with --expect-elections or --expect-services.";
 
 constexpr VerbRow kOverallStatusRows[] = {
     {{.name = "status",

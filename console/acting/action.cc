@@ -58,6 +58,44 @@ Result<void> check_action_value(const Action& action) {
   return InstanceOverride{.weight = weight}.check();
 }
 
+struct CommandParts {
+  std::vector<std::string> verb{};
+  std::vector<std::string> operands{};
+  std::string flag{};
+  std::optional<std::string> value{};
+};
+
+CommandParts command_parts(const Action& action) {
+  const std::string& name = action.name;
+  switch (action.kind) {
+    case ActionKind::break_lock:
+      return {{"lock"}, {name}, "--break", std::to_string(action.seen.front())};
+    case ActionKind::hand_over:
+      return {{"elect"}, {name}, "--hand-over", action.target};
+    case ActionKind::release:
+      return {{"semaphore"}, {name}, "--release", action.target};
+    case ActionKind::set_limit:
+      return {{"semaphore"}, {name}, "--set-limit", action.value};
+    case ActionKind::unfreeze:
+      return {{"semaphore"}, {name}, "--unfreeze"};
+    case ActionKind::drain:
+      return {{"override"}, {name, action.target}, "--status", "draining"};
+    case ActionKind::set_weight:
+      return {{"override"}, {name, action.target}, "--weight", action.value};
+    case ActionKind::clear:
+      return {{"override"}, {name, action.target}, "--clear"};
+    case ActionKind::drain_host:
+    case ActionKind::clear_host:
+      return {{"override"}, {}, "--host", name};
+    default:
+      break;
+  }
+  const std::string order(kActionNames.at(static_cast<std::size_t>(action.kind)));
+  CommandParts parts{{"rollout", order}, {name}};
+  if (action.kind >= ActionKind::hold) parts.operands.push_back(action.target);
+  return parts;
+}
+
 }  // namespace
 
 std::optional<Action::Kind> action_kind(std::string_view name) {
@@ -88,15 +126,24 @@ std::vector<std::int64_t> seen_in(const KeyCopy& copy, const Action& action) {
   return seen;
 }
 
+std::vector<Compare> guard_of_host(const KeyCopy& copy,
+                                   const std::vector<InstancePointer>& instances) {
+  std::vector<Compare> guard;
+  guard.reserve(2 * instances.size());
+  for (const InstancePointer& one : instances) {
+    const Action drain{ActionKind::drain, one->instance.service, one->instance.id};
+    for (const std::string& key : guarded_keys(drain)) {
+      guard.push_back(modified_at(key, copy.mod_revision(key)));
+    }
+  }
+  return guard;
+}
+
 std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
                                        const std::vector<InstancePointer>& instances) {
   std::string all;
-  for (const InstancePointer& one : instances) {
-    const Action drain{ActionKind::drain, one->instance.service, one->instance.id};
-    all += registry::instance_prefix(drain.name, drain.target);
-    for (const std::int64_t revision : seen_in(copy, drain)) {
-      all.append(std::to_string(revision)).push_back(' ');
-    }
+  for (const Compare& compare : guard_of_host(copy, instances)) {
+    all.append(compare.key).append(std::to_string(compare.number)).push_back(' ');
   }
   return {static_cast<std::int64_t>(std::hash<std::string>()(all) >> 1)};
 }
@@ -130,40 +177,23 @@ Result<std::vector<Compare>> guard_of(const Action& action) {
 }
 
 std::vector<std::string> command_of(const Action& action) {
-  const std::string& name = action.name;
-  std::vector<std::string> words;
-  switch (action.kind) {
-    case ActionKind::break_lock:
-      return {"lock", name, "--break", std::to_string(action.seen.front())};
-    case ActionKind::hand_over:
-      return {"elect", name, "--hand-over", action.target};
-    case ActionKind::release:
-      return {"semaphore", name, "--release", action.target};
-    case ActionKind::set_limit:
-      return {"semaphore", name, "--set-limit", action.value};
-    case ActionKind::unfreeze:
-      return {"semaphore", name, "--unfreeze"};
-    case ActionKind::set_weight:
-      return {"override", name, action.target, "--weight", action.value};
-    case ActionKind::clear:
-      return {"override", name, action.target, "--clear"};
-    case ActionKind::clear_host:
-      return {"override", "--host", name, "--clear"};
-    case ActionKind::drain:
-      words = {"override", name, action.target, "--status", "draining"};
-      break;
-    case ActionKind::drain_host:
-      words = {"override", "--host", name};
-      break;
-    default:
-      words = {"rollout", std::string(kActionNames.at(static_cast<std::size_t>(action.kind))),
-               name};
-      if (action.kind >= ActionKind::hold) words.push_back(action.target);
-  }
-  if (action.reason.starts_with('-')) {
-    words.push_back("--reason=" + action.reason);
-  } else if (!action.reason.empty()) {
-    words.insert(words.end(), {"--reason", action.reason});
+  const CommandParts parts = command_parts(action);
+  // Anybody who may write can choose a name, which must not become a flag of the command.
+  const auto is_like_flag = [](const std::string& word) { return word.starts_with('-'); };
+  const bool are_operands_last = std::ranges::any_of(parts.operands, is_like_flag);
+  std::vector<std::string> words = parts.verb;
+  const auto add_flag = [&](const std::string& flag, const std::optional<std::string>& value) {
+    const bool is_joined = value && is_like_flag(*value);
+    words.push_back(is_joined ? flag + "=" + value.value() : flag);
+    if (value && !is_joined) words.push_back(*value);
+  };
+  if (!are_operands_last) words.insert(words.end(), parts.operands.begin(), parts.operands.end());
+  if (!parts.flag.empty()) add_flag(parts.flag, parts.value);
+  if (action.kind == ActionKind::clear_host) add_flag("--clear", std::nullopt);
+  if (!action.reason.empty()) add_flag("--reason", action.reason);
+  if (are_operands_last) {
+    words.emplace_back("--");
+    words.insert(words.end(), parts.operands.begin(), parts.operands.end());
   }
   return words;
 }

@@ -53,7 +53,10 @@ std::vector<std::string> prefixes_of(const Action& action);
 // The revisions of the keys on which the decision for this action rests. `value`, `reason` and
 // `seen` do not matter.
 std::vector<std::int64_t> seen_in(const KeyCopy& copy, const Action& action);
-// The same for an action on a host, whose instances are too many to compare: one digest of them.
+// The compares that hold while these instances and their overrides are as the copy has them.
+std::vector<Compare> guard_of_host(const KeyCopy& copy,
+                                   const std::vector<InstancePointer>& instances);
+// As seen_in() for an action on a host, whose revisions are too many to send: one digest of them.
 std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
                                        const std::vector<InstancePointer>& instances);
 std::vector<InstancePointer> instances_on(const Situation& situation, const std::string& host);
@@ -62,7 +65,8 @@ std::vector<InstancePointer> instances_on(const Situation& situation, const std:
 // Errors: invalid_argument: the action is incomplete, or its value is wrong.
 Result<std::vector<Compare>> guard_of(const Action& action);
 
-// The words after `conclave` that do the same. The action must have passed guard_of().
+// The words after `conclave` that do the same; further flags go before a "--" among them. The
+// action must have passed guard_of().
 std::vector<std::string> command_of(const Action& action);
 
 }  // namespace conclave::console

@@ -1,5 +1,6 @@
 #include "conclave/console/acting/carry_out.h"
 
+#include <map>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -17,6 +18,7 @@ namespace conclave::console {
 namespace {
 
 constexpr std::chrono::seconds kHandOverTimeout(20);
+constexpr std::size_t kComparesInTxn = 128;  // as many as a store takes by default
 
 // Lets a transaction write only while the guard holds. A recipe may write in several steps, so the
 // guard follows the changes that these make themselves.
@@ -70,6 +72,64 @@ class GuardedStore final : public PartialStore {
   Store& store_;
   std::shared_ptr<std::vector<Compare>> guard_;
 };
+
+// Keeps a recipe's transactions instead of sending them, and answers that they have succeeded.
+class PlanningStore final : public PartialStore {
+ public:
+  explicit PlanningStore(Store& store) : PartialStore(store.executor()), store_(store) {}
+
+  void get(Get get, Instant deadline, Done<GetResult> done) override {
+    store_.get(std::move(get), deadline, std::move(done));
+  }
+  void txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) override {
+    if (txn.compares.size() != 1 || !txn.failure.empty()) return refuse(std::move(done));
+    planned.push_back(std::move(txn));
+    executor().post(
+        [done = std::move(done)] { done(TxnResult{.succeeded = true, .results = {}}); });
+  }
+
+  std::vector<Txn> planned;  // each compares the one key that it writes
+
+ private:
+  Store& store_;
+};
+
+// Joins the planned writes and the guard into as few transactions as the store allows. Those for a
+// host with up to 64 instances are one.
+Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<Compare>& guard,
+                                       const std::vector<Txn>& planned) {
+  std::map<std::string, const Txn*> writes;
+  for (const Txn& txn : planned) writes[txn.compares.front().key] = &txn;
+  std::vector<Txn> parts;
+  const auto add = [&parts](const Compare& compare, const Txn* write) {
+    if (parts.empty() || parts.back().compares.size() == kComparesInTxn) parts.emplace_back();
+    parts.back().compares.push_back(compare);
+    if (write == nullptr) return;
+    for (const Op& op : write->success) parts.back().success.push_back(op);
+  };
+  for (const Compare& compare : guard) {
+    const auto write = writes.extract(compare.key);
+    if (write && write.mapped()->compares.front().number != compare.number) {
+      return changed_meanwhile();
+    }
+    add(compare, write ? write.mapped() : nullptr);
+  }
+  // The page did not show these instances. One that is away is restored all the same.
+  if (!writes.empty() && action.kind == Action::Kind::drain_host) return changed_meanwhile();
+  for (const auto& [key, write] : writes) add(write->compares.front(), write);
+  return parts;
+}
+
+// Before anything is written, silence means that nothing was done.
+Error before_writing(const Error& error) {
+  return error.code == Errc::timed_out ? Error{Errc::unavailable, error.message} : error;
+}
+
+Result<void> check_guard(Store& store, const std::vector<Compare>& guard) {
+  const Result<TxnResult> holds = session::commit(store, Txn{.compares = guard});
+  if (!holds) return before_writing(holds.error());
+  return holds->succeeded ? Result<void>() : changed_meanwhile();
+}
 
 template <class T>
 Result<void> without_value(const Result<T>& result) {
@@ -145,17 +205,33 @@ Result<void> carry_out(Store& store, const Action& action, const std::stop_token
   const Result<std::vector<Compare>> guard = guard_of(action);
   if (!guard) return guard.error();
   // A recipe that finds nothing to write would not meet the guard.
-  const Result<TxnResult> holds = session::commit(store, Txn{.compares = *guard});
-  if (!holds) {
-    const bool is_silent = holds.error().code == Errc::timed_out;
-    return is_silent ? Error{Errc::unavailable, holds.error().message} : holds.error();
-  }
-  if (!holds->succeeded) return changed_meanwhile();
+  if (Result<void> holds = check_guard(store, *guard); !holds) return holds;
   const auto guarded = std::make_shared<GuardedStore>(store, *guard);
   Result<void> done = call_recipe(*guarded, action, stop);
   // The recipe may have left a last task that uses its store.
   store.executor().post([guarded] {});
   return done;
+}
+
+Result<void> carry_out_on_host(Store& store, const Action& action,
+                               const std::vector<Compare>& guard) {
+  const auto planning = std::make_shared<PlanningStore>(store);
+  const Result<void> planned = call_recipe(*planning, action, {});
+  store.executor().post([planning] {});
+  if (!planned) return before_writing(planned.error());
+  const Result<std::vector<Txn>> parts = joined_writes(action, guard, planning->planned);
+  if (!parts) return parts.error();
+  for (std::size_t i = 1; i < parts->size(); ++i) {
+    if (Result<void> holds = check_guard(store, (*parts)[i].compares); !holds) return holds;
+  }
+  for (const Txn& part : *parts) {
+    const Result<TxnResult> answer = session::commit(store, part);
+    if (answer && answer->succeeded) continue;
+    if (&part == &parts->front()) return answer ? changed_meanwhile() : answer.error();
+    const std::string why = answer ? "one has changed meanwhile" : answer.error().message;
+    return Error{Errc::mismatch, "this was done only for some of the instances: " + why};
+  }
+  return {};
 }
 
 }  // namespace conclave::console

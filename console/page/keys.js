@@ -72,18 +72,28 @@ function versionsOf(key) {
     history.picked = revision;
     state.redraw();
   };
+  const flag = at > 0 ? ` --rev ${version.revision}` : '';
+  const command = key.startsWith('-') ? `conclave get${flag} -- ${shellWord(key)}` :
+                                        `conclave get ${shellWord(key)}${flag}`;
   return version && [
-    h(".versions", { role: "group", "aria-label": "Versions" },
-      versions.map((one, i) => h("button", { "aria-pressed": String(i === at), onclick: pick(i > 0 ? one.revision : "") },
-        `Version ${one.version}`)),
-      end === "more" && h("button.quiet", { onclick: () => history.isBusy || fetchVersions(history.next, versions) }, "Earlier"),
-      end === "compacted" && h("span.faint", null, "Earlier ones are compacted")),
+    h('.versions', {role: 'group', 'aria-label': 'Versions'},
+      versions.map(
+          (one, i) =>
+              h('button',
+                {'aria-pressed': String(i === at), onclick: pick(i > 0 ? one.revision : '')},
+                `Version ${one.version}`)),
+      end === 'more' &&
+          h('button.quiet',
+            {onclick: () => history.isBusy || fetchVersions(history.next, versions)}, 'Earlier'),
+      end === 'compacted' && h('span.faint', null, 'Earlier ones are compacted')),
     valueText(version, versions[at + 1]),
     facts([
-      ["Size", bytes(version.bytes) + (version.cut ? "; the beginning is shown" : "")],
-      ["Revision", version.revision], ["Created at", version.created], ["Lease", version.lease || "None"],
+      ['Size', bytes(version.bytes) + (version.cut ? '; the beginning is shown' : '')],
+      ['Revision', version.revision],
+      ['Created at', version.created],
+      ['Lease', version.lease || 'None'],
     ]),
-    h(".block", null, commandLine(`conclave get ${shellWord(key)}${at > 0 ? ` --rev ${version.revision}` : ""}`)),
+    h('.block', null, commandLine(command)),
   ];
 }
 

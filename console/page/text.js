@@ -1,5 +1,6 @@
 // Numbers and times for people.
 
+import {visible} from './dom.js';
 import { now } from "./state.js";
 
 const NUMBER = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
@@ -47,5 +48,16 @@ export function tick(ms, spanMs) {
   return (spanMs > 172800000 ? DAY : spanMs > 600000 ? CLOCK : SECONDS).format(bounded(ms));
 }
 
+/** The bytes that a character stands for, as bash reads them in $'…'. @param {string} letter */
+function spelled(letter) {
+  const code = letter.codePointAt(0) ?? 0;
+  const all =
+      code >= 0x10fe80 && code <= 0x10feff ? [code & 0xff] : [...new TextEncoder().encode(letter)];
+  return all.map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
+}
+
 /** For a command that is shown. @param {string} word */
-export const shellWord = (word) => (/^[\w./:=,@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+export function shellWord(word) {
+  if (visible(word) !== word) return `$'${word.replace(/[^\w ./:=,@%+-]/gu, spelled)}'`;
+  return /^[\w./:=,@%+-]+$/.test(word) ? word : `'${word.replaceAll('\'', '\'\\\'\'')}'`;
+}

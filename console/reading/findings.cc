@@ -160,6 +160,13 @@ std::vector<Finding> findings_of(const Situation& situation) {
   judge_all(Section::rollouts, situation.rollouts);
   judge_all(Section::jobs, situation.jobs);
   judge_all(Section::services, situation.services);
+  // Only notices: the history has no times, so these may have been given up long ago.
+  for (const std::string& name : situation.vanished.elections) {
+    Findings{all, Section::elections, name}.notice("no_leader", "has no candidate any more");
+  }
+  for (const std::string& name : situation.vanished.services) {
+    Findings{all, Section::services, name}.notice("no_instance", "has no instance any more");
+  }
   for (const auto& [owner, why] : situation.unreadable) {
     Findings{all, owner.first, owner.second}.problem("unreadable", why);
   }

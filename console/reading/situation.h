@@ -101,6 +101,14 @@ struct ServiceRecord {
   std::int64_t vacant_since_ms = 0;
 };
 
+// Elections and services leave no key behind.
+struct Names {
+  std::vector<std::string> elections{};
+  std::vector<std::string> services{};
+};
+// These count as vacant while the store lacks them.
+using Expected = Names;
+
 struct Situation {
   ClusterState cluster{};
   std::map<std::string, QueueState> locks{};
@@ -111,12 +119,7 @@ struct Situation {
   std::map<std::string, ServiceRecord> services{};
   // What the recipes cannot decode, with their reason.
   std::map<std::pair<Section, std::string>, std::string> unreadable{};
-};
-
-// Elections and services leave no key behind. These count as vacant while the store lacks them.
-struct Expected {
-  std::vector<std::string> elections{};
-  std::vector<std::string> services{};
+  Names vanished{};  // that only the store's history has
 };
 
 }  // namespace conclave::console

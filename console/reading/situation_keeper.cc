@@ -153,6 +153,11 @@ void SituationKeeper::set_cluster(ClusterState cluster) {
   touch(Section::cluster);
 }
 
+void SituationKeeper::set_vanished(Names names) {
+  situation_.vanished = std::move(names);
+  touch(Section::cluster);
+}
+
 bool SituationKeeper::refresh(std::int64_t now_ms) {
   std::vector<std::pair<Section, std::string>> due;
   std::erase_if(due_ms_, [&](const auto& each) {

@@ -35,6 +35,7 @@ class SituationKeeper {
   void forget();
   void apply(std::vector<Event> events, std::int64_t now_ms);
   void set_cluster(ClusterState cluster);
+  void set_vanished(Names names);
   // Brings situation() and findings() up to date with the calls above, and with the time. Returns
   // whether anything may have changed since the last call.
   bool refresh(std::int64_t now_ms);

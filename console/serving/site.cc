@@ -76,7 +76,8 @@ http::Response file_answer(std::string_view name) {
 // The texts of a flat JSON object; anything else counts as absent.
 std::map<std::string, std::string> fields_in(const std::string& body) {
   std::map<std::string, std::string> fields;
-  const Json json = Json::parse(body, nullptr, /*allow_exceptions=*/false);
+  // Not ordered_json: as an object grows, that copies its values, by a recursion as deep as they.
+  const auto json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) return fields;
   for (const auto& item : json.items()) {
     if (!item.value().is_string()) continue;
@@ -109,12 +110,16 @@ Result<void> check_still_open(Viewer& viewer, const std::stop_token& stop) {
 
 Result<void> act_as(Viewer& viewer, const Action& action, const std::stop_token& stop) {
   if (Result<void> open = check_still_open(viewer, stop); !open) return open;
-  const auto is_as_shown = [&action](const Knowledge& known) {
-    const auto instances = instances_on(known.keeper.situation(), action.name);
-    return !known.trouble && seen_of_host(known.keeper.keys(), instances) == action.seen;
-  };
-  if (action.is_about_host() && !viewer.follower.look(is_as_shown)) return changed_meanwhile();
-  return carry_out(viewer.client, action, stop);
+  if (!action.is_about_host()) return carry_out(viewer.client, action, stop);
+  const auto guard =
+      viewer.follower.look([&action](const Knowledge& known) -> Result<std::vector<Compare>> {
+        if (known.trouble) return Error{Errc::unavailable, known.trouble->message};
+        const auto instances = instances_on(known.keeper.situation(), action.name);
+        if (seen_of_host(known.keeper.keys(), instances) != action.seen) return changed_meanwhile();
+        return guard_of_host(known.keeper.keys(), instances);
+      });
+  if (!guard) return guard.error();
+  return carry_out_on_host(viewer.client, action, *guard);
 }
 
 }  // namespace
@@ -289,13 +294,19 @@ void Site::serve_action(const ViewerPointer& viewer, const http::Request& reques
   });
 }
 
-void Site::log_in(const std::string& user, const std::string& password, const http::Reply& reply,
+void Site::log_in(const std::string& user, const std::string& password, bool is_scrape,
+                  const http::Reply& reply,
                   std::function<void(const Result<ViewerPointer>&)> then) {
   // Without a name, the client would be the user of the console's certificate.
   if (user.empty()) return then(Error{Errc::permission_denied, "the user's name is empty"});
   const ViewerPointer known = visitors_.by_password(user, password, BootClock::now());
-  const bool is_taken = logins_.run([this, user, password, known, then = std::move(then)] {
-    const Result<void> good = check_password(stranger_->client, user, password, stop_.get_token());
+  // A password that is in use waits in line too. If it were answered at once, guesses could be told
+  // apart without the cost of the store's check.
+  const bool is_taken = logins_.run([this, user, password, is_scrape, known,
+                                     then = std::move(then)] {
+    const Result<void> good =
+        known && is_scrape ? Result<void>()
+                           : check_password(stranger_->client, user, password, stop_.get_token());
     Result<ViewerPointer> viewer = !good ? good.error() : known ? known : connect(user, password);
     if (viewer) (*viewer)->follower.wait_for_first_look(stop_.get_token());
     server_.post([this, then, viewer = std::move(viewer)] {
@@ -308,7 +319,7 @@ void Site::log_in(const std::string& user, const std::string& password, const ht
 
 void Site::serve_login(const http::Request& request, const http::Reply& reply) {
   auto fields = fields_in(request.body);
-  log_in(fields["user"], fields["password"], reply,
+  log_in(fields["user"], fields["password"], /*is_scrape=*/false, reply,
          [this, reply](const Result<ViewerPointer>& viewer) {
            if (!viewer) return send_protected(reply, error_answer(viewer.error()));
            const Result<std::string> token = visitors_.open_session(*viewer, BootClock::now());
@@ -341,8 +352,7 @@ void Site::serve_metrics(const http::Request& request, const http::Reply& reply)
       given.starts_with(kBasic) ? from_base64(given.substr(kBasic.size())).value_or("") : "";
   const std::string user = login.substr(0, login.find(':'));
   const std::string password = login.substr(std::min(user.size() + 1, login.size()));
-  if (auto known = visitors_.by_password(user, password, BootClock::now())) return serve(known);
-  log_in(user, password, reply, serve);
+  log_in(user, password, /*is_scrape=*/true, reply, serve);
 }
 
 }  // namespace conclave::console

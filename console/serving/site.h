@@ -14,8 +14,8 @@
 #include "conclave/console/serving/access.h"
 #include "conclave/console/serving/pages.h"
 #include "conclave/console/serving/visitors.h"
-#include "conclave/fleetlock/thread_pool.h"
 #include "conclave/http/server.h"
+#include "conclave/http/thread_pool.h"
 
 namespace conclave::console {
 
@@ -71,9 +71,10 @@ class Site {
   Result<ViewerPointer> connect(const std::string& user, const std::string& password);
   // Null: the visitor has to log in.
   ViewerPointer viewer_of(std::string_view token);
-  // Calls `then` on the server's thread.
-  void log_in(const std::string& user, const std::string& password, const http::Reply& reply,
-              std::function<void(const Result<ViewerPointer>&)> then);
+  // Calls `then` on the server's thread. `is_scrape`: a password that is in use is not sent to the
+  // store again, so that the metrics are served while it is away.
+  void log_in(const std::string& user, const std::string& password, bool is_scrape,
+              const http::Reply& reply, std::function<void(const Result<ViewerPointer>&)> then);
 
   void serve_page(const http::Request& request, const http::Reply& reply);
   bool answer_if_changed(Waiter& waiter);
@@ -100,8 +101,8 @@ class Site {
   std::uint64_t last_waiter_ = 0;
   std::map<std::pair<const Viewer*, PageQuery>, Rendered> rendered_;
   WorkThread undertaker_;  // destroys viewers
-  fleetlock::ThreadPool logins_{2, 32};
-  fleetlock::ThreadPool work_{8, 256};
+  http::ThreadPool logins_{2, 32};
+  http::ThreadPool work_{8, 256};
 };
 
 }  // namespace conclave::console

@@ -1,6 +1,7 @@
 """`conclave status`, and the console without a browser."""
 import base64
 import json
+import shlex
 import shutil
 import signal
 import urllib.request
@@ -63,6 +64,64 @@ class Command(ConsoleRig):
         code, shown = self.status("--command-timeout", "300ms")
         self.assertEqual((code, shown["available"]), (122, False))
         self.until("the outage", lambda: "NOT AVAILABLE" in (self.folder / "watch").read_text())
+
+    def test_status_finds_what_has_vanished_in_the_history(self) -> None:
+        def notices() -> list[str]:
+            code, shown = self.status()
+            self.assertEqual(code, 0)
+            return [one["name"] for one in shown["attention"]]
+        candidate = self.conclave("elect", "db/master", "a", "--stay")
+        self.until("a leader", lambda: self.item("elections", "db/master").get("leader"))
+        candidate.terminate()
+        candidate.wait()
+        self.put_all({f"+svc/{name}/a/instance": fields(address="10.0.0.1:80") for name in ["a", "a-1", "a0", "b"]})
+        saved = self.store_call("kv/range", {"key": "eA=="})["header"]["revision"]
+        for name in ["a-1", "a0"]:
+            self.do("del", f"+svc/{name}/", "--prefix")
+        self.assertEqual(notices(), ["db/master", "a-1", "a0"])
+        self.store_call("kv/compaction", {"revision": saved})
+        self.assertEqual(notices(), ["a-1", "a0"])
+        self.assertEqual(self.status("--expect-services", "a0")[0], 2)
+
+    def test_a_host_is_drained_in_one_guarded_write(self) -> None:
+        def act(kind: str, host: str, total: int, then: dict[str, str] | None = None) -> int:
+            self.until("the instances", lambda: self.page(f"host&name={host}")["page"]["total"] == total)
+            seen = self.page(f"host&name={host}")["page"]["seen"]
+            self.put_all(then or {})
+            return ask(self.console_port, "/api/act", {"kind": kind, "name": host, "seen": seen})[0]
+
+        def overrides() -> list[int]:
+            kvs = json.loads(self.output("get", "+svc/", "--prefix", "-w", "json"))["kvs"]
+            return [kv["mod_revision"] for kv in kvs if base64.b64decode(kv["key"]).endswith(b"/override")]
+        self.put_all({f"+svc/web/{host}-{n}/instance": fields(address=f"{host}:{n + 1}")
+                      for host, count in [("small", 3), ("large", 70)] for n in range(count)})
+        self.start_console()
+        # The console pauses after the first of these events, so that its copy lacks the second.
+        for name in ["small-0", "small-3"]:
+            later = {f"other/{n}": "" for n in range(128)} | {f"+svc/web/{name}/instance": fields(address="small:99")}
+            self.assertEqual((act("drain_host", "small", 3, later), overrides()), (409, []))
+            self.until("the change", lambda: "small:99" in json.dumps(self.page(f"service&name=web&chosen={name}")))
+        self.assertEqual(act("drain_host", "small", 4), 200)
+        self.assertEqual((len(overrides()), len(set(overrides()))), (4, 1))
+        self.assertEqual((act("drain_host", "large", 70), len(overrides())), (200, 74))
+        self.until("the drain", lambda: self.page("service&name=web")["page"]["counts"] == {"draining": 74})
+        self.assertEqual((act("clear_host", "large", 70), len(overrides())), (200, 4))
+
+    def test_a_name_does_not_become_a_flag_of_the_command(self) -> None:
+        self.put_all({"+svc/web/--help/instance": fields(address="10.0.0.1:80")})
+        self.start_console()
+        seen = self.page("service&name=web")["page"]["instances"][0]["seen"]
+        action = {"kind": "drain", "name": "web", "target": "--help", "seen": seen, "reason": "--"}
+        command = json.loads(ask(self.console_port, "/api/command", action)[1])["command"]
+        self.assertEqual(self.start(BIN / "conclave", *shlex.split(command)[1:]).wait(), 0, self.recent())
+        self.assertEqual(self.item("services", "web")["available"], 0)
+
+    def test_a_deeply_nested_body_is_only_bad_input(self) -> None:
+        self.start("/usr/bin/prlimit", f"--stack={1 << 20}", BIN / "conclave", "--endpoints", self.endpoints, "console",
+                   "--listen", f"127.0.0.1:{self.console_port}")
+        self.page("overview")
+        body = '{"a":' + "[" * 32_000 + "]" * 32_000 + ',"b":1,"c":1}'
+        self.assertEqual(ask(self.console_port, "/api/login", body.encode())[0], 403)
 
     def test_other_sites_and_unguarded_actions_are_refused(self) -> None:
         self.do("rollout", "start", "os")

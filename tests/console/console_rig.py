@@ -15,7 +15,8 @@ def ask(port: int, path: str, body: object = None, **headers: str) -> tuple[int,
     named = {"Content-Type": "application/json", **{name.replace("_", "-"): text for name, text in headers.items()}}
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
         try:
-            connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body), named)
+            sent = body if body is None or isinstance(body, bytes) else json.dumps(body)
+            connection.request("GET" if body is None else "POST", path, sent, named)
             answer = connection.getresponse()
             return answer.status, answer.read().decode()
         except (OSError, http.client.HTTPException) as error:

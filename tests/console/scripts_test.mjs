@@ -27,4 +27,5 @@ test("numbers and times of any size have a text", () => {
 
 test("a word for the shell is quoted", () => {
   assert.deepEqual(["a/b", "", "it's $HOME"].map(shellWord), ["a/b", "''", "'it'\\''s $HOME'"]);
+  assert.equal(shellWord("a'\u{10feff}\n\u202e"), "$'a\\x27\\xff\\x0a\\xe2\\x80\\xae'");
 });

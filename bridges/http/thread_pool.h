@@ -8,10 +8,10 @@
 #include <thread>
 #include <vector>
 
-namespace conclave::fleetlock {
+namespace conclave::http {
 
-// Runs blocking jobs in order, on threads that are started as they are needed. Thread-safe. The
-// destructor waits for the jobs that have begun, and drops the others.
+// Runs what a handler must not wait for: in order, on threads that are started as they are needed.
+// Thread-safe. The destructor waits for the jobs that have begun, and drops the others.
 class ThreadPool {
  public:
   ThreadPool(std::size_t threads_max, std::size_t queued_max)
@@ -32,4 +32,4 @@ class ThreadPool {
   std::vector<std::jthread> threads_;
 };
 
-}  // namespace conclave::fleetlock
+}  // namespace conclave::http

@@ -1,9 +1,9 @@
-#include "conclave/fleetlock/thread_pool.h"
+#include "conclave/http/thread_pool.h"
 
 #include <system_error>
 #include <utility>
 
-namespace conclave::fleetlock {
+namespace conclave::http {
 
 bool ThreadPool::run(std::function<void()> job) {
   const std::lock_guard lock(mutex_);
@@ -33,4 +33,4 @@ void ThreadPool::work(const std::stop_token& stop) {
   }
 }
 
-}  // namespace conclave::fleetlock
+}  // namespace conclave::http
