@@ -168,7 +168,7 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
 
 void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   phase_ = Phase::waiting;
-  seen_revision_ = seen.revision;
+  const bool went_back = seen.revision < std::exchange(seen_revision_, seen.revision);
   // One of our admission requests, not necessarily the latest, succeeded but its response was lost.
   if (seen.own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
     config_.terms->slot = seen.own_holder->slot;
@@ -177,6 +177,7 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   }
   if (level_ == Level::outside) return decide_outside(moment, seen);
   if (seen.own_zone == 0 && seen.own_gate == 0) {
+    if (queued_ && went_back) return leave({Errc::session_lost, "the store was wiped or restored"});
     if (queued_) return own_keys_gone(moment);
     return send(moment.now, Asked::entry, requests_.enter());
   }

@@ -238,6 +238,11 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   for (std::size_t i = 0; i < seats_.size(); ++i) {
     const std::vector<KeyValue>& found = page_of(own[i]).kvs;
     const bool deleted = found.empty() || found.front().create_revision != create_revision_;
+    if (deleted && config_.brisk && underway() && answer->revision < read_revision_) {
+      spoilt_ = true;
+      remove_own_keys();
+      return end({Errc::session_lost, "the store was wiped or restored"});
+    }
     if (deleted || found.front().lease == 0) taken_away(moment, seats_[i], !deleted);
     if (phase_ == Phase::ended) return;
   }

@@ -85,6 +85,10 @@ class Contender {
     }
   }
   PermitMachine& machine() { return machine_; }
+  std::optional<Errc> ended() {
+    collect();
+    return ended_;
+  }
 
   Moment moment{Instant(1h), Instant(100h), 1'000'000};
 
@@ -101,6 +105,7 @@ class Contender {
     for (ClaimAction& action : machine_.take_actions()) {
       if (auto* send = std::get_if<SendTxn>(&action)) request_ = std::move(*send);
       if (auto* removal = std::get_if<RemoveKey>(&action)) removals_.push_back(std::move(*removal));
+      if (auto* end = std::get_if<session::Ended>(&action)) ended_ = end->error.code;
     }
   }
 
@@ -109,6 +114,7 @@ class Contender {
   PermitMachine machine_;
   std::optional<SendTxn> request_;
   std::vector<RemoveKey> removals_;
+  std::optional<Errc> ended_;
 };
 
 class PermitMachineTest : public ::testing::Test {
@@ -125,6 +131,20 @@ class PermitMachineTest : public ::testing::Test {
 
   sim::ModelStore store_;
 };
+
+// The command queues again after session_lost, and gives up after not_held.
+TEST_F(PermitMachineTest, AWaiterThatAWipedStoreDoesNotKnowHasLostItsSession) {
+  set_limit(1);
+  Contender holder(store_, {});
+  holder.run();
+  Contender waiter(store_, {});
+  waiter.run();
+  waiter.ask_again();
+  const SendTxn look = waiter.request().value();
+  sim::ModelStore wiped;
+  waiter.answer(look, wiped.txn(look.txn));
+  EXPECT_EQ(waiter.ended(), Errc::session_lost);
+}
 
 // A machine that has just booted may wait for a permit before it has asked for the time.
 TEST_F(PermitMachineTest, TheDeadlineGoesByTheClockAtTheAdmission) {

@@ -146,6 +146,16 @@ TEST_F(TurnMachineTest, AnOwnKeyThatIsGoneNeverHolds) {
   EXPECT_EQ(last<Ended>()->error.code, Errc::not_held);
 }
 
+// The command queues again after session_lost, and gives up after not_held.
+TEST_F(TurnMachineTest, AnOwnKeyThatAWipedStoreLacksIsALostSession) {
+  start({.name = "", .kind = "", .value = "", .brisk = true});
+  answer(entered({{.key = "n/9", .create_revision = 5, .lease = 9}}));
+  machine_->on_watch(now(), kFollowed, {.kind = WatchNotice::Kind::compacted, .revision = 1});
+  collect();
+  answer(TxnResult{1, true, {page({}), page({})}});
+  EXPECT_EQ(last<Ended>().value().error.code, Errc::session_lost);
+}
+
 TEST_F(TurnMachineTest, AnOwnKeyThatIsGoneAfterThePauseIsALostSession) {
   wait_behind("n/9");
   now_ = valid_until_;
