@@ -67,6 +67,7 @@ Result<Client> Client::connect(ClientOptions options) {
         done({});
       });
   if (!opened) return opened.error();
+  impl->loop.set_own_store(*impl->core);
   return Client(std::move(impl));
 }
 

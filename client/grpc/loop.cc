@@ -4,8 +4,13 @@
 #include <atomic>
 #include <chrono>
 #include <csignal>
+#include <cstddef>
+#include <cstdint>
 
 #include <pthread.h>
+#include <sched.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "conclave/base/check.h"
 #include "conclave/client/grpc/poller.h"
@@ -62,6 +67,41 @@ class Undisturbed {
   sigset_t mask_{};
   int cancel_state_ = 0;
 };
+
+// For gRPC, a TLS handshake and the decoding of nested transactions.
+constexpr std::uintptr_t kStackOfGuest_bytes = std::uintptr_t{256} << 10;
+
+// The addresses at which this thread's stack still has that much room.
+struct RoomyStack {
+  std::uintptr_t lowest = 0;
+  std::uintptr_t end = 0;
+};
+
+RoomyStack roomy_stack() {
+  pthread_attr_t attributes;
+  if (::pthread_getattr_np(::pthread_self(), &attributes) != 0) return {};
+  void* bottom = nullptr;
+  std::size_t size = 0;
+  ::pthread_attr_getstack(&attributes, &bottom, &size);
+  ::pthread_attr_destroy(&attributes);
+  const auto address = reinterpret_cast<std::uintptr_t>(bottom);
+  return {.lowest = address + kStackOfGuest_bytes, .end = address + size};
+}
+
+// On Linux the id 0 names this thread, and the process's id its main thread.
+bool is_background_thread() {
+  const pid_t main_thread = ::getpid();
+  if (::sched_getscheduler(0) == SCHED_IDLE) return ::sched_getscheduler(main_thread) != SCHED_IDLE;
+  return ::getpriority(PRIO_PROCESS, 0) > ::getpriority(PRIO_PROCESS, main_thread);
+}
+
+// Not a thread that is short of stack, nor a fiber, whose stack has an unknown size. Nor a thread
+// that had a low priority at its first call: all clients would wait until it gets a processor.
+bool can_be_guest() {
+  thread_local const RoomyStack stack = is_background_thread() ? RoomyStack() : roomy_stack();
+  const auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
+  return here >= stack.lowest && here < stack.end;
+}
 
 // Also destroys the task. An exception ends the process, on a guest as on the loop thread.
 void run_once(Executor::Task& task) noexcept {
@@ -171,7 +211,7 @@ void LoopExecutor::enqueue(Queued queued) {
 }
 
 void LoopExecutor::run_or_post(Task task) {
-  if (!takes_guests_ || !runs_here()) return enqueue({.task = std::move(task)});
+  if (!takes_guests_ || !runs_here() || !can_be_guest()) return enqueue({.task = std::move(task)});
   const Undisturbed undisturbed;
   // A write that is sent on a connection that has closed meanwhile would have an unknown outcome.
   poller_->catch_up();
@@ -205,7 +245,7 @@ bool LoopExecutor::is_idle() {
 
 // If another thread runs the tasks, it may be the one that sets `done`. That would not end a poll.
 void LoopExecutor::work_until(const std::atomic<bool>& done) {
-  if (!takes_guests_) return;
+  if (!takes_guests_ || !can_be_guest()) return;
   const Undisturbed undisturbed;
   poller_->poll_while([&] { return is_idle() && !done; });
 }

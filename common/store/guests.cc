@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/store/store.h"
+
 namespace conclave::guests {
 namespace {
 
@@ -9,8 +11,10 @@ thread_local LateRings* late_rings = nullptr;
 
 }  // namespace
 
-void run_or_post(Executor& executor, Executor::Task task) {
-  if (auto* host = dynamic_cast<Host*>(&executor)) return host->run_or_post(std::move(task));
+void run_or_post(Store& store, Executor::Task task) {
+  Executor& executor = store.executor();
+  auto* host = dynamic_cast<Host*>(&executor);
+  if (host != nullptr && host->is_own_store(store)) return host->run_or_post(std::move(task));
   executor.post(std::move(task));
 }
 

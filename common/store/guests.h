@@ -10,6 +10,10 @@
 
 #include "conclave/store/executor.h"
 
+namespace conclave {
+class Store;
+}
+
 // Waking a thread costs about as much as a call to the store. So a thread that would only wait for
 // an executor's tasks runs them itself, as a *guest*. client/README.md has the rules.
 namespace conclave::guests {
@@ -30,10 +34,19 @@ class Host : public Executor {
   virtual void work_until(const std::atomic<bool>& done) = 0;
   // A thread begins (+1) or ceases (-1) to sleep until an answer comes, which another must fetch.
   virtual void count_sleepers(int change) = 0;
+
+  // Names the library's own store on this executor, before another thread can ask. Any other is a
+  // user's code, such as a wrapper that logs.
+  void set_own_store(const Store& store) { own_store_ = &store; }
+  bool is_own_store(const Store& store) const { return own_store_ == &store; }
+
+ private:
+  const Store* own_store_ = nullptr;
 };
 
 // The functions of a Host, for any executor. Those that are none get a plain post(), or a call.
-void run_or_post(Executor& executor, Executor::Task task);
+// So does a task that uses a user's store.
+void run_or_post(Store& store, Executor::Task task);
 void post_to_own_thread(Executor& executor, Executor::Task task);
 // Callbacks on a stop token are users' code.
 void request_stop(Executor& executor, std::stop_source source);

@@ -57,7 +57,7 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
 Result<TxnResult> GuardedTxn::commit(Duration timeout) const {
   Store& store = *store_;
   return read(session::await_as_guest<Result<TxnResult>>(
-      store.executor(), [&store, timeout, txn = build()](Store::Done<TxnResult> done) mutable {
+      store, [&store, timeout, txn = build()](Store::Done<TxnResult> done) mutable {
         store.txn(std::move(txn), store.executor().now() + timeout, std::move(done));
       }));
 }

@@ -7,6 +7,7 @@
 
 #include "conclave/machine/own_thread.h"
 #include "conclave/store/guests.h"
+#include "conclave/store/store.h"
 
 namespace conclave::session {
 
@@ -51,11 +52,12 @@ class GuestReply {
 
 // Like await(), but faster. Only for tasks that lead to no code of the user: see store/guests.h.
 template <class T, class Begin>
-T await_as_guest(Executor& executor, Begin begin) {
+T await_as_guest(Store& store, Begin begin) {
+  Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor)) return machine::own_thread_error();
   const auto reply = std::make_shared<GuestReply<T>>(executor);
-  guests::run_or_post(executor, [reply, begin = std::move(begin)]() mutable {
+  guests::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
     begin([reply](T value) { reply->set(std::move(value)); });
   });
   return reply->wait();

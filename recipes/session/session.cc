@@ -29,11 +29,14 @@ void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* resu
     return;
   }
   Result<void> closed =
-      session::await_as_guest<Result<void>>(core->executor(), [core](SessionCore::Done done) {
+      session::await_as_guest<Result<void>>(core->store(), [core](SessionCore::Done done) {
         const auto after_lost_callbacks = [core, done = std::move(done)](const Result<void>& end) {
           core->executor().post([done, end] { done(end); });
         };
-        core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
+        // There the lost() callbacks run at once, and so before the lease is revoked.
+        guests::post_to_own_thread(core->executor(), [core, after_lost_callbacks] {
+          core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
+        });
       });
   if (result != nullptr) *result = std::move(closed);
 }
@@ -72,7 +75,7 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
     });
   });
   const Result<void> opened = session::await_as_guest<Result<void>>(
-      store.executor(), [core](SessionCore::Done done) { core->open(std::move(done)); });
+      store, [core](SessionCore::Done done) { core->open(std::move(done)); });
   if (!opened) return opened.error();
   if (stop.stop_requested()) {
     close_blocking(core, nullptr);

@@ -8,16 +8,14 @@ namespace conclave::session {
 
 Result<GetResult> read(Store& store, Get get, Duration timeout) {
   return await_as_guest<Result<GetResult>>(
-      store.executor(),
-      [&store, timeout, get = std::move(get)](Store::Done<GetResult> done) mutable {
+      store, [&store, timeout, get = std::move(get)](Store::Done<GetResult> done) mutable {
         store.get(std::move(get), store.executor().now() + timeout, std::move(done));
       });
 }
 
 Result<TxnResult> commit(Store& store, Txn txn, Duration timeout) {
   return await_as_guest<Result<TxnResult>>(
-      store.executor(),
-      [&store, timeout, txn = std::move(txn)](Store::Done<TxnResult> done) mutable {
+      store, [&store, timeout, txn = std::move(txn)](Store::Done<TxnResult> done) mutable {
         store.txn(std::move(txn), store.executor().now() + timeout, std::move(done));
       });
 }

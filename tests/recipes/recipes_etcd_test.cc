@@ -1,5 +1,7 @@
 #include <memory>
 #include <optional>
+#include <set>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -19,6 +21,48 @@ namespace conclave {
 namespace {
 
 using namespace std::chrono_literals;
+
+// A user's wrapper, which notes the threads on which it is asked for transactions or answered.
+class ThreadNotingStore final : public Store {
+ public:
+  explicit ThreadNotingStore(Store& inner) : inner_(inner) {}
+
+  std::set<std::thread::id> threads;
+
+  void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
+    threads.insert(std::this_thread::get_id());
+    inner_.txn(std::move(txn), deadline, [this, done = std::move(done)](Result<TxnResult> answer) {
+      threads.insert(std::this_thread::get_id());
+      done(std::move(answer));
+    });
+  }
+
+  Executor& executor() override { return inner_.executor(); }
+  void get(Get get, Instant deadline, Done<GetResult> done) override {
+    inner_.get(std::move(get), deadline, std::move(done));
+  }
+  void grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) override {
+    inner_.grant(ttl, id, deadline, std::move(done));
+  }
+  void revoke(LeaseId id, Instant deadline, Done<void> done) override {
+    inner_.revoke(id, deadline, std::move(done));
+  }
+  void renew(LeaseId id, Instant deadline, Done<Renewal> done) override {
+    inner_.renew(id, deadline, std::move(done));
+  }
+  std::unique_ptr<WatchHandle> watch(Watch watch,
+                                     std::function<void(const WatchNotice&)> sink) override {
+    return inner_.watch(std::move(watch), std::move(sink));
+  }
+  void put(Put, Instant, Done<PutResult>) override { FAIL(); }
+  void erase(Delete, Instant, Done<DeleteResult>) override { FAIL(); }
+  void compact(std::int64_t, bool, Instant, Done<std::int64_t>) override { FAIL(); }
+  void lease_info(LeaseId, bool, Instant, Done<LeaseInfo>) override { FAIL(); }
+  void leases(Instant, Done<std::vector<LeaseId>>) override { FAIL(); }
+
+ private:
+  Store& inner_;
+};
 
 class RecipesEtcdTest : public ::testing::Test {
  protected:
@@ -72,6 +116,50 @@ TEST_F(RecipesEtcdTest, ARevokedLeaseIsALostSession) {
   ASSERT_TRUE(client_->revoke(session.lease()));
   EXPECT_TRUE(test::wait_until([&] { return lock.lost().stop_requested(); }));
   EXPECT_FALSE(lock.valid());
+}
+
+TEST_F(RecipesEtcdTest, ClosingEndsALockInThisProcessBeforeItDoesInTheStore) {
+  Client other = connect();
+  for (int round = 0; round < 3; ++round) {
+    Session session = Session::open(*client_).value();
+    const Lock lock = Mutex(session, "n").acquire().value();
+    bool was_in_store = false;
+    const std::stop_callback stop_work(lock.lost(), [&] {
+      std::this_thread::sleep_for(50ms);
+      was_in_store = !other.get(lock.key()).value().kvs.empty();
+    });
+    static_cast<void>(session.close());
+    EXPECT_TRUE(was_in_store);
+  }
+}
+
+TEST_F(RecipesEtcdTest, AUsersStoreRunsOnlyOnTheLoopThread) {
+  ThreadNotingStore store(*client_);
+  {
+    Session session = Session::open(store).value();
+    for (int turn = 0; turn < 5; ++turn) EXPECT_TRUE(Mutex(session, "n").acquire());
+  }
+  client_.reset();
+  EXPECT_EQ(store.threads.size(), 1U);
+  EXPECT_FALSE(store.threads.contains(std::this_thread::get_id()));
+}
+
+TEST_F(RecipesEtcdTest, ClientsComeAndGoWhileOthersTakeTurns) {
+  const auto take_turns = [](Client& client, int turns) {
+    Session session = Session::open(client).value();
+    for (int turn = 0; turn < turns; ++turn) EXPECT_TRUE(Mutex(session, "n").acquire());
+  };
+  const auto come_and_go = [&] {
+    for (int round = 0; round < 10; ++round) {
+      Client client = connect();
+      take_turns(client, 2);
+    }
+  };
+  {
+    const std::jthread visitors[] = {std::jthread(come_and_go), std::jthread(come_and_go)};
+    take_turns(*client_, 30);
+  }
+  EXPECT_TRUE(Mutex::list(*client_, "n").value().contenders.empty());
 }
 
 TEST_F(RecipesEtcdTest, AKilledStoreIsALostSessionByItsOwnClock) {

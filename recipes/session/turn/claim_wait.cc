@@ -22,7 +22,8 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
   const auto completion = std::make_shared<GuestReply<Result<void>>>(executor);
   const Instant started = executor.now();
   const auto moved = std::make_shared<std::atomic<bool>>(false);
-  guests::run_or_post(executor, [claim, completion, moved, tells = options.on_status != nullptr] {
+  const bool tells = options.on_status != nullptr;
+  guests::run_or_post(claim->store(), [claim, completion, moved, tells] {
     claim->start([completion](Result<void> result) { completion->set(std::move(result)); },
                  [completion, moved, tells] {
                    if (!tells) return;
@@ -54,8 +55,8 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
     async_release(claim, timeout, [](const Result<void>&) {});
     return Error{Errc::unknown_outcome, "the release goes on in the background"};
   }
-  return await_as_guest<Result<void>>(executor, [claim, timeout, &executor](Claim::Done done) {
-    claim->release(executor.now() + timeout, std::move(done));
+  return await_as_guest<Result<void>>(claim->store(), [claim, timeout](Claim::Done done) {
+    claim->release(claim->executor().now() + timeout, std::move(done));
   });
 }
 

@@ -85,7 +85,7 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& sess
 
 Result<QueueState> read_queue_state(Store& store, const std::string& name, Duration timeout) {
   const Result<GetResult> read = await_as_guest<Result<GetResult>>(
-      store.executor(), [&store, &name, timeout](Store::Done<GetResult> done) {
+      store, [&store, &name, timeout](Store::Done<GetResult> done) {
         store.get(read_queue(name, SortOrder::ascending, 0), store.executor().now() + timeout,
                   std::move(done));
       });

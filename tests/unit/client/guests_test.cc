@@ -7,6 +7,8 @@
 
 #include <grpcpp/alarm.h>
 #include <gtest/gtest.h>
+#include <pthread.h>
+#include <sys/resource.h>
 
 #include "conclave/client/grpc/completions.h"
 
@@ -59,6 +61,10 @@ class Guests : public testing::Test {
     return false;
   }
 
+  void expect_no_call_to_run_here() {
+    for (int calls = 0; calls < 50; ++calls) EXPECT_NE(call(), std::this_thread::get_id());
+  }
+
   std::thread::id loop_thread() {
     const auto thread = std::make_shared<std::promise<std::thread::id>>();
     loop_.post_to_own_thread([thread] { thread->set_value(std::this_thread::get_id()); });
@@ -79,6 +85,30 @@ TEST_F(Guests, AnAnswerThatNobodyWaitsForComesAfterTheCallerHasLeft) {
   const auto came = std::make_shared<std::promise<void>>();
   loop_.run_or_post([this, came] { begin([came] { came->set_value(); }); });
   EXPECT_EQ(came->get_future().wait_for(std::chrono::seconds(30)), std::future_status::ready);
+}
+
+TEST_F(Guests, AThreadThatIsShortOfStackRunsNoTask) {
+  const std::jthread caller([this] {
+    pthread_attr_t attributes;
+    ASSERT_EQ(::pthread_getattr_np(::pthread_self(), &attributes), 0);
+    void* bottom = nullptr;
+    std::size_t size = 0;
+    ::pthread_attr_getstack(&attributes, &bottom, &size);
+    ::pthread_attr_destroy(&attributes);
+    EXPECT_TRUE(a_call_runs_here());
+    const auto room = static_cast<char*>(__builtin_frame_address(0)) - static_cast<char*>(bottom);
+    *static_cast<volatile char*>(__builtin_alloca(room - (200 << 10))) = 0;
+    expect_no_call_to_run_here();
+  });
+}
+
+TEST_F(Guests, AThreadOfLowPriorityRunsNoTask) {
+  const int usual = ::getpriority(PRIO_PROCESS, 0);
+  if (usual == 19) GTEST_SKIP() << "there is no lower priority";
+  const std::jthread caller([&] {
+    ASSERT_EQ(::setpriority(PRIO_PROCESS, 0, usual + 1), 0);
+    expect_no_call_to_run_here();
+  });
 }
 
 TEST_F(Guests, LongRepliesAreLeftToTheLoopThread) {
