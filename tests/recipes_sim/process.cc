@@ -44,7 +44,11 @@ void Process::act(Worker& worker) {
   config.kind = "lock";
   const std::uint64_t kind = world_.random().below(10);
   config.only_if_free = kind == 0;
-  if (kind <= 2) config.deadline = executor_.now() + world_.between(1ms, 4s);
+  if (kind <= 2) {
+    // A wait that ends before the store's first answer is `unavailable`, also in calm.
+    const Duration shortest = setting_.calm ? 20ms : 1ms;
+    config.deadline = executor_.now() + std::max<Duration>(shortest, world_.between(1ms, 4s));
+  }
   worker.busy = true;
   worker.turn = session::make_turn(session_, std::move(config));
   const auto turn = worker.turn;
