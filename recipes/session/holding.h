@@ -38,7 +38,7 @@ class Holding {
   // Higher than that of every earlier holder of this name.
   Fence fence() const;
   std::int64_t revision() const { return fence().revision; }
-  // The key in the queue; it exists as long as the name is held.
+  // The key in the queue while the name is held. A later hold of this session may have it again.
   const std::string& key() const;
 
   // True if the name is held and, by this machine's clock, the session has surely not expired.
