@@ -10,7 +10,7 @@ void turn_off_deadlock_search();
 // milliseconds. They inherit this thread's signal mask. No child that is forked later may connect.
 void keep_grpc_until_exit();
 
-// gRPC follows each answer with a ping, to measure the bandwidth and widen its windows. That adds to
+// gRPC follows each answer with a ping, to measure the bandwidth and widen its window. That adds to
 // what an idle waiter costs the store. For a program that gets only short answers.
 void turn_off_bandwidth_probes();
 bool probes_bandwidth();

@@ -13,8 +13,8 @@ struct ElectionOutcome {
 };
 
 struct ElectionRun {
-  bool traces = false;  // prints each change of the store
-  bool settles = true;  // otherwise it ends with the faults
+  bool traces = false;       // prints each change of the store
+  bool settles = true;       // otherwise it ends with the faults
   bool checks_ranks = true;  // that the best candidate takes the turn
 };
 
