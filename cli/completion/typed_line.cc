@@ -133,7 +133,8 @@ TypedLine typed_line(std::string_view line) {
       continue;
     }
     if (letter == '\\' && quote != '\'') {
-      if (++at == line.size() || line[at] == '\n') continue;
+      ++at;
+      if (at == line.size() || line[at] == '\n') continue;
       typed.begun += line[at];
     } else if (letter == quote) {
       quote = 0;

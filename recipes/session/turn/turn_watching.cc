@@ -82,7 +82,7 @@ void TurnMachine::on_followed(Moment moment, const WatchNotice& notice) {
     return;
   }
   if (began || !older_) return send_read(moment.now);
-  judge(moment, *std::exchange(older_, std::nullopt), notice.events);
+  judge(moment, std::exchange(older_, std::nullopt).value(), notice.events);
 }
 
 // `events` are whole revisions: a hand-over deletes the holder's key and ours in the same one.

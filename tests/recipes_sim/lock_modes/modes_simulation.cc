@@ -74,7 +74,7 @@ struct ModesWorld {
     }
     std::set<std::int64_t> free;
     for (const auto& [id, waits] : blocked) {
-      if (waits || granted.contains(id)) continue;
+      if (waits || granted.contains(id) || world.now() < may_overlook_break_until[id]) continue;
       if (could_hold.contains(id)) fail(std::to_string(id) + " waits although it is its turn");
       free.insert(id);
     }
@@ -95,6 +95,8 @@ struct ModesWorld {
   ModesOutcome outcome;
   std::list<HoldPointer> holds;
   std::set<std::string> broken;  // keys that an operator has deleted
+  // A waiter may take a second to notice that one of its keys is gone, and keeps the others.
+  std::map<std::int64_t, Instant> may_overlook_break_until;
   std::set<std::int64_t> granted;
   std::set<std::int64_t> could_hold;
   int sessions_lost = 0;
@@ -252,6 +254,7 @@ void disturb_modes(ModesWorld& all, std::list<ModesProcess>& processes, bool cal
     const auto place = static_cast<std::ptrdiff_t>(random.below(store.keys().size()));
     const std::string key = std::next(store.keys().begin(), place)->first;
     all.broken.insert(key);
+    all.may_overlook_break_until[store.find(key)->create_revision] = all.world.now() + 1s;
     all.change(Delete{.key = key});
   } else if (kind == 3) {
     std::next(processes.begin(), static_cast<std::ptrdiff_t>(random.below(processes.size())))
