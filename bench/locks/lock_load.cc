@@ -39,7 +39,7 @@ Latency is that of acquire and release together. Exit status 1: an error, or too
 }
 
 template <class T>
-T checked(conclave::Result<T> result) {
+T checked(conclave::Result<T>&& result) {
   if (!result) give_up(result.error().message);
   if constexpr (!std::is_void_v<T>) return *std::move(result);
 }

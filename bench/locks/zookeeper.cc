@@ -20,7 +20,8 @@ std::string zookeeper_status(std::uint16_t port) {
   address.sin_port = htons(port);
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   std::string answer;
-  if (::connect(connection.get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)) != 0 ||
+  if (connection.get() < 0 ||
+      ::connect(connection.get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)) != 0 ||
       ::send(connection.get(), "srvr", 4, MSG_NOSIGNAL) != 4) {
     return answer;
   }

@@ -26,7 +26,7 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
                       [this](Report what) { executor_.post([this, what] { report(what); }); });
     pass_on_renewals(ttl / 50);
     state_.config.inherits_demotion = world_.chance(1, 8);
-    if (state_.config.inherits_demotion) guardian_->adopt_demotion();
+    if (state_.config.inherits_demotion) guardian_.value().adopt_demotion();
   }
   if (state_.config.awaits_rank) {
     world_.after(world_.between(0ms, 200ms), [this] { set_rank(state_.config.rank); });
