@@ -233,7 +233,7 @@ TEST(EtcdSnapshot, WhatAServerCouldNotLoadIsRefused) {
 }
 
 TEST(EtcdSnapshot, MutatedFilesKeepTheFuzzersPromises) {
-  std::mt19937_64 random(1);
+  std::mt19937_64 random(1);  // NOLINT(bugprone-random-generator-seed): a failure must repeat
   int accepted = 0;
   constexpr int kRounds = 1000;
   for (const std::string& whole :

@@ -181,6 +181,7 @@ class DirectHubTest : public ::testing::Test {
   }
   UniqueFd connect_and_send(std::string_view bytes) const {
     UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (fd.get() < 0) return fd;
     EXPECT_EQ(::connect(fd.get(), address().get(), address().size), 0);
     send(fd.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
     return fd;
