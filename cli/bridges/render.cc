@@ -2,8 +2,10 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include <poll.h>
 #include <sys/signalfd.h>
@@ -20,8 +22,23 @@
 namespace conclave::cli {
 namespace {
 
-Result<std::string> text_of_template(const std::string& name) {
-  if (const auto known = render::built_in_template(name)) return std::string(*known);
+// Release 0.1 has no built-in template with a "-" in its name, and reads a file of that name. So
+// such a file goes first, unless it is where the output goes: FILE, or the shell's for --show.
+std::optional<std::string_view> built_in_for(const Arguments& arguments) {
+  namespace fs = std::filesystem;
+  const std::vector<std::string>& operands = arguments.operands;
+  const std::string& name = operands.at(0);
+  std::error_code absent;
+  const bool is_users = name.find('-') != std::string::npos && fs::is_regular_file(name, absent) &&
+                        !fs::is_empty(name, absent) &&
+                        !(operands.size() > 1 && fs::equivalent(name, operands[1], absent));
+  if (is_users) return std::nullopt;
+  return render::built_in_template(name);
+}
+
+Result<std::string> text_of_template(const Arguments& arguments) {
+  const std::string& name = arguments.operands.at(0);
+  if (const auto known = built_in_for(arguments)) return std::string(*known);
   if (auto text = read_file(name)) return text;
   return Error{Errc::invalid_argument,
                "cannot read the template " + name +
@@ -44,8 +61,6 @@ TemplateData data_for(const Arguments& arguments, const std::string& text) {
 // Reports a wrong template at once, without waiting for the store.
 Result<render::Template> parse_template(const Arguments& arguments, const std::string& text,
                                         TemplateData data, const render::Values& values) {
-  // An editor may be in the middle of saving it, or a download has failed.
-  if (text.empty()) return Error{Errc::invalid_argument, arguments.operands.at(0) + " is empty"};
   auto parsed = render::Template::parse(text, data);
   const render::Values no_keys;
   const auto tried = parsed ? parsed->fill({.services = arguments.list("service"),
@@ -60,11 +75,13 @@ Result<render::Template> reread_template(const Arguments& arguments, TemplateDat
                                          const render::Values& values) {
   const std::string& name = arguments.operands.at(0);
   std::error_code absent;
-  if (!render::built_in_template(name) && !std::filesystem::is_regular_file(name, absent)) {
+  if (!std::filesystem::is_regular_file(name, absent)) {
     return Error{Errc::io, name + " is no file that can be read again"};
   }
-  const Result<std::string> text = text_of_template(name);
+  const Result<std::string> text = read_file(name);
   if (!text) return text.error();
+  // An editor may be in the middle of saving it.
+  if (text->empty()) return Error{Errc::invalid_argument, name + " is empty"};
   return parse_template(arguments, *text, data, values);
 }
 
@@ -106,6 +123,7 @@ class Hangups {
 int keep_rendering(const Arguments& arguments, render::Renderer& renderer, RenderSource& source,
                    TemplateData data, const render::Values& values,
                    const std::optional<Hangups>& hangups, const std::stop_token& stop) {
+  const bool is_built_in = built_in_for(arguments).has_value();
   while (!stop.stop_requested()) {
     const render::Round round = renderer.round(source.input());
     for (const std::string& line : round.lines) say(line);
@@ -114,6 +132,7 @@ int keep_rendering(const Arguments& arguments, render::Renderer& renderer, Rende
     const Instant deadline = BootClock::now() + round.next_within;
     const auto wait = [&](const std::stop_token& wake) { source.wait(wake, deadline); };
     if (!hangups->during(stop, wait)) continue;
+    if (is_built_in) continue;
     Result<render::Template> text = reread_template(arguments, data, values);
     if (!text) {
       say("the template stays as it was: " + text.error().message);
@@ -131,26 +150,27 @@ int run_render(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
   const std::string& name = arguments.operands.at(0);
   if (arguments.is_set("show")) {
-    const auto text = text_of_template(name);
+    const auto text = text_of_template(arguments);
     return text ? print(text) : fail(text.error());
   }
   if (arguments.operands.size() < 2) {
     return fail({Errc::invalid_argument, "render needs a file to write, after the template"});
   }
-  if (std::error_code absent; !render::built_in_template(name) &&
+  if (std::error_code absent; !built_in_for(arguments) &&
                               std::filesystem::equivalent(name, arguments.operands.at(1), absent)) {
     return fail({Errc::invalid_argument, "FILE would overwrite the template " + name});
   }
   if (arguments.number("min") < 0) {
     return fail({Errc::invalid_argument, "--min must not be below 0"});
   }
-  auto text = text_of_template(name);
+  auto text = text_of_template(arguments);
   if (!text) return fail(text.error());
   auto values = arguments.pairs("set");
   if (!values) return fail(values.error());
   const TemplateData data = data_for(arguments, *text);
   auto parsed = parse_template(arguments, *text, data, *values);
   if (!parsed) return fail(parsed.error());
+  if (text->empty() && !arguments.is_set("quiet")) say("the template " + name + " is empty");
   auto file = RenderedFile::open(invocation, arguments.operands.at(1));
   if (!file) return fail(file.error());
   auto options = client_options(arguments);

@@ -57,10 +57,42 @@ TEST_F(RenderCommandTest, AValueThatIsGoneStaysAlsoAfterARestart) {
   EXPECT_EQ(contents("out"), "a=1");
 }
 
-TEST_F(RenderCommandTest, AnEmptyTemplateEmptiesNothing) {
+TEST_F(RenderCommandTest, AnEmptyTemplateMakesAnEmptyFile) {
+  std::ofstream(file("out")) << "by hand";
+  std::ofstream(file("template")) << "";
+  const auto first = run(words({"--once", "--exec", "echo reloaded"}));
+  EXPECT_EQ(first.status, 0);
+  EXPECT_THAT(first.output, HasSubstr("is empty"));
+  EXPECT_THAT(first.output, HasSubstr("reloaded"));
+  EXPECT_EQ(contents("out") + contents(".out.saved-1"), "by hand");
+  std::ofstream(file("template")) << "a={{value.a}}";
   EXPECT_EQ(run(words({"--once"})).status, 0);
   std::ofstream(file("template")) << "";
-  EXPECT_EQ(run(words({"--once"})).status, 123);
+  EXPECT_EQ(run(words({"--once", "-q"})).output, "");
+  EXPECT_EQ(std::filesystem::file_size(file("out")), 0U);
+}
+
+TEST_F(RenderCommandTest, ATemplateOfTheUsersMayHaveTheNameOfALaterBuiltIn) {
+  const auto render = [&](const std::string& operands) {
+    const std::string line = "cd " + file("") + " && " CONCLAVE_COMMAND " --endpoints " +
+                             server_->endpoint() + " render --once " + operands;
+    return status_of(processes_.emplace_back(Words{"/bin/sh", "-c", line}, file("said")));
+  };
+  std::ofstream(file("haproxy-backends")) << "mine";
+  EXPECT_EQ(render("haproxy-backends out"), 0) << contents("said");
+  EXPECT_EQ(contents("out"), "mine");
+  EXPECT_EQ(render("nginx-upstreams --show > nginx-upstreams"), 0) << contents("said");
+  EXPECT_THAT(contents("nginx-upstreams"), HasSubstr("{{#services}}"));
+  EXPECT_EQ(render("haproxy-backends haproxy-backends"), 0) << contents("said");
+  EXPECT_EQ(contents(".haproxy-backends.saved-1"), "mine");
+}
+
+TEST_F(RenderCommandTest, SighupTakesNoEmptyTemplate) {
+  Process& running = conclave(words({}));
+  ASSERT_TRUE(says(running, "is new")) << running.output();
+  std::ofstream(file("template")) << "";
+  running.kill(SIGHUP);
+  ASSERT_TRUE(says(running, "the template stays as it was")) << running.output();
   EXPECT_EQ(contents("out"), "a=1");
 }
 
