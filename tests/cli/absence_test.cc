@@ -93,6 +93,16 @@ TEST_P(DeadMemberTest, WatchesAndRenewalsGoOnElsewhereAndNewCallsDoNotWait) {
 
 INSTANTIATE_TEST_SUITE_P(KilledOrFrozen, DeadMemberTest, ::testing::Bool());
 
+TEST_F(AbsenceTest, AnErrorSaysThatNoStoreHasAnswered) {
+  test::EtcdCluster store(binary_, 1);
+  store.kill(0);
+  // The login waits for the store, and the request for the login.
+  Process& get =
+      conclave(store.endpoints()[0], {"--user=ann:secret", "--command-timeout=300ms", "get", "k"});
+  EXPECT_EQ(status_of(get), 122);
+  EXPECT_THAT(get.output(), ::testing::ContainsRegex("store has not answered|connect"));
+}
+
 TEST_F(AbsenceTest, ACommandOutlivesAnAbsenceOfHalfItsTtl) {
   test::EtcdCluster store(binary_, 1);
   const std::string url = store.endpoints()[0];
