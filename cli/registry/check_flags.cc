@@ -6,12 +6,14 @@
 #include <string>
 #include <utility>
 
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
+#include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/repeated_command.h"
+#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/health/probe.h"
 
 namespace conclave::cli {
@@ -85,16 +87,50 @@ Result<HealthCheck::Check> probe_check(const Arguments& arguments, ProbeTarget t
           const std::stop_token& stop) { return probe.run(timeout, stop); });
 }
 
-Result<void> run_check_line(GuardedCommand& line, Duration timeout, const std::stop_token& stop) {
-  const Instant deadline = BootClock::now() + timeout;
-  const CommandEnd end = run_once(line, {}, stop, deadline);
-  if (BootClock::now() >= deadline) return Error{Errc::io, "the check has not ended in time"};
-  if (!end.started) return Error{Errc::io, "the check cannot be run"};
-  const int status =
-      WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : 128 + WTERMSIG(end.wait_status);
-  if (status == 0) return {};
-  return Error{Errc::io, "the check has ended with " + std::to_string(status)};
-}
+// A check has failed at its deadline, although it may ignore SIGTERM, or hang in the kernel on a
+// dead disk. So the verdict does not wait for its end, and the next check kills what is left.
+class CheckLine {
+ public:
+  explicit CheckLine(GuardedCommand line) : line_(std::move(line)) {}
+
+  Result<void> run(Duration timeout, const std::stop_token& stop) {
+    constexpr std::chrono::hours kNever(24 * 365 * 100);
+    const Instant deadline = BootClock::now() + timeout;
+    if (runs_) line_.end_now();
+    std::optional<CommandEnd> end;
+    if (!runs_ || await_end(deadline, stop)) {
+      line_.start(kNever, BootClock::now() + kNever, {});
+      end = await_end(deadline, stop);
+      if (!end) line_.terminate();
+    }
+    if (runs_ && stop.stop_requested()) await_end(BootClock::now() + 2 * KillSchedule::kGrace, {});
+    if (!end || BootClock::now() >= deadline) {
+      return Error{Errc::io, "the check has not ended in time"};
+    }
+    if (!end->started) return Error{Errc::io, "the check cannot be run"};
+    const int ended = end->wait_status;
+    const int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
+    if (status == 0) return {};
+    return Error{Errc::io, "the check has ended with " + std::to_string(status)};
+  }
+
+ private:
+  std::optional<CommandEnd> await_end(Instant deadline, const std::stop_token& stop) {
+    const StopEvent stopped(stop);
+    for (;;) {
+      const std::optional<CommandEnd> end = line_.poll_end();
+      runs_ = !end;
+      const auto left = std::chrono::ceil<std::chrono::milliseconds>(
+          std::min<Duration>(deadline - BootClock::now(), std::chrono::minutes(1)));
+      if (end || stop.stop_requested() || left.count() <= 0) return end;
+      pollfd sources[2] = {{line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
+      ::poll(sources, 2, static_cast<int>(left.count()));
+    }
+  }
+
+  GuardedCommand line_;
+  bool runs_ = false;
+};
 
 bool names_a_program(const std::string& word) {
   if (word.find('/') != word.npos) return ::access(word.c_str(), X_OK) == 0;
@@ -128,11 +164,9 @@ Result<HealthCheck::Check> line_check(const Invocation& invocation, const std::s
       GuardedCommand::prepare({"/bin/sh", "-c", text}, {.repeated = true, .outlasts_readers = true},
                               invocation.command_line);
   if (!line) return line.error();
-  return HealthCheck::Check(
-      [line = std::make_shared<GuardedCommand>(*std::move(line)),
-       timeout = invocation.arguments.duration("check-timeout")](const std::stop_token& stop) {
-        return run_check_line(*line, timeout, stop);
-      });
+  return HealthCheck::Check([line = std::make_shared<CheckLine>(*std::move(line)),
+                             timeout = invocation.arguments.duration("check-timeout")](
+                                const std::stop_token& stop) { return line->run(timeout, stop); });
 }
 
 }  // namespace
