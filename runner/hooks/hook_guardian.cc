@@ -29,8 +29,11 @@ constexpr std::chrono::hours kHookWithoutDeadline(24 * 365 * 100);
 constexpr std::chrono::milliseconds kLongestHookWait(200);
 
 // Empty: it has succeeded.
-std::string hook_failure(const CommandEnd& end) {
+std::string hook_failure(HookJob job, const CommandEnd& end) {
   if (!end.started) return "cannot be run";
+  if (job == HookJob::demote && end.cause == EndCause::lost) {
+    return "was killed as the lease ran out; it has a tenth of --ttl for that, and 3 s at most";
+  }
   const bool was_ended = end.cause != EndCause::none && end.cause != EndCause::leftovers;
   if (was_ended || end.signal != 0) return "was cut short";
   if (WIFSIGNALED(end.wait_status)) {
@@ -163,7 +166,7 @@ class HookGuardian {
 
   void on_hook_end(const CommandEnd& end) {
     hook_.reset();
-    const std::string failure = hook_failure(end);
+    const std::string failure = hook_failure(job_, end);
     if (!failure.empty()) {
       const std::string name = job_ == HookJob::promote  ? "--on-leader "
                                : job_ == HookJob::follow ? "--on-follower "

@@ -6,6 +6,7 @@ import pty
 import shutil
 import signal
 import subprocess
+import urllib.request
 from typing import cast
 
 from rig import BIN, PEERS, Process, Rig
@@ -165,6 +166,59 @@ class OnConclaved(Candidates):
         self.serves("db", B)
         self.serves("db-replica")
 
+    def test_a_check_that_cannot_be_ended_has_failed_at_its_time_out(self) -> None:
+        # With its guardian stopped, nothing ends the check, as if it hung in the kernel.
+        self.stand(A, "--check", "test ! -e ill || { kill -STOP $PPID; echo check hangs $PPID >> events; }",
+                   "--check-interval", "100ms", "--check-timeout", "500ms", "--fall", 2)
+        self.serves("db", A)
+        self.touch("ill")
+        self.sees("check hangs")
+        try:
+            self.serves("db")
+        finally:
+            self.remove("ill")
+            os.kill(int(self.events("check hangs")[-1].split()[2]), signal.SIGCONT)
+        self.serves("db", A)
+
+    def test_a_hand_over_passes_the_key_of_the_successors_killed_process(self) -> None:
+        self.ttl = 600
+        self.pair()[1].kill()
+        self.stand(B)
+        self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(B) == 2)
+        self.do("elect", "db", "--hand-over", B, "--timeout", "1m")
+        self.serves("db", B)
+
+    def foreign(self, value: str) -> tuple[str, ...]:
+        """Enters as etcdctl does. Returns the key, the value and the lease's flag."""
+        lease = self.output("lease", "grant", 600).split()[1]
+        words = (f"db/{lease}", value, f"--lease={lease}")
+        self.do("put", *words)
+        return words
+
+    def test_a_leader_that_is_back_with_the_same_key_is_followed_with_its_new_fence(self) -> None:
+        leader = self.foreign(B)
+        follower = self.stand(A, "--check", "false")  # so it never takes the turn itself
+        self.sees(f"{A} follow {B}")
+        follower.send_signal(signal.SIGSTOP)
+        self.do("del", leader[0])
+        self.do("put", *leader)
+        follower.send_signal(signal.SIGCONT)
+        self.sees(f"{A} follow {B}", 2)
+        self.assertEqual(len(set(self.events(f"{A} follow {B}"))), 2)
+
+    def test_a_candidate_that_gets_no_new_session_follows(self) -> None:
+        first, second = self.foreign(B), self.foreign(C)
+        self.stand(A)
+        self.sees(f"{A} follow {B}")
+        self.until("A queues", lambda: A in self.ask("get", "db/", "--prefix").stdout)
+        lease = self.output("get", "db/", "--prefix", "--sort-by", "create", "--keys-only").split()[2][3:].split("+")[0]
+        urllib.request.urlopen(f"http://{self.endpoints}/v3/maintenance/alarm",
+                               b'{"action": "ACTIVATE", "alarm": "NOSPACE"}').close()
+        self.do("lease", "revoke", lease)
+        self.until("no session", lambda: "space exceeded" in self.recent())
+        self.do("del", first[0])
+        self.sees(f"{A} follow {second[1]}")
+
     def test_a_command_runs_in_each_term(self) -> None:
         self.pair("--", "sh", "-c", 'echo "$CONCLAVE_VALUE command runs" >> events; exec sleep 600')
         self.do("elect", "db", "--hand-over", B)
@@ -303,6 +357,7 @@ class FaultsOnConclaved(Candidates):
         self.touch(f"{A}.demote.hangs")
         self.member.send_signal(signal.SIGSTOP)
         self.sees(f"{A} demote begins", 2)
+        self.assertIn("a tenth of --ttl", self.recent())
         self.member.send_signal(signal.SIGCONT)
         self.remove(f"{A}.demote.hangs")
         self.sees(f"{A} lead {A}", 2)

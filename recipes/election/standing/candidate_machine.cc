@@ -116,6 +116,7 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
   if (link) {
     link_ = *link;
     answered_ = false;
+    reader_.want(moment.now, PictureReader::Interest::none);
     if (takes_part_) {
       writer_.emplace(keys_, keys_.entry(link->lease, link->id), link->lease, config_.as_leader,
                       config_.as_follower, writer_request_);
@@ -135,6 +136,8 @@ void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
   if (config_.opens_sessions && link_ && !lost_lease_) lost_lease_ = link_->lease;
   went_back_ = false;
   read_revision_ = 0;
+  // The store may be another one by now, so picture and watches begin anew, as with each session.
+  reader_.want(moment.now, PictureReader::Interest::none);
   link_.reset();
   writer_.reset();
   sending_ = false;
@@ -374,7 +377,8 @@ void CandidateMachine::read(Instant now) {
   Interest interest = has_turn && takes_part_ ? Interest::signals : Interest::none;
   if (config_.follows) interest = Interest::queue;
   if (config_.preempts) interest = Interest::entries;
-  const bool is_known = link_ && (!writer_ || answered_);
+  // Following needs no session, and a store that is slow or full grants none.
+  const bool is_known = (established_ && config_.follows) || (link_ && (!writer_ || answered_));
   reader_.want(now, is_known ? interest : Interest::none);
 }
 
@@ -388,7 +392,8 @@ void CandidateMachine::on_get(Moment moment, std::uint64_t request,
       leave();
     }
   }
-  if (const Picture* picture = reader_.picture(); picture != nullptr && config_.opens_sessions) {
+  const Picture* picture = reader_.picture();
+  if (picture != nullptr && link_ && config_.opens_sessions) {
     if (picture->revision < std::exchange(read_revision_, picture->revision)) went_back_ = true;
   }
   advance(moment);

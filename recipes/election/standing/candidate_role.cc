@@ -195,7 +195,11 @@ void CandidateMachine::follow() {
     return;
   }
   const KeyValue& kv = leader->kv;
-  if (followed_ && followed_->key == kv.key && followed_->value == kv.value) return;
+  // A client that campaigns again in the same session has the same key, and a new fence.
+  if (followed_ && followed_->key == kv.key && followed_->value == kv.value &&
+      followed_->fence.revision == kv.create_revision) {
+    return;
+  }
   const Order order{.kind = Order::Kind::follow,
                     .key = kv.key,
                     .value = kv.value,

@@ -21,6 +21,19 @@ std::string who_is(const Place& place) {
   return place.kv.value.empty() ? place.kv.key : place.kv.value.substr(0, kBytesMax);
 }
 
+// Of several keys with that value the newest: the others may be of a process that was killed, and
+// the turn would rest with them until their leases end.
+const Place* successor_in(const Picture& picture, const std::string& value) {
+  const Place* newest = nullptr;
+  for (const Place& place : picture.queue) {
+    if (place.kv.value != value) continue;
+    if (newest != nullptr && obstacle_before(picture, place.kv.key) != nullptr) break;
+    newest = &place;
+    if (picture.is_head(place.kv.key)) break;
+  }
+  return newest;
+}
+
 std::string why_absent(const Picture& picture, const std::string& value) {
   for (const Entry& entry : picture.aside) {
     if (entry.process.label == value && !entry.hindrance.empty()) return ": " + entry.hindrance;
@@ -64,26 +77,25 @@ void HandOverMachine::ask(Instant now, const Picture& picture) {
   if (!config_.own_key.empty() && !picture.is_head(config_.own_key)) {
     return fail(Errc::not_held, config_.own_key + " does not lead any more");
   }
-  const auto successor = std::ranges::find_if(
-      picture.queue, [this](const Place& place) { return place.kv.value == config_.successor; });
-  if (successor == picture.queue.end()) {
+  const Place* successor = successor_in(picture, config_.successor);
+  if (successor == nullptr) {
     return fail(Errc::not_found, config_.successor + " is not standing for " + config_.name +
                                      why_absent(picture, config_.successor));
   }
   const Place& head = picture.queue.front();
   const Mark* pending = picture.pending_request();
   if (pending != nullptr && pending->to != successor->kv.key &&
-      (pending->by_operator || &*successor == &head)) {
+      (pending->by_operator || successor == &head)) {
     const Place* other = picture.find(pending->to);
     return fail(Errc::would_block, "another hand-over is under way" +
                                        (other != nullptr ? ", to " + who_is(*other) : ""));
   }
-  if (&*successor != &head && config_.own_key.empty() && picture.given &&
+  if (successor != &head && config_.own_key.empty() && picture.given &&
       picture.given->by_operator && picture.acting_leader() == nullptr) {
     return fail(Errc::would_block, "another hand-over is under way, to " + who_is(head));
   }
   successor_key_ = successor->kv.key;
-  if (&*successor == &head) {
+  if (successor == &head) {
     if (picture.acting_leader() != nullptr || !config_.own_key.empty()) {
       end(HandOver{.former = leader_at(head), .leader = leader_at(head)});
     }
