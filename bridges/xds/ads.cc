@@ -363,6 +363,7 @@ void Ads::close(StreamId id) {
 }
 
 void Ads::end(StreamId id, Error why) {
+  if (!streams_.contains(id)) return;
   note(streams_.at(id), "is ended: " + why.message);
   close(id);
   ++counts_.ended;

@@ -76,6 +76,8 @@ class Ads {
   std::optional<std::string> take_response(Instant now, StreamId id);
   void on_written(StreamId id);
   void close(StreamId id);
+  // For a fault that only the caller can see.
+  void end(StreamId id, Error why);
 
   // The streams for which take_response() may have something new.
   std::set<StreamId> take_due() { return std::exchange(due_, {}); }
@@ -129,7 +131,6 @@ class Ads {
   void keep_within_memory();
   std::optional<Body> whole_body(Stream& stream, Type type);
   std::optional<Body> partial_body(Stream& stream, Type type);
-  void end(StreamId id, Error why);
   void note(const Stream& stream, std::string_view what);
   void note(std::string line);
 

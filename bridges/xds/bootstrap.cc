@@ -12,6 +12,7 @@ using Json = nlohmann::ordered_json;
 constexpr char kBridgeCluster[] = "conclave-xds";
 constexpr char kSystemAuthorities[] = "/etc/ssl/certs/ca-certificates.crt";
 constexpr int kExamplePort = 10'000;
+constexpr int kExampleRetries = 20;
 
 std::string file_text(const Json& json) {
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
@@ -92,6 +93,14 @@ Json example_listener() {
   host["domains"].push_back("*");
   host["routes"][0]["match"]["prefix"] = "/";
   host["routes"][0]["route"]["cluster_header"] = ":authority";
+  // For an instance that has died, and is still announced.
+  Json& retries = host["routes"][0]["route"]["retry_policy"];
+  retries["retry_on"] = "connect-failure";
+  retries["num_retries"] = kExampleRetries;
+  // Without routes: nobody may reach the bridge through Envoy, with Envoy's certificate.
+  Json& closed = manager["route_config"]["virtual_hosts"][1];
+  closed["name"] = kBridgeCluster;
+  closed["domains"].push_back(kBridgeCluster);
   manager["http_filters"][0]["name"] = "envoy.filters.http.router";
   manager["http_filters"][0]["typed_config"] = typed("filters.http.router.v3.Router");
   Json listener;

@@ -12,6 +12,8 @@
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/xds/host_lookups.h"
+#include "conclave/xds/peer_sockets.h"
+#include "conclave/xds/unfinished_requests.h"
 
 namespace conclave::xds {
 namespace {
@@ -22,6 +24,7 @@ constexpr int kRequestBytesMax = 4 << 20;
 // Left for the store's connection, the copy, the name servers and /health.
 constexpr int kReservedDescriptors = 64;
 constexpr Duration kTimerInterval = 1s;
+constexpr Duration kUnfinishedInterval = 100ms;
 constexpr Duration kLookupPollInterval = 10ms;
 
 void set_limits(grpc::ServerBuilder& builder) {
@@ -62,6 +65,7 @@ struct Call {
   };
 
   StreamId id = 0;
+  std::string peer;
   grpc::GenericServerContext context;
   grpc::GenericServerAsyncReaderWriter stream{&context};
   grpc::ByteBuffer request;
@@ -122,7 +126,10 @@ class XdsServer::Loop {
       const std::lock_guard lock(mutex_);
       ads_.emplace(BootClock::now(), std::move(view), limits_);
     }
-    return ports_->start();
+    return ports_->start([this](int socket, const std::function<void(int)>& pass_on) {
+      sockets_.add(socket);
+      pass_on(socket);
+    });
   }
 
   void show(std::shared_ptr<const DirectoryView> view) {
@@ -146,10 +153,10 @@ class XdsServer::Loop {
   Ads& ads() { return ads_.value(); }
 
   void run() {
-    for (Instant timer = BootClock::now();;) {
+    for (Instant timer = BootClock::now(), look = timer;;) {
       void* tag = nullptr;
       bool ok = false;
-      const Duration wait = lookups_.is_busy() ? kLookupPollInterval : kTimerInterval / 4;
+      const Duration wait = lookups_.is_busy() ? kLookupPollInterval : kUnfinishedInterval;
       const auto next = queue_->AsyncNext(&tag, &ok, listener::grpc_time(wait));
       if (next == grpc::CompletionQueue::SHUTDOWN) return;
       const std::lock_guard lock(mutex_);
@@ -161,7 +168,19 @@ class XdsServer::Loop {
         ads().on_timer(now);
         timer = now + kTimerInterval;
       }
+      if (now >= look) {
+        end_unfinished(now);
+        look = now + kUnfinishedInterval;
+      }
       carry_out();
+    }
+  }
+
+  void end_unfinished(Instant now) {
+    for (const StreamId id : unfinished_.look(now)) {
+      ads().end(id, {Errc::resource_exhausted,
+                     "the unfinished requests of its connection take too much memory; one may "
+                     "have 4 MiB at most"});
     }
   }
 
@@ -189,6 +208,7 @@ class XdsServer::Loop {
     if (call.operations > 0) return;
     const StreamId id = call.id;
     if (ads_) ads_->close(id);
+    unfinished_.close(call.peer, id);
     calls_.erase(id);
   }
 
@@ -200,7 +220,9 @@ class XdsServer::Loop {
                  "the world (api_type: GRPC)"});
       return write(call);
     }
-    ads().open(BootClock::now(), call.id, call.context.peer());
+    call.peer = call.context.peer();
+    unfinished_.open(BootClock::now(), call.peer, call.id);
+    ads().open(BootClock::now(), call.id, call.peer);
     call.stream.Read(&call.request, call.begin(call.read));
   }
 
@@ -214,6 +236,7 @@ class XdsServer::Loop {
     grpc::Slice bytes;
     static_cast<void>(call.request.DumpToSingleSlice(&bytes));
     call.request.Clear();
+    unfinished_.on_request(call.peer, bytes.size());
     ads().on_request(call.id, {reinterpret_cast<const char*>(bytes.begin()), bytes.size()});
     call.stream.Read(&call.request, call.begin(call.read));
   }
@@ -251,14 +274,17 @@ class XdsServer::Loop {
   }
 
   const AdsLimits limits_;
+  PeerSockets sockets_;
   grpc::AsyncGenericService service_;
   std::unique_ptr<listener::Listener> ports_;
   std::unique_ptr<grpc::ServerCompletionQueue> queue_;
   std::unique_ptr<grpc::Server> server_;
   HostLookups lookups_;
 
-  mutable std::mutex mutex_;  // for the four below
+  mutable std::mutex mutex_;  // for the five below
   std::optional<Ads> ads_;
+  UnfinishedRequests unfinished_{
+      {}, [this](const std::string& peer) { return sockets_.received_bytes(peer); }};
   std::unordered_map<StreamId, std::unique_ptr<Call>> calls_;
   StreamId last_id_ = 0;
   bool is_closed_ = false;  // the queue takes no more operations

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/xds/unfinished_requests.h"
+
 namespace conclave::xds {
 namespace {
 
@@ -57,6 +59,46 @@ TEST_F(AdsTest, AStartBesideAWipedStoreEmptiesNobodyAtOnce) {
   EXPECT_FALSE(responds());
   ads_.on_timer(now_ + 10s);
   EXPECT_TRUE(responds());
+}
+
+class UnfinishedRequestsTest : public ::testing::Test {
+ protected:
+  using Ids = std::vector<StreamId>;
+  UnfinishedRequestsTest() {
+    for (const StreamId id : {1U, 2U, 3U}) requests_.open(now_, std::to_string(id), id);
+  }
+
+  Instant now_{1h};
+  std::map<std::string, std::uint64_t> received_;
+  UnfinishedRequests requests_{{.connection_bytes = 9500, .stream_bytes = 500, .all_bytes = 15'000},
+                               [this](const std::string& peer) { return received_[peer]; }};
+};
+
+TEST_F(UnfinishedRequestsTest, RequestsAndPingsNeverAddUp) {
+  for (int i = 0; i < 1000; ++i) {
+    received_["1"] += 9000;
+    received_["2"] += 80;
+    EXPECT_EQ(requests_.look(now_ += 1s), Ids());
+    received_["1"] += 100;
+    requests_.on_request("1", 9000);
+  }
+}
+
+TEST_F(UnfinishedRequestsTest, SmallRequestsDoNotHideALargeOneOnTheSameConnection) {
+  requests_.open(now_, "1", 4);
+  for (const Ids& ended : {Ids(), Ids{1, 4}, Ids()}) {
+    received_["1"] += 6000;
+    requests_.on_request("1", 10);
+    EXPECT_EQ(requests_.look(now_), ended);
+  }
+}
+
+TEST_F(UnfinishedRequestsTest, BeyondTheLimitForAllTheLargestIsEnded) {
+  received_ = {{"1", 5000}, {"2", 7000}, {"3", 6000}};
+  EXPECT_EQ(requests_.look(now_), Ids{2});
+  requests_.close("3", 3);
+  received_["2"] += 9000;
+  EXPECT_EQ(requests_.look(now_), Ids());
 }
 
 }  // namespace
