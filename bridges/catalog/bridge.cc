@@ -1,5 +1,9 @@
 #include "conclave/catalog/bridge.h"
 
+#include <algorithm>
+#include <tuple>
+#include <vector>
+
 namespace conclave::catalog {
 
 void Bridge::handle(const http::Request& request, const http::Reply& reply) {
@@ -27,15 +31,22 @@ void Bridge::show(std::shared_ptr<const DirectoryView> view, const DirectoryStat
 }
 
 void Bridge::wake(const std::optional<std::string>& service) {
+  std::vector<Waiter> due;
   auto each = waiters_.lower_bound({service, 0});
   while (each != waiters_.end() && each->first.first == service) {
     if (catalog_.is_current(each->second.query)) {
       ++each;
     } else {
-      answer(each->second.query, each->second.reply);
+      due.push_back(std::move(each->second));
       each = waiters_.erase(each);
     }
   }
+  // The catalog keeps only its last few bodies. Equal queries in a row share one.
+  std::ranges::stable_sort(due, {}, [](const Waiter& one) {
+    const Query& query = one.query;
+    return std::tie(query.route, query.state, query.selector.zone, query.selector.tags);
+  });
+  for (const Waiter& one : due) answer(one.query, one.reply);
 }
 
 void Bridge::answer(const Query& query, const http::Reply& reply) {

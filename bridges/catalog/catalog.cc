@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t kKeptBodiesMax = 8;
 
 bool is_selected(const KnownInstance& known, const Query& query) {
-  const State state = known.gets_requests() ? State::passing : State::critical;
+  const State state = is_passing(known) ? State::passing : State::critical;
   return (query.state == State::any || query.state == state) &&
          query.selector.matches(known.instance);
 }

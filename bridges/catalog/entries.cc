@@ -44,11 +44,13 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
   std::map<std::string, bool> lacks_weight;
   bool has_http = false;
   bool has_other = false;
+  bool is_canary = false;
   for (const std::string& tag : instance.tags) {
     std::string lower = tag;
     for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     has_http = has_http || lower.starts_with("traefik.http.");
     has_other = has_other || lower.starts_with("traefik.tcp.") || lower.starts_with("traefik.udp.");
+    is_canary = is_canary || lower == "traefik.consulcatalog.canary=true";
     if (!lower.starts_with(kServices)) continue;
     const std::size_t end = std::min(lower.find('.', kServices.size()), lower.size());
     const std::string name = tag.substr(kServices.size(), end - kServices.size());
@@ -57,7 +59,9 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
   }
   // A tag for HTTP would give a service that is only for TCP a route that nobody asked for.
   if (has_other && !has_http) return;
-  if (lacks_weight.empty()) lacks_weight.emplace(traefik_name(instance.service), true);
+  // Traefik gives a canary a service of its own; with this name it would join the main one.
+  if (lacks_weight.empty() && !is_canary)
+    lacks_weight.emplace(traefik_name(instance.service), true);
   for (const auto& [name, lacks] : lacks_weight) {
     if (!lacks || name.empty()) continue;
     tags.push_back(std::string(kServices).append(name).append(kWeight).append(
@@ -96,13 +100,16 @@ struct Described {
 // Traefik reads a service again only if the checks differ from the last ones. ModifyIndex makes
 // them differ after any change, also of a port or a weight.
 Json check_json(const Described& it) {
-  const bool has_no_weight = it.instance.status == InstanceStatus::up && it.instance.weight == 0;
+  std::string output(name_of(it.instance.status));
+  if (it.instance.status == InstanceStatus::up && !is_passing(it.known)) {
+    output = it.instance.weight == 0 ? "weight 0" : "its address has no valid host name";
+  }
   return {{"Node", it.at.host},
           {"CheckID", "service:" + it.instance.id},
           {"Name", "conclave"},
-          {"Status", it.known.gets_requests() ? "passing" : "critical"},
+          {"Status", is_passing(it.known) ? "passing" : "critical"},
           {"Notes", it.known.decided ? it.known.decided->reason : ""},
-          {"Output", std::string(has_no_weight ? "weight 0" : name_of(it.instance.status))},
+          {"Output", output},
           {"ServiceID", it.instance.id},
           {"ServiceName", it.instance.service},
           {"ServiceTags", it.tags},
@@ -162,6 +169,10 @@ Json target_json(const Instance& instance) {
 }
 
 }  // namespace
+
+bool is_passing(const KnownInstance& known) {
+  return known.gets_requests() && known.instance.address.find('%') == std::string::npos;
+}
 
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
                            const CatalogOptions& options) {

@@ -21,6 +21,9 @@ struct CatalogOptions {
   bool traefik_weights = false;
 };
 
+// Traefik drops a whole service for one address that it cannot parse, so such a one never passes.
+bool is_passing(const KnownInstance& known);
+
 // One element of a list; `index` is the catalog's at the instance's last change.
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
                            const CatalogOptions& options);

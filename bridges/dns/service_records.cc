@@ -31,7 +31,8 @@ std::string address_bytes(const std::string& host) {
 std::vector<Record> records_of(const Instance& instance, const std::string& label,
                                const std::string& zone) {
   const Result<HostPort> at = parse_host_port(instance.address);
-  if (!at) return {};
+  // Some resolvers fail the whole answer for one target that is no host name.
+  if (!at || at->host.find('%') != std::string::npos) return {};
   const bool is_far = !zone.empty() && instance.zone != zone;
   const std::string address = address_bytes(at->host);
   const std::int64_t weight = std::min<std::int64_t>(instance.weight * kWeightFactor, UINT16_MAX);

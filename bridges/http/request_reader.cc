@@ -42,7 +42,10 @@ RequestReader::Step RequestReader::next() {
     const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
     input_.erase(0, used);
     parsed_bytes_ += used;
-    if (in_head && (parsed_bytes_ > head_bytes_max_ || error == beast_http::error::header_limit)) {
+    // Beast leaves input unparsed while it waits for the end of the head.
+    const std::size_t head_bytes =
+        error == beast_http::error::need_more ? held_bytes() : parsed_bytes_;
+    if (in_head && (head_bytes > head_bytes_max_ || error == beast_http::error::header_limit)) {
       return Refused{431, "the head is longer than " + std::to_string(head_bytes_max_) + " bytes"};
     }
   }

@@ -34,7 +34,7 @@ Result<std::optional<tls::Files>> listen_tls(const Arguments& arguments) {
   if (files.require_client_certificate && files.trusted_ca.empty()) {
     return Error{Errc::invalid_argument, "--trusted-ca-file names no file"};
   }
-  files.on_refused = [](const std::string& why) { say("keeps the former certificate: " + why); };
+  files.on_refused = [](const std::string& why) { say(why); };
   return std::optional(std::move(files));
 }
 

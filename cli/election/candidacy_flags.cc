@@ -5,6 +5,7 @@
 #include <string>
 
 #include "conclave/base/text/text.h"
+#include "conclave/cli/registry/address_warning.h"
 #include "conclave/cli/turns/holding.h"
 #include "conclave/registry/entries.h"
 
@@ -102,6 +103,7 @@ Result<election::CandidateConfig> candidate_config_of(const Arguments& arguments
   if (!as_leader) return as_leader.error();
   const auto as_follower = announcement_of(service + "-replica", config.value, config.value);
   if (!as_follower) return as_follower.error();
+  warn_of_unreachable(config.value);
   config.as_leader = *as_leader;
   config.as_follower = *as_follower;
   return config;

@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "conclave/cli/registry/address_warning.h"
 #include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/signals.h"
@@ -40,12 +41,6 @@ Error with_flag(Error error) {
   return error;
 }
 
-// 0.0.0.0, and [::] in all its spellings.
-bool is_any_address(std::string_view host) {
-  if (host.starts_with("::ffff:")) host.remove_prefix(std::string_view("::ffff:").size());
-  return host.find_first_not_of("0.:") == std::string_view::npos;
-}
-
 Result<Instance> instance_of(const Arguments& arguments) {
   auto metadata = arguments.pairs("meta");
   if (!metadata) return metadata.error();
@@ -61,11 +56,7 @@ Result<Instance> instance_of(const Arguments& arguments) {
   instance.metadata = std::move(*metadata);
   instance.tags = tags_of(arguments);
   if (Result<void> good = instance.check(); !good) return good.error();
-  // Not an error: it works where all clients run on the same machine.
-  if (is_any_address(parse_host_port(address).value().host)) {
-    say(address + " is an address to listen on: each client will connect to its own machine. " +
-        "ADDRESS should be the one at which they reach this process");
-  }
+  warn_of_unreachable(address);
   return instance;
 }
 

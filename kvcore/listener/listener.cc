@@ -69,7 +69,7 @@ class TlsCredentials final : public grpc::ServerCredentials {
     // With a revocation list that cannot be read, each call is refused, and is told why.
     if (!rules) rules = tls::ClientRules::make(files, {.trusted_ca = trusted});
     tls::check_clients_of_next_context(*rules, [tell = files.on_refused](const std::string& why) {
-      if (tell) tell("the certificate of a caller at the members' port was refused: " + why);
+      if (tell) tell("the certificate of a caller was refused: " + why);
     });
   }
 

@@ -22,6 +22,25 @@ def subscribe(connection: socket.socket, *services: str) -> None:
                        + frame(0, 0, 1, b"\0" + len(request).to_bytes(4, "big") + request))
 
 
+def send_part_of_a_request(connection: socket.socket, size: int) -> None:
+    """After subscribe(): `size` bytes of a request of 1 GiB, or less if the stream is ended."""
+    windows = {0: 65000, 1: 65000}
+    piece = b"\0" + (1 << 30).to_bytes(4, "big")
+    with connection.makefile("rb") as file:
+        while size > 0:
+            if min(windows.values()) >= len(piece):
+                connection.sendall(frame(0, 0, 1, piece))
+                windows = {stream: window - len(piece) for stream, window in windows.items()}
+                size, piece = size - len(piece), bytes(16000)
+                continue
+            head = file.read(9)
+            payload = file.read(int.from_bytes(head[:3], "big"))
+            if head[3] == 3:  # RST_STREAM
+                return
+            if head[3] == 8:  # WINDOW_UPDATE
+                windows[head[8]] += int.from_bytes(payload, "big")
+
+
 def receives(connection: socket.socket, text: bytes) -> bool:
     """False if the connection ends first."""
     seen = b""

@@ -52,6 +52,31 @@ class Serving(Rig):
                 self.assertFalse(self.is_served(verb, port, None))
                 self.assertFalse(self.is_served(verb, port, None, has_tls=False))
                 self.assertTrue(self.is_served(verb, port, "ours"))
+        self.assertIn("conclave: the certificate of a caller was refused: ", self.recent())
+
+    def test_a_request_past_the_limit_is_ended_before_it_has_come_whole(self) -> None:
+        self.start_store(BIN / "conclaved")
+        for number, host in enumerate(("127.0.0.1", "::1"), 1):
+            if not has_address(host):
+                continue
+            port = self.port()
+            self.conclave("xds", "--listen", f"[{host}]:{port}" if ":" in host else f"{host}:{port}")
+            self.until("the bridge", lambda: self.recent().count("serves xDS") == number)
+            good, bad = (self.enterContext(socket.create_connection((host, port), 60)) for _ in range(2))
+            ads.subscribe(good, f"web{number}")
+            ads.subscribe(bad, "db")
+            ads.send_part_of_a_request(bad, 20 << 20)
+            self.until("its end", lambda: self.recent().count("is ended: the unfinished requests") == number)
+            self.do("put", f"+svc/web{number}/a/instance", "address=127.0.0.7:80")
+            self.assertTrue(ads.receives(good, b"127.0.0.7"))
+
+    def test_an_address_that_nobody_can_reach_is_not_announced_in_silence(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.conclave("register", "web", "[::]:80")
+        self.conclave("register", "web", "%H:80")
+        self.conclave("elect", "db", "0.0.0.0:81", "--register", "db")
+        for words in "[::]:80 is an address to listen on", "%H:80 has a", "0.0.0.0:81 is an address to listen on":
+            self.until(words, lambda: words in self.recent())
 
     def test_a_shell_line_may_look_like_an_address(self) -> None:
         self.start_store(BIN / "conclaved")
@@ -133,6 +158,14 @@ class Serving(Rig):
         following.result()
         self.assertEqual(shown, [["a"], ["a", "b"], ["b"]])
         self.assertEqual(set(calls()), {"ok a", "ok b"})
+
+
+def has_address(host: str) -> bool:
+    try:
+        with socket.create_server((host, 0), family=socket.AF_INET6 if ":" in host else socket.AF_INET):
+            return True
+    except OSError:
+        return False
 
 
 def listens(port: int) -> bool:

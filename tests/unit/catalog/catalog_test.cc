@@ -167,6 +167,15 @@ TEST(Catalog, GivesTraefikAWeightForEachOfItsServices) {
   EXPECT_THAT(entry({services + "own.loadBalancer.server.weight=3"}), Not(HasSubstr("=100")));
   EXPECT_THAT(entry({"traefik.tcp.routers.db.rule=HostSNI(`*`)"}), Not(HasSubstr("weight")));
   EXPECT_THAT(entry({}, /*is_asked_for=*/false), Not(HasSubstr("weight")));
+  EXPECT_THAT(entry({"traefik.consulCatalog.canary=true"}), Not(HasSubstr("weight")));
+}
+
+TEST(Catalog, AnAddressThatIsNoUrlNeverPasses) {
+  Catalog catalog({});
+  catalog.show(view_of(1, {{.service = "web", .id = "a", .address = "%H:80"}}));
+  EXPECT_EQ(text_at(catalog, "/v1/health/service/web?passing"), "[]");
+  EXPECT_THAT(text_at(catalog, "/v1/health/service/web"),
+              AllOf(HasSubstr("critical"), HasSubstr("no valid host name")));
 }
 
 }  // namespace

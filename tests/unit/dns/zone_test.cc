@@ -39,7 +39,8 @@ std::shared_ptr<const DirectoryView> some_services() {
              .status = InstanceStatus::draining})});
   services["one-host"] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{
       known({.service = "one-host", .id = "a", .address = "10.0.0.1:80"}),
-      known({.service = "one-host", .id = "b", .address = "10.0.0.1:81"})});
+      known({.service = "one-host", .id = "b", .address = "10.0.0.1:81"}),
+      known({.service = "one-host", .id = "in-no-answer", .address = "%H:82"})});
   // These have the labels of the two above, and must appear in no answer for them.
   for (const char* name : {"One.Host", "one_host", "web_api"}) {
     services[name] = std::make_shared<const ServiceView>(std::vector<InstancePointer>{

@@ -44,6 +44,7 @@ TEST(RequestReader, ReadsTheSameHoweverTheBytesAreCut) {
       {post + "Transfer-Encoding: gzip\r\n\r\n", "501"},
       {"GET /" + std::string(300, 'a'), "431"},
       {post + "A: " + std::string(250, 'a') + "\r\n\r\n", "431"},
+      {post + "A: " + std::string(150, 'a') + "\r\nB: " + std::string(150, 'b'), "431"},
       {post + "Content-Length: 65\r\n\r\n" + std::string(65, 'a'), "413"},
       {chunked + "41\r\n" + std::string(65, 'a'), "413"},
       {chunked + "1;" + std::string(500, 'a'), "413"},
