@@ -105,13 +105,18 @@ build_current_etcd() {
   fi
 }
 
+# micromamba refuses a folder that an interrupted run has left, and empties one that it knows. So it gets a new one.
 get_gateways() {
-  local prefix=$peers_dir/conda
-  if [ -x "$prefix/bin/traefik" ] && [ -x "$prefix/bin/prometheus" ] && [ -x "$prefix/bin/caddy" ]; then return; fi
-  if ! command -v micromamba >/dev/null ||
-    ! micromamba create -y -q -p "$prefix" -c conda-forge traefik prometheus caddy; then
-    echo "setup: no Traefik, Prometheus and Caddy from micromamba: their tests will be skipped"
+  local bin=$peers_dir/conda/bin new=$peers_dir/conda-new name lacking=()
+  for name in traefik prometheus caddy; do [ -x "$bin/$name" ] || lacking+=("$name"); done
+  if [ ${#lacking[@]} -eq 0 ]; then return; fi
+  rm -rf "$new" && mkdir -p "$bin"
+  if command -v micromamba >/dev/null && micromamba create -y -q -p "$new" -c conda-forge "${lacking[@]}"; then
+    for name in "${lacking[@]}"; do mv "$new/bin/$name" "$bin"; done
+  else
+    echo "setup: micromamba did not get ${lacking[*]}: their tests will be skipped"
   fi
+  rm -rf "$new"
 }
 
 missing=()
