@@ -38,7 +38,7 @@ class RecordsInFile final : public PassingStorage {
       }
       is_pending_ = true;
       const bolt::Item& item = cursor_.item();
-      if (!item.value.empty() && !visit(item.key, item.value)) return {};
+      if (!visit(item.key, item.value)) return {};
     }
   }
 

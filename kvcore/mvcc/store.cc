@@ -60,6 +60,9 @@ Result<void> Store::load() {
         }
         KeyVersion version{key->revision, record.create_revision(), record.version()};
         if (key->deletion) version = {key->revision, 0, 0};
+        // etcd's --bump-revision leaves an empty record, which its hash covers for ever. As there,
+        // it stands for the key "", which no request can name.
+        if (value.empty()) version = {key->revision, key->revision.main, 1};
         index_.add(record.key(), version, record.lease(), record.value().size());
         current_ = std::max(current_, key->revision.main);
         return true;

@@ -165,6 +165,9 @@ Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOpti
   std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
   for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
   if (Result<void> made = directory.make(); !made) return made.error();
+  // Two restores could both find it empty, and the one that fails would remove the other's files.
+  const auto lock = wal::PosixDisk().lock_directory(options.data_dir);
+  if (!lock) return Error{Errc::refused, lock.error().message};
   if (!entries_of(options.data_dir, error).empty() || error) {
     return Error{Errc::refused,
                  options.data_dir + " is not empty; choose a directory that does not exist"};

@@ -169,6 +169,32 @@ class Files(Servers):
             for field in ("hash", "totalKey", "totalSize", "version"):
                 self.assertEqual(status[field], theirs[field], field)
 
+    def test_an_etcd_whose_revision_was_bumped(self) -> None:
+        def etcdutl(*words: object) -> str:
+            self.assertEqual(self.start(WithCurrentEtcd.etcdutl, *words, output="theirs").wait(), 0, self.recent())
+            return (self.folder / "theirs").read_text()
+
+        file, root = str(SAMPLE), ("--user", "root:secret")
+        for directory in ("once", "twice"):
+            etcdutl("snapshot", "restore", file, "--data-dir", directory, "--skip-hash-check", "--bump-revision", 100,
+                    "--mark-compacted")
+            file = f"{directory}/member/snap/db"
+        self.do("snapshot", "restore", file, "--keep-revisions", "--data-dir", "new", *self.member)
+        self.serve(BIN / "conclaved", "new", self.public)
+        ours = self.json(*root, "endpoint", "hashkv")[0]["HashKV"]
+        self.assertEqual((ours["header"]["revision"], self.json(*root, "get", "", "--prefix")["count"]), (209, 4))
+        self.do(*root, "snapshot", "save", "ours.db")
+        self.do("snapshot", "export", "ours.db", "--to-etcd", "back.db")
+        for theirs in (file, "back.db"):
+            self.assertEqual(json.loads(etcdutl("hashkv", theirs, "-w", "json"))["hash"], ours["hash"], theirs)
+
+    def test_a_directory_takes_one_restore_at_a_time(self) -> None:
+        (self.folder / "new").mkdir()
+        held = os.open(self.folder / "new", os.O_RDONLY)
+        self.addCleanup(os.close, held)
+        fcntl.flock(held, fcntl.LOCK_EX)
+        self.assertIn("new is in use", self.refused("restore", SAMPLE, "--data-dir", "new"))
+
     def test_a_member_that_was_restored_alone_says_so(self) -> None:
         self.do("snapshot", "restore", SAMPLE, "--data-dir", "new")
         server = self.serve(BIN / "conclaved", "new", self.public)
