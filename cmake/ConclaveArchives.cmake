@@ -1,3 +1,31 @@
+# Archives in the place of shared libraries: some for the command, all for the tarball.
+
+# conclave_archive_of(RESULT target): the archive beside the library that a package's CMake files name.
+function(conclave_archive_of result target)
+  get_target_property(library ${target} LOCATION)
+  string(REGEX REPLACE "\\.so[.0-9]*$" ".a" archive ${library})
+  set(${result} ${archive} PARENT_SCOPE)
+endfunction()
+
+# conclave_use_only_archives(): changes the packages that this folder has found, for CONCLAVE_STANDALONE.
+function(conclave_use_only_archives)
+  get_property(packages DIRECTORY PROPERTY IMPORTED_TARGETS)
+  foreach(package IN LISTS packages)
+    get_target_property(type ${package} TYPE)
+    if(type STREQUAL "SHARED_LIBRARY")
+      conclave_archive_of(archive ${package})
+      set_target_properties(${package} PROPERTIES IMPORTED_LOCATION ${archive} IMPORTED_LOCATION_NONE ${archive})
+    endif()
+  endforeach()
+  set_property(TARGET re2::re2 PROPERTY INTERFACE_LINK_LIBRARIES ${CONCLAVE_RE2_ARCHIVE})
+  # Debian has no archives of spdlog and fmt, but both also work as headers alone.
+  set(CONCLAVE_LOG_LIBRARY spdlog::spdlog_header_only PARENT_SCOPE)
+  set_property(TARGET spdlog::spdlog_header_only PROPERTY INTERFACE_LINK_LIBRARIES fmt::fmt-header-only)
+endfunction()
+
+# re2's package gives linker flags, which would choose the shared library.
+find_library(CONCLAVE_RE2_ARCHIVE libre2.a)
+
 # A command that cron or a script starts again and again spends a third of its time in the dynamic loader, on the sixty
 # libraries of gRPC, Abseil and Protocol Buffers. So it takes these from their archives, where the system has them all.
 # OpenSSL stays shared, and gets the system's updates.
@@ -5,8 +33,6 @@ option(CONCLAVE_COMMAND_ARCHIVES "link gRPC and its libraries into the command c
 
 # conclave_link_archives(PROGRAM target): PROGRAM links `target`, with archives in the place of those libraries.
 function(conclave_link_archives program target)
-  # re2's package gives linker flags, not a file.
-  find_library(CONCLAVE_RE2_ARCHIVE libre2.a)
   set(archives ${CONCLAVE_RE2_ARCHIVE})
   set(is_complete ${CONCLAVE_RE2_ARCHIVE})
   set(seen)
@@ -24,8 +50,7 @@ function(conclave_link_archives program target)
     if(type STREQUAL "STATIC_LIBRARY")
       list(APPEND archives $<TARGET_FILE:${name}>)
     elseif(name MATCHES "^(gRPC|absl|protobuf|Boost)::" AND NOT type STREQUAL "INTERFACE_LIBRARY")
-      get_target_property(library ${name} LOCATION)
-      string(REGEX REPLACE "\\.so[.0-9]*$" ".a" archive ${library})
+      conclave_archive_of(archive ${name})
       list(APPEND archives ${archive})
       if(NOT EXISTS ${archive})
         set(is_complete OFF)

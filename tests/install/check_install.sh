@@ -9,12 +9,7 @@ work=$build/tests/install/work
 rm -rf "$work"
 mkdir -p "$work"
 cp -r "$source/tests/install/locker" "$source/tests/install/embedder" "$work"
-awk '/^```cpp$/ {inside = 1; next} /^```$/ && inside {exit} inside' "$source/docs/library.md" |
-  sed 's/"127.0.0.1:2379"/endpoint/' > "$work/locker/manual_example.h"
-grep -q 'endpoints = {endpoint}' "$work/locker/manual_example.h" || {
-  echo "docs/library.md has lost its C++ example, or the endpoint in it" >&2
-  exit 1
-}
+"$source/tests/install/manual_example.sh" > "$work/locker/manual_example.h"
 cmake --install "$build" --prefix "$work/prefix" > "$work/install.log"
 
 # If there is a ccache, each way reuses what the one before has compiled.

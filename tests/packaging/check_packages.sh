@@ -24,8 +24,7 @@ cp -a "$work/debian" "$root"
 "$here/../../packaging/package.sh" "$build" "$root/opt/first"
 REVISION=2 "$here/../../packaging/package.sh" "$build" "$root/opt/second"
 cp "$here"/{in_container,move_in}.sh "$here/../install/locker/main.cc" "$root/opt"
-awk '/^```cpp$/ {inside = 1; next} /^```$/ && inside {exit} inside' "$here/../../docs/library.md" \
-  > "$root/opt/manual_example.h"
+"$here/../install/manual_example.sh" > "$root/opt/manual_example.h"
 chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb etcd-server g++ cmake make'
 
 cat > "$root/etc/systemd/system/check.service" << 'END'
