@@ -17,12 +17,6 @@ std::string text_in(const nlohmann::json& object, const char* name) {
   return found != object.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
-bool is_group(std::string_view name) {
-  return !name.empty() && std::ranges::all_of(name, [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '-';
-  });
-}
-
 http::Response unknown_group(const Call& call) {
   return error_response(400, "unknown_group",
                         "the group " + call.group + " has no plan: conclave rollout start " +
@@ -30,6 +24,12 @@ http::Response unknown_group(const Call& call) {
 }
 
 }  // namespace
+
+bool is_group(std::string_view name) {
+  return !name.empty() && std::ranges::all_of(name, [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '-';
+  });
+}
 
 Result<Call, http::Response> read_call(const http::Request& request) {
   constexpr std::string_view kZone = "/zone/";

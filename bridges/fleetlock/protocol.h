@@ -24,6 +24,9 @@ struct Call {
   std::string zone{};   // from a base URL that ends in /zone/NAME/; the protocol has none
 };
 
+// Whether the protocol allows this name: letters, digits, "." and "-".
+bool is_group(std::string_view name);
+
 // The error is the answer to a malformed request.
 Result<Call, http::Response> read_call(const http::Request& request);
 

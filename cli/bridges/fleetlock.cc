@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <functional>
@@ -6,6 +7,7 @@
 #include <utility>
 
 #include "conclave/cli/bridges/serving.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/fleetlock/bridge.h"
 #include "conclave/machine/actions.h"
@@ -39,6 +41,11 @@ int run_fleetlock(const Invocation& invocation) {
   }
   if (arguments.has("groups") && options.groups.empty()) {
     return fail({Errc::invalid_argument, "--groups names no group"});
+  }
+  const auto wrong = std::ranges::find_if_not(options.groups, fleetlock::is_group);
+  if (wrong != options.groups.end()) {
+    return fail({Errc::invalid_argument, "no client can name the group " + go_quoted(*wrong) +
+                                             R"(: FleetLock allows letters, digits, "." and "-")"});
   }
   if (!arguments.is_set("quiet")) options.tell = say;
   auto tls = listen_tls(arguments);

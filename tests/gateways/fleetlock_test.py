@@ -58,6 +58,9 @@ class OnConclaved(Rig):
         self.assertEqual(self.ask("a" * 70000), (413, "bad_request"))
 
     def test_windows_stops_and_zones(self) -> None:
+        wrong = self.conclave("fleetlock", "--listen", "127.0.0.1:0", "--groups", "default,db_servers")
+        self.assertEqual(wrong.wait(60), 123)
+        self.assertIn("db_servers", self.recent())
         self.serve("--long-poll", "1s", "--groups", "default")
         self.do("rollout", "start", "other")
         self.assertEqual(self.ask("a", "other"), (400, "unknown_group"))
