@@ -82,6 +82,8 @@ void RolloutRun::recorded() {
   phase = Phase::working;
   result = {};
   boot = {};
+  // A machine that is still to go down begins anew, and so only in a window.
+  if (needs_reboot) starts = 0;
 }
 
 bool RolloutRun::leaves_checkpoint_for(const std::string& next_version) const {

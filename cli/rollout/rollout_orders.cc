@@ -22,6 +22,15 @@ constexpr std::array<std::string_view, 12> kOrderVerbs{"start",   "set",     "pa
                                                        "retry",   "release", "abort",  "delete"};
 constexpr int kMostTriesToSet = 20;
 
+// A soak that would never be kept. Without a version, the plan's own check says more.
+Result<void> check_soak(const Arguments& arguments, const RolloutPlan& plan) {
+  if (!arguments.has("soak") || plan.soak.count() == 0 || plan.is_standing() ||
+      !plan.wave_sizes().empty()) {
+    return {};
+  }
+  return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
+}
+
 Result<RolloutOrder> order_of(const Arguments& arguments) {
   const Verb& verb = *arguments.verb;
   const std::string_view word = verb.name.substr(verb.name.find(' ') + 1);
@@ -43,10 +52,8 @@ Result<RolloutOrder> order_of(const Arguments& arguments) {
   }
   Result<RolloutPlan> plan = with_plan_flags(arguments, {});
   if (!plan) return plan.error();
-  // Without a version, the plan's own check says more.
-  if (order.kind == OrderedKind::start && !plan->is_standing() && plan->soak.count() != 0 &&
-      plan->wave_sizes().empty()) {
-    return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
+  if (order.kind == OrderedKind::start) {
+    if (const Result<void> good = check_soak(arguments, *plan); !good) return good.error();
   }
   order.plan = *std::move(plan);
   return order;
@@ -58,9 +65,9 @@ Result<void> set_named_terms(const Arguments& arguments, const Rollout& rollout)
   for (int tries = 0; tries < kMostTriesToSet; ++tries) {
     const Result<RolloutState> state = rollout.status();
     if (!state) return state.error();
-    done = rollout.order({.kind = OrderedKind::set,
-                          .plan = with_plan_flags(arguments, state->plan).value(),
-                          .if_revision = state->revision});
+    const RolloutPlan plan = with_plan_flags(arguments, state->plan).value();
+    if (Result<void> good = check_soak(arguments, plan); !good) return good;
+    done = rollout.order({.kind = OrderedKind::set, .plan = plan, .if_revision = state->revision});
     if (done || done.error().code != Errc::mismatch) break;
   }
   return done;

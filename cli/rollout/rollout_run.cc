@@ -13,6 +13,7 @@
 #include "conclave/cli/semaphore/settling.h"
 #include "conclave/cli/turns/holding.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/rollout/windows.h"
 #include "conclave/runner/rollout_files.h"
 #include "conclave/session/key_part.h"
 
@@ -101,7 +102,7 @@ class RolloutHostDriver {
       const Result<void> held = rollout_.confirm(permit(), wait_terms(waiting.token(), true));
       if (const auto signal = waiting.finish()) return Outcome{.signal = *signal};
       if (held) {
-        const Step end = work();
+        const Step end = work(/*is_taken_up=*/true);
         return end ? end : nothing_to_resume;
       }
       if (held.error().code != Errc::not_held) return failed(held.error());
@@ -158,7 +159,7 @@ class RolloutHostDriver {
       const Step end = record(true);
       return signal == 0 ? end : Step(Outcome{.signal = signal});
     }
-    if (ready && signal == 0) return work();
+    if (ready && signal == 0) return work(/*is_taken_up=*/false);
     run_.give_back(ready ? "interrupted before it began" : ready.error().message);
     static_cast<void>(record(true));
     return ready ? Outcome{.signal = signal} : failed(ready.error());
@@ -178,7 +179,18 @@ class RolloutHostDriver {
     return holding;
   }
 
-  Step work() {
+  // The windows may have been changed since an earlier process has got the permit.
+  bool is_window_open(bool is_taken_up) const {
+    if (is_taken_up) {
+      if (const Result<RolloutState> state = rollout_.status()) {
+        const auto windows = rollout::Windows::parse(state->plan.windows, state->plan.blackouts);
+        return windows && windows->at(store_.executor().wall_clock_ms()).open;
+      }
+    }
+    return permit().is_in_window(store_.executor().wall_clock_ms());
+  }
+
+  Step work(bool is_taken_up) {
     const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
     if (run_.phase == RunPhase::working) run_.begin_command(boot());
     if (const Result<void> saved = setup_.files.save(run_); !saved) {
@@ -188,7 +200,7 @@ class RolloutHostDriver {
       }
       return failed(saved.error());
     }
-    if (is_new && !permit().is_in_window(store_.executor().wall_clock_ms())) {
+    if (is_new && !is_window_open(is_taken_up)) {
       run_.give_back("the window closed before it began");
       return record(true);
     }

@@ -80,14 +80,20 @@ int list_rollouts(const Arguments& arguments, Client& client) {
   if (!names) return fail(names.error());
   std::string text;
   Json all = Json::array();
+  int unreadable_status = 0;
   for (const std::string& name : *names) {
     const Result<RolloutState> state = Rollout(client, name).status();
     if (!state && state.error().code == Errc::not_found) continue;
+    if (!state && state.error().code == Errc::corrupt) {
+      unreadable_status = fail(state.error());
+      continue;
+    }
     if (!state) return fail(state.error());
     text += rollout_line(*state);
     all.push(rollout_json(*state));
   }
-  return print(wants_rollout_json(arguments) ? all.line() : text);
+  const int status = print(wants_rollout_json(arguments) ? all.line() : text);
+  return status != 0 ? status : unreadable_status;
 }
 
 // A notification that hangs must not hold up the later ones for ever.

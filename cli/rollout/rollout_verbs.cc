@@ -112,7 +112,7 @@ constexpr Flag kRolloutReasonFlags[] = {
 };
 
 constexpr Flag kRolloutDeleteFlags[] = {
-    {.name = "force", .help = "also while hosts hold permits; their COMMANDs are killed"},
+    {.name = "force", .help = "also a damaged one, or while hosts hold permits: kills COMMANDs"},
 };
 
 constexpr std::string_view kRolloutStartDetails =

@@ -349,7 +349,8 @@ Result<View> View::read(const Keys& keys, const std::string& id, const TxnResult
     view.plan_value = kv->value;
     if (!view.plan) {
       return Error{Errc::corrupt, "the plan in " + keys.plan +
-                                      " cannot be read: it is damaged, or of a later release"};
+                                      " cannot be read: it is of a later release, or it is "
+                                      "damaged and has to be deleted by force"};
     }
   }
   for (const KeyValue* kv : entries) take_entry(view, keys, *kv);

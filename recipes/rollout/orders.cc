@@ -23,18 +23,14 @@ Error does_not_fit(std::string why) {
   return {Errc::refused, std::move(why)};
 }
 
-// It only deletes, so that a full store takes it. Receipts stay: without its receipt, a host whose
-// permit was taken away would put the rollout back.
 Result<Txn> erase_txn(const Keys& keys, const View& view, bool force) {
   if (!view.holders.empty() && !force) {
     return does_not_fit(view.holders.front().id + " still holds a permit of " + keys.name +
                         ": wait for it, release it, or force the deletion");
   }
-  Txn txn;
+  Txn txn = forced_erase_txn(keys);
   txn.compares = {modified_at(keys.plan, view.plan_revision),
                   modified_at(keys.tally, view.tally_revision)};
-  txn.success = {Delete{.key = keys.root, .range_end = keys.receipts},
-                 Delete{.key = prefix_end(keys.receipts), .range_end = prefix_end(keys.root)}};
   return txn;
 }
 
@@ -140,6 +136,15 @@ Result<void> apply_order(const Keys& keys, const View& view, const RolloutOrder&
 }
 
 }  // namespace
+
+// It only deletes, so that a full store takes it. Receipts stay: without its receipt, a host whose
+// permit was taken away would put the rollout back.
+Txn forced_erase_txn(const Keys& keys) {
+  Txn txn;
+  txn.success = {Delete{.key = keys.root, .range_end = keys.receipts},
+                 Delete{.key = prefix_end(keys.receipts), .range_end = prefix_end(keys.root)}};
+  return txn;
+}
 
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
   if (!order.reason.empty()) {

@@ -16,4 +16,7 @@ Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
 Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& order,
                       std::int64_t now_ms);
 
+// Removes the rollout whatever it has, also a plan that cannot be read.
+Txn forced_erase_txn(const Keys& keys);
+
 }  // namespace conclave::rollout

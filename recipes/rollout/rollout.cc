@@ -160,7 +160,7 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
     return good;
   }
   std::int64_t counted = 0;
-  return edit(
+  Result<void> done = edit(
       *store_, name_, order.host,
       [&](const rollout::Keys& keys, const rollout::View& view,
           std::int64_t now_ms) -> Result<Edit> {
@@ -178,6 +178,12 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
         return Edit{*std::move(txn)};
       },
       &counted);
+  const bool is_forced =
+      order.kind == RolloutOrder::Kind::erase && order.force && order.if_revision == 0;
+  if (done || done.error().code != Errc::corrupt || !is_forced) return done;
+  const Result<TxnResult> erased =
+      session::commit(*store_, rollout::forced_erase_txn(rollout::Keys(name_)));
+  return erased ? Result<void>() : erased.error();
 }
 
 Result<void> Rollout::count_overdue() const {

@@ -47,13 +47,14 @@ void take_records(Census& census, const rollout::Keys& keys, const rollout::View
 }
 
 // A note has no lease, so it counts only until the window for which it was written. If that goes by
-// local time, only the host knows when it opens.
+// local time, or by a zone that this machine lacks, only the host knows when it opens.
 void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<KeyValue>& kvs,
-                  const rollout::Windows& windows, std::int64_t now_ms, bool aborted) {
-  const rollout::Windows::Span span = windows.at(now_ms);
+                  const Result<rollout::Windows>& windows, std::int64_t now_ms, bool aborted) {
+  const bool hosts_know = !windows || windows->is_local();
+  const rollout::Windows::Span span = windows ? windows->at(now_ms) : rollout::Windows::Span{};
   const auto is_awaited = [&](std::int64_t opens_ms) {
     if (aborted) return false;
-    return windows.is_local() ? opens_ms > now_ms : !span.open && opens_ms == span.until_ms;
+    return hosts_know ? opens_ms > now_ms : !span.open && opens_ms == span.until_ms;
   };
   for (const KeyValue& kv : kvs) {
     if (kv.key.starts_with(keys.holds)) {
@@ -170,10 +171,23 @@ RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::View&
   return all_ended ? Outcome::some_failed : Outcome::under_way;
 }
 
+// A pipeline's container may lack tzdata, and an upgrade may take a zone's name away. The operator
+// still has to see the hosts, and to be able to set other windows.
+std::vector<RolloutRefusal> shown_obstacles(const rollout::View& view,
+                                            const Result<rollout::Windows>& windows,
+                                            std::int64_t now_ms) {
+  if (windows) return rollout::obstacles(view, *windows, "", now_ms);
+  std::vector<RolloutRefusal> found =
+      rollout::obstacles(view, rollout::Windows::parse({}, {}).value(), "", now_ms);
+  found.push_back({RolloutReason::window_closed,
+                   "outside the windows, which cannot be read here: " + windows.error().message});
+  return found;
+}
+
 RolloutState state_in(const rollout::Keys& keys, rollout::View view,
-                      const std::vector<KeyValue>& kvs, const rollout::Windows& windows,
-                      std::int64_t now_ms) {
+                      const std::vector<KeyValue>& kvs, std::int64_t now_ms) {
   const rollout::StoredPlan& plan = view.plan.value();
+  const auto windows = rollout::Windows::parse(plan.terms.windows, plan.terms.blackouts);
   // Whoever writes next counts these, too.
   rollout::Change counting(keys, view, now_ms);
   for (const rollout::Holder& holder : view.holders) {
@@ -186,7 +200,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::View view,
                      .started_ms = plan.round,
                      .paused = plan.paused,
                      .failures = view.failures.count,
-                     .obstacles = rollout::obstacles(view, windows, "", now_ms)};
+                     .obstacles = shown_obstacles(view, windows, now_ms)};
   if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, view, {}).value()};
   if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
     state.wave = static_cast<int>(rollout::present_wave(sizes, view.tally)) + 1;
@@ -211,9 +225,9 @@ RolloutState state_in(const rollout::Keys& keys, rollout::View view,
   explain_full_zones(state, view);
   state.outcome = outcome_in(state, view);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
-      state.plan.fleet > 0) {
+      state.plan.fleet > 0 && windows) {
     const std::int64_t took_ms = std::max<std::int64_t>(census.took_ms / state.done, 1);
-    state.estimated_end_ms = estimate_end(state, view, windows, took_ms, now_ms);
+    state.estimated_end_ms = estimate_end(state, view, *windows, took_ms, now_ms);
   }
   return state;
 }
@@ -236,10 +250,7 @@ Result<RolloutState> Rollout::status() const {
   Result<rollout::View> view = rollout::View::read(keys, "", *read);
   if (!view) return view.error();
   if (!view->plan) return rollout::no_such_rollout(keys);
-  const RolloutPlan& plan = view->plan.value().terms;
-  const auto windows = rollout::Windows::parse(plan.windows, plan.blackouts);
-  if (!windows) return Error{Errc::refused, windows.error().message};
-  return state_in(keys, *std::move(view), std::get<GetResult>(read->results.front()).kvs, *windows,
+  return state_in(keys, *std::move(view), std::get<GetResult>(read->results.front()).kvs,
                   store_->executor().wall_clock_ms());
 }
 

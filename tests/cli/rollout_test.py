@@ -265,6 +265,36 @@ class OnConclaved(Fleet):
         self.ends(self.host("a", NOTE, "--timeout", 0), 120)
         self.assertEqual((self.hosts(), self.lines()), ({"a": "due"}, []))
 
+    def test_a_reboot_after_a_retry_waits_for_the_present_window(self) -> None:
+        self.zones(Noon=(12, 0))
+        self.order("start", "--failure-budget", 9)
+        self.ends(self.host("a", "sleep 60", "--reboot", "--max-runtime", "100ms"), 124)
+        self.order("set", "--window", "02:00-05:00 Noon")
+        self.order("retry", "a")
+        self.ends(self.host("a", NOTE, "--reboot", "--timeout", 0), 120)
+        self.assertEqual((self.hosts(), self.lines()), ({}, []))
+
+    def test_a_machine_without_the_time_zone_shows_the_status_and_sets_another(self) -> None:
+        self.zones(Night=(0, 0))
+        self.order("start", "--version", "v1", "--fleet", 1, "--window", "11:00-13:00 Night")
+        host = self.host("a")
+        self.until("its wait", lambda: self.hosts() == {"a": "waiting"})
+        del os.environ["TZDIR"]
+        self.assertRegex(self.order("status"), "1 waiting(.|\n)*knows no time zone Night")
+        self.order("wait", "--timeout", 0, status=120)
+        self.order("set", "--window", "00:00-24:00")
+        self.ends(host)
+
+    def test_a_damaged_plan_hides_no_other_and_can_be_deleted(self) -> None:
+        self.order("start")
+        self.do("rollout", "start", "whole")
+        self.do("put", "+rollout/up/s/plan", "damaged")
+        self.ends(self.conclave("rollout", "status"), 1)
+        self.assertRegex(self.recent(), "up/s/plan cannot be read.*\nwhole: standing")
+        self.order("delete", status=1)
+        self.order("delete", "--force")
+        self.assertEqual(self.output("rollout", "status"), "whole: standing\n")
+
     def test_windows_on_both_nights_of_a_clock_change(self) -> None:
         change = self.zones(Spring=(2, 1), Autumn=(3, -1))
         hosts = []
@@ -366,6 +396,7 @@ class OnConclaved(Fleet):
                 ("--window", "Mon 02:00-03:00,14:00-15:00", "ambiguous"),
                 ("--window", "Mon 02:00-03:00, Tue 14:00-15:00 Europe/Berlin", "ambiguous"),
                 ("--window", "sixth Tue 02:00-03:00", "sixth"), ("--blackout", "2026-02-30", "2026-02-30"),
+                ("--soak", "30m", "--soak"),
                 ("--on-overdue", "drop", "drop"), ("--on-overdue", "release", "deadline"),
                 ("--version", "", "--version"), ("--version", "v2\r", "--version")):
             for verb in (("start", "--version", "v2"), ("set",)):
@@ -375,7 +406,6 @@ class OnConclaved(Fleet):
         self.order("set", status=123)
         self.order("set", "--version", "v2", status=1)
         self.assertIn("has the version v1", self.order("start", "--limit", 6, status=1))
-        self.assertIn("--soak", self.order("start", "--version", "v2", "--soak", "30m", status=123))
         self.order("run", status=123)
         self.assertEqual(self.state(), before)
         self.ends(self.host("a"))
