@@ -15,7 +15,9 @@ Result<bolt::Layout> write_database(const SnapshotFeed& feed, bolt::Writer write
   SnapshotTap tap(history,
                   [&](mvcc::Table table, const std::string& key, const std::string& value) {
                     if (table == mvcc::Table::records) return writer.add(key, value);
-                    state.leases.push_back({key, value});
+                    const Result<lease::Record> record = lease::decode_record(key, value);
+                    if (!record) return Result<void>(record.error());
+                    state.leases.push_back(*record);
                     return Result<void>();
                   });
   replica::SnapshotReader reader(&tap);

@@ -208,16 +208,13 @@ Result<void> export_alarms(const SnapshotHead& head, SmallBuckets& buckets) {
 
 // Leaves out the time that is left. An etcd that takes no checkpoints would grant only that much at
 // each renewal, while it promises the whole TTL.
-Result<void> export_leases(const SnapshotState& state, SmallBuckets& buckets) {
-  for (const lease::RecordWrite& record : state.leases) {
-    lease::Lessor lessor;
-    if (auto read = lessor.restore(record.key, record.value.value_or("")); !read) return read;
+void export_leases(const SnapshotState& state, SmallBuckets& buckets) {
+  for (const lease::Record& record : state.leases) {
     StoredLease stored;
-    stored.set_id(lessor.ids_by_expiry().front());
-    stored.set_ttl_s(lessor.time_to_live(stored.id(), false, 0).value().granted_ttl_s);
+    stored.set_id(record.id);
+    stored.set_ttl_s(record.granted_ttl_s);
     buckets["lease"][big_endian(stored.id())] = {stored.SerializeAsString()};
   }
-  return {};
 }
 
 Result<void> export_accounts(const SnapshotHead& head, SmallBuckets& buckets) {
@@ -283,8 +280,8 @@ Result<SmallBuckets> buckets_of(const SnapshotState& state) {
       buckets["meta"][mark] = {mvcc::record_key({compacted, 0}, false)};
     }
   }
-  Result<void> given = export_leases(state, buckets);
-  if (given) given = export_accounts(state.head, buckets);
+  export_leases(state, buckets);
+  Result<void> given = export_accounts(state.head, buckets);
   if (given) given = export_alarms(state.head, buckets);
   if (!given) return given.error();
   return buckets;

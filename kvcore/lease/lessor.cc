@@ -22,17 +22,53 @@ std::string key_of(std::int64_t id) {
 
 }  // namespace
 
+RecordWrite encode_record(const Record& record) {
+  std::string value;
+  append_le(value, kRecordVersion);
+  append_le(value, record.granted_ttl_s);
+  append_le(value, record.expiry_ms);
+  return {key_of(record.id), std::move(value)};
+}
+
+Result<Record> decode_record(std::string_view key, std::string_view value) {
+  ByteReader id_reader(key);
+  ByteReader reader(value);
+  const auto id = id_reader.be<std::int64_t>();
+  const auto version = reader.le<std::uint8_t>();
+  const auto granted_ttl_s = reader.le<std::int64_t>();
+  const auto expiry_ms = reader.le<std::int64_t>();
+  if (!id || *id == 0 || !id_reader.rest().empty() || !expiry_ms || !reader.rest().empty()) {
+    return Error{Errc::corrupt, "a stored lease cannot be read"};
+  }
+  if (*version != kRecordVersion) {
+    return Error{Errc::refused, "lease " + hex(static_cast<std::uint64_t>(*id)) +
+                                    " is stored in an unknown form, version " +
+                                    std::to_string(*version)};
+  }
+  return Record{*id, *granted_ttl_s, *expiry_ms};
+}
+
+void sort_records(std::vector<Record>& records) {
+  std::ranges::sort(records, {},
+                    [](const Record& record) { return static_cast<std::uint64_t>(record.id); });
+}
+
+bool Lessor::add(const Record& record) {
+  if (!leases_.try_emplace(record.id, Lease{records_.size(), {}}).second) return false;
+  records_.push_back(record);
+  by_expiry_.emplace(record.expiry_ms, record.id);
+  return true;
+}
+
 api::Reply<Granted> Lessor::grant(std::int64_t id, std::int64_t ttl_s, std::int64_t now_ms) {
   CONCLAVE_CHECK(id != 0, "a lease id is drawn before the grant is proposed");
   if (ttl_s > kMaxTtlS) return api::Refusal::lease_ttl_too_large;
-  const auto [it, is_new] = leases_.try_emplace(id);
-  if (!is_new) return api::Refusal::lease_exists;
-  Lease& lease = it->second;
-  lease.granted_ttl_s = std::max(ttl_s, kMinTtlS);
-  lease.expiry_ms = now_ms + lease.granted_ttl_s * kMsPerS;
-  by_expiry_.emplace(lease.expiry_ms, id);
+  const std::int64_t granted_ttl_s = std::max(ttl_s, kMinTtlS);
+  if (!add({id, granted_ttl_s, now_ms + granted_ttl_s * kMsPerS})) {
+    return api::Refusal::lease_exists;
+  }
   changed_.insert(id);
-  return Granted{id, lease.granted_ttl_s};
+  return Granted{id, granted_ttl_s};
 }
 
 std::vector<Renewed> Lessor::renew(std::span<const std::int64_t> ids, std::int64_t now_ms) {
@@ -44,7 +80,7 @@ std::vector<Renewed> Lessor::renew(std::span<const std::int64_t> ids, std::int64
       renewed.push_back({id, CONCLAVE_PLANTED(renews_ended_lease) ? 1 : 0});
       continue;
     }
-    Lease& lease = it->second;
+    Record& lease = records_[it->second.place];
     const std::int64_t expiry_ms = now_ms + lease.granted_ttl_s * kMsPerS;
     if (expiry_ms != lease.expiry_ms) {
       auto place = by_expiry_.extract({lease.expiry_ms, id});
@@ -64,7 +100,11 @@ Revoked Lessor::remove(std::unordered_map<std::int64_t, Lease>::iterator lease) 
   revoked.keys.reserve(keys.size());
   for (const std::string& key : keys) locks_.detached(id, key);
   while (!keys.empty()) revoked.keys.push_back(std::move(keys.extract(keys.begin()).value()));
-  by_expiry_.erase({lease->second.expiry_ms, id});
+  const std::size_t place = lease->second.place;
+  by_expiry_.erase({records_[place].expiry_ms, id});
+  records_[place] = records_.back();
+  leases_.at(records_[place].id).place = place;
+  records_.pop_back();
   changed_.insert(id);
   leases_.erase(lease);
   return revoked;
@@ -87,7 +127,8 @@ std::vector<Revoked> Lessor::expire(std::span<const std::int64_t> ids, std::int6
 bool Lessor::is_due(std::int64_t id, std::int64_t now_ms) const {
   const auto it = leases_.find(id);
   if (it == leases_.end()) return false;
-  return it->second.expiry_ms <= now_ms || CONCLAVE_PLANTED(expiry_not_checked_again);
+  const Record& lease = records_[it->second.place];
+  return lease.expiry_ms <= now_ms || CONCLAVE_PLANTED(expiry_not_checked_again);
 }
 
 std::optional<std::string> Lessor::take_key(std::int64_t id) {
@@ -116,11 +157,11 @@ std::optional<TimeToLive> Lessor::time_to_live(std::int64_t id, bool with_keys,
                                                std::int64_t now_ms) const {
   const auto it = leases_.find(id);
   if (it == leases_.end()) return std::nullopt;
-  const Lease& lease = it->second;
+  const Record& lease = records_[it->second.place];
   TimeToLive answer;
   answer.granted_ttl_s = lease.granted_ttl_s;
   answer.remaining_s = std::max<std::int64_t>(0, lease.expiry_ms - now_ms) / kMsPerS;
-  if (with_keys) answer.keys.assign(lease.keys.begin(), lease.keys.end());
+  if (with_keys) answer.keys.assign(it->second.keys.begin(), it->second.keys.end());
   return answer;
 }
 
@@ -145,58 +186,23 @@ std::optional<std::int64_t> Lessor::next_expiry_ms() const {
   return by_expiry_.begin()->first;
 }
 
-std::string Lessor::record_of(const Lease& lease) {
-  std::string value;
-  append_le(value, kRecordVersion);
-  append_le(value, lease.granted_ttl_s);
-  append_le(value, lease.expiry_ms);
-  return value;
-}
-
 std::vector<RecordWrite> Lessor::take_writes() {
   std::vector<RecordWrite> writes;
   writes.reserve(changed_.size());
   for (const std::int64_t id : changed_) {
-    RecordWrite& write = writes.emplace_back(RecordWrite{key_of(id), std::nullopt});
     const auto it = leases_.find(id);
-    if (it != leases_.end()) write.value = record_of(it->second);
+    writes.push_back(it != leases_.end() ? encode_record(records_[it->second.place])
+                                         : RecordWrite{key_of(id), std::nullopt});
   }
   changed_.clear();
   return writes;
 }
 
-std::vector<RecordWrite> Lessor::records() const {
-  // All clients wait meanwhile. Unsigned ids are in the order of their keys, and sort much faster.
-  std::vector<std::pair<std::uint64_t, const Lease*>> sorted;
-  sorted.reserve(leases_.size());
-  for (const auto& [id, lease] : leases_) sorted.emplace_back(id, &lease);
-  std::ranges::sort(sorted, {}, &decltype(sorted)::value_type::first);
-  std::vector<RecordWrite> records;
-  records.reserve(sorted.size());
-  for (const auto& [id, lease] : sorted) {
-    records.push_back({key_of(static_cast<std::int64_t>(id)), record_of(*lease)});
-  }
-  return records;
-}
-
 Result<void> Lessor::restore(std::string_view key, std::string_view value) {
-  ByteReader id_reader(key);
-  ByteReader reader(value);
-  const auto id = id_reader.be<std::int64_t>();
-  const auto version = reader.le<std::uint8_t>();
-  const auto granted_ttl_s = reader.le<std::int64_t>();
-  const auto expiry_ms = reader.le<std::int64_t>();
-  if (!id || *id == 0 || !id_reader.rest().empty() || !expiry_ms || !reader.rest().empty()) {
-    return Error{Errc::corrupt, "a stored lease cannot be read"};
-  }
-  if (*version != kRecordVersion) {
-    return Error{Errc::refused, "lease " + hex(static_cast<std::uint64_t>(*id)) +
-                                    " is stored in an unknown form, version " +
-                                    std::to_string(*version)};
-  }
-  const bool is_new = leases_.try_emplace(*id, Lease{*granted_ttl_s, *expiry_ms, {}}).second;
+  const Result<Record> record = decode_record(key, value);
+  if (!record) return record.error();
+  const bool is_new = add(*record);
   CONCLAVE_CHECK(is_new, "leases are restored once, at start");
-  by_expiry_.emplace(*expiry_ms, *id);
   return {};
 }
 

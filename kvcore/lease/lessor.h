@@ -52,6 +52,21 @@ struct RecordWrite {
   std::optional<std::string> value;  // absent: erase
 };
 
+// What is stored of a lease.
+struct Record {
+  std::int64_t id = 0;
+  std::int64_t granted_ttl_s = 0;
+  std::int64_t expiry_ms = 0;
+
+  friend bool operator==(const Record&, const Record&) = default;
+};
+
+RecordWrite encode_record(const Record& record);
+// Errc::corrupt: not a lease record. Errc::refused: stored in an unknown version of the form.
+Result<Record> decode_record(std::string_view key, std::string_view value);
+// Into the order of their keys in the store.
+void sort_records(std::vector<Record>& records);
+
 // The leases, as replicated state: grant, renew, revoke and expire are log entries, so that a
 // lease's remaining time survives leader changes and restarts.
 //
@@ -125,23 +140,23 @@ class Lessor {
 
   // The leases that changed since the last call, each once in its latest state, by id.
   std::vector<RecordWrite> take_writes();
-  // All leases in their stored form, by id.
-  std::vector<RecordWrite> records() const;
-  // Restores a stored lease at start. Errc::corrupt: not a lease record. Errc::refused: stored in
-  // an unknown version of the form.
+  // All leases, in no order. They lie side by side, so that a snapshot copies a million of them in
+  // milliseconds.
+  const std::vector<Record>& records() const { return records_; }
+  // Restores a stored lease at start. Errors: those of decode_record().
   Result<void> restore(std::string_view key, std::string_view value);
 
  private:
   struct Lease {
-    std::int64_t granted_ttl_s = 0;
-    std::int64_t expiry_ms = 0;
+    std::size_t place = 0;  // in records_
     Keys keys;
   };
 
-  static std::string record_of(const Lease& lease);
+  bool add(const Record& record);  // false: the id is taken
   Revoked remove(std::unordered_map<std::int64_t, Lease>::iterator lease);
 
   std::unordered_map<std::int64_t, Lease> leases_;
+  std::vector<Record> records_;
   std::set<Expiry> by_expiry_;
   std::set<std::int64_t> changed_;
   LockQueues locks_;

@@ -40,7 +40,10 @@ std::uint64_t digest_of(const replica::StateMachine& state) {
   const auto response = state.store().range(everything);
   std::string text;
   if (response) response->AppendToString(&text);
-  for (const lease::RecordWrite& record : state.lessor().records()) {
+  std::vector<lease::Record> leases = state.lessor().records();
+  lease::sort_records(leases);
+  for (const lease::Record& each : leases) {
+    const lease::RecordWrite record = lease::encode_record(each);
     text += record.key + record.value.value_or("");
   }
   text += state.membership().encode();

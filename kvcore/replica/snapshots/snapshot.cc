@@ -68,13 +68,14 @@ Result<std::optional<std::string>> SnapshotWriter::next() {
   switch (part_) {
     case Part::head:
       add_frame(out, kHead, state_.head.SerializeAsString());
+      lease::sort_records(state_.leases);
       part_ = state_.leases.empty() ? Part::records : Part::leases;
       return std::optional(std::move(out));
     case Part::leases: {
       std::string pairs;
       for (; next_lease_ < state_.leases.size() && pairs.size() < kPieceBytes; ++next_lease_) {
-        const lease::RecordWrite& lease = state_.leases[next_lease_];
-        add_pair(pairs, lease.key, *lease.value);
+        const lease::RecordWrite lease = lease::encode_record(state_.leases[next_lease_]);
+        add_pair(pairs, lease.key, lease.value.value());
       }
       add_frame(out, kLeases, pairs);
       if (next_lease_ == state_.leases.size()) part_ = Part::records;

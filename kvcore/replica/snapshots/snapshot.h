@@ -20,7 +20,7 @@ namespace conclave::replica {
 // The part of a snapshot that is taken at once: everything but the records.
 struct SnapshotState {
   SnapshotHead head;
-  std::vector<lease::RecordWrite> leases;
+  std::vector<lease::Record> leases;  // in any order
 };
 
 // The message that offers the snapshot with this head to raft.

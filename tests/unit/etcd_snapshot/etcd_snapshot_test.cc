@@ -181,11 +181,8 @@ TEST(EtcdSnapshot, ALeaseKeepsItsCheckpointOnlyOnTheWayIn) {
   append_be(key, stored.id());
   Buckets buckets = history_of(0, 0);
   buckets["lease"][key] = stored.SerializeAsString();
-  const lease::RecordWrite record = contents_of(file_of(buckets)).value().state.leases.at(0);
-  lease::Lessor lessor;
-  ASSERT_TRUE(lessor.restore(record.key, record.value.value()));
-  EXPECT_EQ(lessor.time_to_live(-5, false, 0).value().remaining_s, 20);
-  EXPECT_EQ(lessor.time_to_live(-5, false, 0).value().granted_ttl_s, 600);
+  const lease::Record record = contents_of(file_of(buckets)).value().state.leases.at(0);
+  EXPECT_EQ(record, (lease::Record{.id = -5, .granted_ttl_s = 600, .expiry_ms = 20'000}));
   EXPECT_EQ(buckets_in(fuzz::there_and_back(file_of(buckets)).value())["lease"][key],
             without_checkpoint);
 }

@@ -168,10 +168,13 @@ TEST(Lessor, WritesEachChangedLeaseOnce) {
   EXPECT_TRUE(lessor.take_writes().empty());
 }
 
-TEST(Lessor, RecordsAreInTheOrderOfTheirKeys) {
+TEST(Lessor, RecordsSortIntoTheOrderOfTheirKeys) {
   Lessor lessor;
   for (const std::int64_t id : {-1, 256, 1, -256}) ASSERT_TRUE(lessor.grant(id, 10, 0));
-  const std::vector<RecordWrite> records = lessor.records();
+  std::vector<Record> sorted = lessor.records();
+  sort_records(sorted);
+  std::vector<RecordWrite> records(sorted.size());
+  std::ranges::transform(sorted, records.begin(), encode_record);
   ASSERT_EQ(records.size(), 4U);
   Lessor restored;
   for (std::size_t i = 0; i < records.size(); ++i) {
@@ -179,6 +182,17 @@ TEST(Lessor, RecordsAreInTheOrderOfTheirKeys) {
     ASSERT_TRUE(restored.restore(records[i].key, records[i].value.value()));
   }
   EXPECT_EQ(restored.ids_by_expiry(), lessor.ids_by_expiry());
+}
+
+TEST(Lessor, RecordsFollowTheLeasesWhenOthersEnd) {
+  Lessor lessor;
+  for (const std::int64_t id : {1, 2, 3, 4, 5}) ASSERT_TRUE(lessor.grant(id, 10 * id, 0));
+  for (const std::int64_t id : {5, 1, 4}) ASSERT_TRUE(lessor.revoke(id));
+  ASSERT_TRUE(lessor.grant(1, 7, 500));
+  lessor.renew(Ids{3}, 1000);
+  std::vector<Record> records = lessor.records();
+  sort_records(records);
+  EXPECT_EQ(records, (std::vector<Record>{{1, 7, 7500}, {2, 20, 20'000}, {3, 30, 31'000}}));
 }
 
 TEST(Lessor, RefusesForeignRecords) {
