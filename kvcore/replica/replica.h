@@ -177,6 +177,8 @@ class Replica {
   }
   std::uint64_t timed_out_writes() const { return proposals_.timed_out(); }
   std::size_t pending_writes() const { return proposals_.callers(); }
+  // Whether this member, as a follower, drops entries until its store has caught up.
+  bool must_wait_for_store() const { return proposals_.must_wait_for_store(); }
   bool is_learner() const { return core_.raft.config().is_learner(core_.options.self.id); }
   // Whether this member has known no leader for so long that an election would be over. Its state
   // may then be arbitrarily old, and clients that need the newest state should ask another member.

@@ -69,12 +69,7 @@ bool ServedTime::hears(const SimNode& voter, const SimNode& leader) {
   if (!voter.is_running() || voter.drains() || voter.is_damaged() || voter.writes_slowly()) {
     return false;
   }
-  // With little memory, a follower drops entries while its store hangs or lags.
-  const Plan& plan = cluster_.plan();
-  if (plan.has(Fault::little_space) && plan.has(Fault::slow_disk) && voter.id() != leader.id() &&
-      !voter.is_well()) {
-    return false;
-  }
+  if (voter.id() != leader.id() && voter.replica()->must_wait_for_store()) return false;
   const raft::Node& raft = voter.replica()->raft();
   const SimNetwork& network = cluster_.network();
   return raft.leader() == leader.id() && raft.term() == leader.replica()->raft().term() &&
