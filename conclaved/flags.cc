@@ -211,7 +211,7 @@ void read_listening(FlagReader& values, Config& config) {
       config.node.client_urls.push_back(advertised_url(url).text());
     }
   }
-  config.front.max_request_bytes = values.number("max-request-bytes", 1, std::uint64_t{1} << 30);
+  config.front.max_request_bytes = values.number("max-request-bytes", 1, kHighestRequestLimitBytes);
   config.front.max_concurrent_streams =
       static_cast<std::uint32_t>(values.number("max-concurrent-streams", 1, UINT32_MAX));
   config.front.ping_interval_min = values.duration("grpc-keepalive-min-time");

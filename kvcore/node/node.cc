@@ -87,8 +87,8 @@ transport::Options link_options(const NodeOptions& options, const Identity& iden
   result.self = {identity.cluster_id, identity.member_id, identity.data_incarnation};
   result.listen_urls = options.listen_peer_urls;
   result.tls = options.peer_tls;
-  result.packet_bytes_max =
-      std::max(result.packet_bytes_max, options.max_request_bytes + kOverheadBytes);
+  // Not by this member's own limit: an entry may come from a member that has, or had, a higher one.
+  result.packet_bytes_max = kHighestRequestLimitBytes + kOverheadBytes;
   return result;
 }
 

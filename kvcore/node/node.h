@@ -22,6 +22,9 @@ using front::SnapshotPieces;
 using front::WatchSink;
 using front::WatchStream;
 
+// The most that NodeOptions::max_request_bytes may be.
+inline constexpr std::uint64_t kHighestRequestLimitBytes = std::uint64_t{1} << 30;
+
 struct NodeOptions {
   std::string name = "default";
   std::string data_dir;                  // made if absent, with mode 0700

@@ -221,6 +221,11 @@ void PeerLinks::not_reached(transport::MemberId peer, std::string reason) {
   core_.notice(name_of(peer) + " cannot be reached: " + reason);
 }
 
+void PeerLinks::fell_back(transport::MemberId peer, const std::string& reason) {
+  core_.notice("the link with " + name_of(peer) + " uses gRPC, which is slower than direct " +
+               "connections, since " + reason + ": is a proxy or firewall between the members?");
+}
+
 void PeerLinks::refused(transport::MemberId peer, transport::LinkRefusal refusal) {
   std::string text = name_of(peer) + " refuses this one: " + refusal.reason;
   core_.notice(text);

@@ -75,6 +75,7 @@ class PeerLinks final : private transport::Events {
   void unreachable(transport::MemberId peer) override;
   void gone(transport::MemberId peer) override;
   void not_reached(transport::MemberId peer, std::string reason) override;
+  void fell_back(transport::MemberId peer, const std::string& reason) override;
   void refused(transport::MemberId peer, transport::LinkRefusal refusal) override;
   void accepted(transport::MemberId peer) override;
   std::optional<transport::LinkRefusal> refuse(const transport::Identity& from,

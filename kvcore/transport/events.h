@@ -72,6 +72,10 @@ class Events {
   // refused connection, an untrusted certificate. Called once for each reason, until a link opens.
   virtual void not_reached(MemberId peer, std::string reason) = 0;
 
+  // The packets of a link stay on its stream, although both members can use direct connections.
+  // Called once, until the last link to or from the peer has closed.
+  virtual void fell_back(MemberId /*peer*/, const std::string& /*reason*/) {}
+
   // The peer does not accept links from this member: another cluster, another data directory.
   // Called once for each reason, until the peer accepts; the links go on trying, slowly.
   virtual void refused(MemberId peer, LinkRefusal refusal) = 0;

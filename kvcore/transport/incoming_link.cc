@@ -82,7 +82,9 @@ Ticket IncomingLink::offer_direct_connection() {
   const Options& options = reception_.options;
   if (!hello_.lane || !writer_ || !options.opens_direct_connections) return {};
   caller_ = context_.peer();
-  if (reception_.direct_failures.are_frequent(caller_, std::chrono::steady_clock::now())) return {};
+  has_fallen_back_ =
+      reception_.direct_failures.are_frequent(caller_, std::chrono::steady_clock::now());
+  if (has_fallen_back_) return {};
   direct_ = std::make_shared<DirectSwitch>(
       reception_.loop, reception_.hub,
       DirectSwitch::Link{

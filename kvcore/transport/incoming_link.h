@@ -40,6 +40,8 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   const LinkWriter& own_writer() const { return *writer_; }
   // Counts what arrives in `traffic`. Call it before the first packet.
   void count_in(std::shared_ptr<PeerTraffic> traffic) { traffic_ = std::move(traffic); }
+  // Whether it got no direct connection because the earlier ones broke.
+  bool has_fallen_back() const { return has_fallen_back_; }
   void cancel() { context_.TryCancel(); }
 
  private:
@@ -65,6 +67,7 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   PacketBatch batch_;
   std::shared_ptr<PeerTraffic> traffic_;
   grpc::Status status_;
+  bool has_fallen_back_ = false;
   bool is_broken_ = false;
   Operation<IncomingLink, &IncomingLink::on_called> called_;
   Operation<IncomingLink, &IncomingLink::on_read> read_;

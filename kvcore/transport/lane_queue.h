@@ -22,10 +22,12 @@ class LaneQueue {
  public:
   explicit LaneQueue(std::uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
-  // Returns false if too much waits already; the packet then stays unchanged.
+  // Returns false if too much waits already; the packet then stays unchanged. An idle lane
+  // takes a packet of any size, since no later entry of the log can pass one that is never sent.
   bool push(std::string& packet) {
     const std::uint64_t cost = cost_of(packet);
-    if (waiting_bytes_ + taken_bytes_ + cost > bytes_max_) return false;
+    const std::uint64_t held_bytes = waiting_bytes_ + taken_bytes_;
+    if (held_bytes > 0 && held_bytes + cost > bytes_max_) return false;
     waiting_bytes_ += cost;
     packets_.push_back(std::move(packet));
     return true;

@@ -75,7 +75,9 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
         lane_->loop_, lane_->hub_,
         DirectSwitch::Link{writer_, settings.waiting_bytes_max, settings.packet_bytes_max, deliver,
                            [this] { cancel(); }});
-    direct_->dial(*reached, ticket);
+    direct_->dial(*reached, ticket, [this] {
+      if (const auto owner = lane_->owner_.lock()) owner->lane_fell_back("none could be opened");
+    });
   }
 
   // Sends a timestamp that the peer echoes, to measure the round-trip time.

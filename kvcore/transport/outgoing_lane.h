@@ -33,6 +33,7 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
     virtual void lane_answered(const Identity& from, const LinkAnswer& answer) = 0;
     // Several tries failed; see Events::not_reached().
     virtual void lane_not_opened(const std::string& reason) = 0;
+    virtual void lane_fell_back(const std::string& reason) = 0;
     virtual void lane_refused(const LinkRefusal& refusal, const std::string& address) = 0;
 
    protected:

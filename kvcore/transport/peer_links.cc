@@ -136,6 +136,7 @@ void PeerLinks::remove(const LinkWriter& writer) {
   }
   if (lane) note_loss();
   if (!has_links()) {
+    fallback_reported_ = false;
     shared_.offers.end_all(id_, {Errc::unavailable, "all links to it broke"});
     if (!closed_) shared_.events.parted(id_);
   }
@@ -145,6 +146,7 @@ void PeerLinks::remove(const LinkWriter& writer) {
 void PeerLinks::incoming_opened(IncomingLink& link) {
   link.count_in(traffic_);
   add({link.hello().lane, link.writer(), &link}, link.hello().level);
+  if (link.has_fallen_back()) lane_fell_back("they keep breaking");
 }
 
 void PeerLinks::incoming_broken(const IncomingLink& link) {
@@ -197,6 +199,10 @@ void PeerLinks::lane_not_opened(const std::string& reason) {
   if (closed_ || not_reached_.size() >= kReasonsMax) return;
   if (!not_reached_.insert(reason).second) return;
   shared_.events.not_reached(id_, reason);
+}
+
+void PeerLinks::lane_fell_back(const std::string& reason) {
+  if (!closed_ && !std::exchange(fallback_reported_, true)) shared_.events.fell_back(id_, reason);
 }
 
 void PeerLinks::lane_refused(const LinkRefusal& refusal, const std::string& address) {

@@ -86,6 +86,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   void lane_broken(const LinkWriter& writer) override;
   void lane_answered(const Identity& from, const LinkAnswer& answer) override;
   void lane_not_opened(const std::string& reason) override;
+  void lane_fell_back(const std::string& reason) override;
   void lane_refused(const LinkRefusal& refusal, const std::string& address) override;
 
   void add(OpenLink link, Level level);
@@ -113,6 +114,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   bool is_listed_ = false;
   bool closed_ = false;
   bool loss_just_reported_ = false;
+  bool fallback_reported_ = false;
   // The reasons reported since a lane last opened.
   std::set<std::string> not_reached_;
   LinkRefusal refusal_;

@@ -29,6 +29,15 @@ class SmallFirst final : public MemberNetwork {
   }
 };
 
+// Only the first member takes large requests, as in the middle of a rolling change of the flag.
+class GenerousFirst final : public MemberNetwork {
+ public:
+  std::vector<std::string> command_prefix(std::size_t member) const override {
+    if (member != 0) return {};
+    return {"/usr/bin/env", "CONCLAVE_MAX_REQUEST_BYTES=30000000"};
+  }
+};
+
 class ClusterSpace : public ::testing::Test {
  protected:
   static std::string key(int number) { return "key" + std::to_string(number); }
@@ -52,6 +61,16 @@ class ClusterSpace : public ::testing::Test {
 
   SmallFirst small_first_;
 };
+
+TEST_F(ClusterSpace, AWriteAboveTheOthersRequestLimitReachesThem) {
+  GenerousFirst generous_first;
+  ConclaveCluster cluster(3, {100, 1000}, &generous_first);
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+  const Result<PutResult> large = put(cluster, 0, 0, 20 * kValueBytes);
+  ASSERT_TRUE(large) << large.error().message;
+  EXPECT_TRUE(put(cluster, 1, 1, 1));
+  EXPECT_TRUE(cluster.wait_until_equal());
+}
 
 TEST_F(ClusterSpace, TheSmallestQuotaCountsWhoeverTakesTheRequest) {
   ConclaveCluster cluster(3, {100, 1000}, &small_first_);

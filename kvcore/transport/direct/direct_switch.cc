@@ -17,7 +17,9 @@ const Ticket& DirectSwitch::offer(bool has_tls) {
   return ticket_;
 }
 
-void DirectSwitch::dial(const SocketAddress& address, const Ticket& ticket) {
+void DirectSwitch::dial(const SocketAddress& address, const Ticket& ticket,
+                        std::function<void()> gave_up) {
+  gave_up_ = std::move(gave_up);
   address_ = address;
   ticket_ = ticket;
   try_dialling();
@@ -35,7 +37,7 @@ void DirectSwitch::try_dialling() {
 void DirectSwitch::dialled(DirectSocket socket) {
   if (is_closed_) return;
   if (socket.fd) return switch_to(std::move(socket));
-  if (++tries_ == kDirectTriesMax) return;
+  if (++tries_ == kDirectTriesMax) return gave_up_();
   loop_.after(kDirectFirstPause * (1 << (tries_ - 1)), [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->try_dialling();
   });

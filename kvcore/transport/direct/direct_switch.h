@@ -31,7 +31,7 @@ class DirectSwitch final : public std::enable_shared_from_this<DirectSwitch> {
 
   // Each end calls one of these two.
   const Ticket& offer(bool has_tls);
-  void dial(const SocketAddress& address, const Ticket& ticket);
+  void dial(const SocketAddress& address, const Ticket& ticket, std::function<void()> gave_up);
 
   // The peer's mark has come, after all packets that it sent on the stream.
   void peer_switched();
@@ -49,6 +49,7 @@ class DirectSwitch final : public std::enable_shared_from_this<DirectSwitch> {
   const Link link_;
   Ticket ticket_;
   SocketAddress address_;
+  std::function<void()> gave_up_;
   int tries_ = 0;
   bool is_closed_ = false;
   std::shared_ptr<DirectConnection> connection_;

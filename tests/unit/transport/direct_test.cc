@@ -128,6 +128,7 @@ TEST_P(DirectTest, AfterTwoBreaksOfOnlyTheDirectConnectionPacketsStayOnTheStream
         [&] { return b_.events.packets.size() == sent || b_.events.openings[1] > 4; }));
     ASSERT_EQ(b_.events.look([&] { return b_.events.openings[1]; }), 4);
   }
+  EXPECT_EQ(b_.events.look([&] { return b_.events.fallbacks[1]; }), 1);
 }
 
 TEST_P(DirectTest, RestartsOfTheCallerDoNotCountAsSuchBreaks) {
@@ -139,6 +140,7 @@ TEST_P(DirectTest, RestartsOfTheCallerDoNotCountAsSuchBreaks) {
     send_until_direct(a_, b_);
     a_.stop();
   }
+  EXPECT_TRUE(b_.events.look([&] { return b_.events.fallbacks.empty(); }));
 }
 
 TEST_P(DirectTest, WithAnOlderMemberPacketsStayOnTheStreams) {

@@ -59,8 +59,19 @@ TEST(LaneQueue, ClearForgetsWhatIsBeingWritten) {
   EXPECT_TRUE(push(queue, std::string(900, 'x')));
 }
 
+TEST(LaneQueue, APacketLargerThanTheBoundPassesWhenTheLaneIsIdle) {
+  LaneQueue queue(1000);
+  const std::string large(2000, 'x');
+  EXPECT_TRUE(push(queue, large));
+  EXPECT_THAT(queue.take(100), ElementsAre(large));
+  EXPECT_FALSE(push(queue, large)) << "the first is being written";
+  queue.take(100);
+  EXPECT_TRUE(push(queue, large));
+}
+
 TEST(LaneQueue, ARefusedPacketIsLeftAlone) {
   LaneQueue queue(10);
+  ASSERT_TRUE(push(queue, "first"));
   std::string packet = "too large";
   EXPECT_FALSE(queue.push(packet));
   EXPECT_EQ(packet, "too large");

@@ -38,6 +38,7 @@ class Recorder final : public Events {
   std::map<MemberId, int> losses;
   std::map<MemberId, int> gone_counts;
   std::map<MemberId, int> acceptances;
+  std::map<MemberId, int> fallbacks;
   std::vector<std::pair<MemberId, LinkRefusal>> refusals;
   std::vector<std::pair<MemberId, std::string>> failures;  // the arguments of not_reached()
 
@@ -84,6 +85,9 @@ class Recorder final : public Events {
   }
   void not_reached(MemberId peer, std::string reason) override {
     change([&] { failures.emplace_back(peer, std::move(reason)); });
+  }
+  void fell_back(MemberId peer, const std::string&) override {
+    change([&] { ++fallbacks[peer]; });
   }
   void refused(MemberId peer, LinkRefusal refusal) override {
     change([&] { refusals.emplace_back(peer, std::move(refusal)); });
