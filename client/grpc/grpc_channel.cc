@@ -12,10 +12,12 @@
 #include <grpcpp/grpcpp.h>
 
 #include "conclave/api/token_text.h"
+#include "conclave/api/txn_stream.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/own_program.h"
 #include "conclave/client/grpc/tls_files.h"
+#include "conclave/client/grpc/txn_stream.h"
 
 namespace conclave::client {
 
@@ -267,7 +269,8 @@ class GrpcChannel final : public Channel {
         connect_timeout_(kAddressesTried * dial_timeout),
         make_(std::move(make)),
         channel_(make_()),
-        stub_(channel_) {}
+        stub_(channel_),
+        txn_stream_(executor, completions) {}
   ~GrpcChannel() override {
     for (const auto& call : calls_) call->abandon();
     for (const auto& weak : streams_) {
@@ -292,6 +295,10 @@ class GrpcChannel final : public Channel {
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
+    if (method == api::kTxnPath && request.size() <= api::kStreamedTxnBytesMax &&
+        deadline > executor_->now() && connected() && txn_stream_.prepare(channel_, auth_token)) {
+      return txn_stream_.send(request, deadline, std::move(done));
+    }
     auto call = std::make_shared<UnaryCall>(*completions_, calls_, std::move(done));
     calls_.insert(call);
     renew_if_lost();
@@ -343,6 +350,7 @@ class GrpcChannel final : public Channel {
   Make make_;
   std::shared_ptr<grpc::Channel> channel_;
   grpc::GenericStub stub_;
+  TxnStream txn_stream_;
   bool used_ = false;  // since the gRPC channel was made
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;

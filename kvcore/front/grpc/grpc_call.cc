@@ -69,6 +69,20 @@ GrpcStatus status_without_code(const api::Outcome& outcome) {
   return status;
 }
 
+GrpcStatus status_in(std::string_view code, std::string_view message) {
+  int number = 0;
+  std::from_chars(code.data(), code.data() + code.size(), number);
+  return {static_cast<api::StatusCode>(number), percent_decoded(message)};
+}
+
+GrpcStatus status_in(std::span<const HeaderField> fields) {
+  const auto value_of = [fields](std::string_view name) {
+    const auto found = std::ranges::find(fields, name, &HeaderField::name);
+    return found != fields.end() ? found->value : std::string_view();
+  };
+  return status_in(value_of("grpc-status"), value_of("grpc-message"));
+}
+
 GrpcStatus too_much_kept() {
   return {api::StatusCode::resource_exhausted,
           "etcdserver: the calls and watchers of this connection take more than half of "

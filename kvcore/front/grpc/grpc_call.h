@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,10 @@ GrpcStatus status_of(const api::Outcome& outcome);
 // The same for calls that hide the codes of refusals (api/calls.h): the code becomes UNKNOWN,
 // unless it makes clients try another member.
 GrpcStatus status_without_code(const api::Outcome& outcome);
+
+// For a carrier: the status that a call has written into its trailers, or into its only fields.
+GrpcStatus status_in(std::string_view code, std::string_view message);
+GrpcStatus status_in(std::span<const HeaderField> fields);
 
 // The status for what a connection may not add to its share (Share::keeps_too_much).
 GrpcStatus too_much_kept();

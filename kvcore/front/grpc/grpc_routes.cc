@@ -10,12 +10,14 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include "conclave/api/txn_stream.h"
 #include "conclave/base/check.h"
 #include "conclave/front/calls/health_call.h"
 #include "conclave/front/calls/keep_alive_call.h"
 #include "conclave/front/calls/observe_call.h"
 #include "conclave/front/calls/range_stream_call.h"
 #include "conclave/front/calls/snapshot_call.h"
+#include "conclave/front/calls/txn_stream_call.h"
 #include "conclave/front/calls/unary_call.h"
 #include "conclave/front/calls/watch_call.h"
 #include "conclave/front/grpc/grpc_call.h"
@@ -147,6 +149,12 @@ std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
     Version& version = version_of(head);
     ++(found->second.type == "unary" ? version.unary : version.streams);
     return call;
+  }
+  // It is no route, since the metrics count each of its transactions as a call.
+  if (path == api::kTxnStreamPath) {
+    return std::make_shared<TxnStreamCall>(calls, head, [this, calls](const Fields& fields) {
+      return open(calls, fields, api::kTxnPath);
+    });
   }
   return std::make_shared<RefusedCall>(
       calls, head, GrpcStatus{api::StatusCode::unimplemented, unknown_method(path)});

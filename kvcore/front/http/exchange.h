@@ -25,7 +25,7 @@ struct HeaderField {
 // Not thread-safe.
 class Exchange {
  public:
-  // Delivers requests and sends answers: an HTTP session, or JsonCall, which translates for one.
+  // Delivers requests and sends answers: an HTTP session, or a call that wraps another.
   class Carrier {
    public:
     virtual void on_consumed(Exchange& exchange, std::size_t bytes) = 0;
@@ -87,6 +87,7 @@ class Exchange {
   friend class Http1Session;
   friend class Http2Session;
   friend class JsonCall;
+  friend class TxnStreamCall;
 
   struct Trailer {
     std::string_view name;

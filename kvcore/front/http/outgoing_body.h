@@ -53,6 +53,14 @@ class OutgoingBody {
     }
   }
 
+  // Moves the next piece out. There must be one, and it must be whole and have no shared bytes.
+  std::string take_piece() {
+    std::string bytes = std::move(pieces_[first_].own);
+    size_ -= bytes.size();
+    next_piece();
+    return bytes;
+  }
+
   void clear() {
     pieces_.clear();
     first_ = taken_ = size_ = held_bytes_ = 0;

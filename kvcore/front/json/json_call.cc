@@ -4,7 +4,6 @@
 #include <charconv>
 #include <utility>
 
-#include "conclave/front/grpc/grpc_head.h"
 #include "conclave/front/json/json_message.h"
 #include "conclave/front/json/json_request.h"
 
@@ -15,19 +14,6 @@ namespace {
 constexpr std::size_t kJsonPartBytes = 64 << 10;
 // Base64 makes a message a third longer, and JSON may write one character as six.
 constexpr std::size_t kTextPerByte = 2;
-
-std::string_view value_of(std::span<const HeaderField> fields, std::string_view name) {
-  for (const HeaderField& field : fields) {
-    if (field.name == name) return field.value;
-  }
-  return {};
-}
-
-GrpcStatus status_in(std::string_view code, std::string_view message) {
-  int number = 0;
-  std::from_chars(code.data(), code.data() + code.size(), number);
-  return {static_cast<api::StatusCode>(number), percent_decoded(message)};
-}
 
 // etcd 3.4 has `error` and `code`, 3.6 and later `code` and `message`.
 std::string json_of_status(const GrpcStatus& status) {
@@ -234,7 +220,7 @@ void JsonCall::on_consumed(Exchange&, std::size_t bytes) {
 
 void JsonCall::on_answer(Exchange&, std::span<const HeaderField> fields, bool has_body) {
   if (has_body) return;
-  end_call(status_in(value_of(fields, "grpc-status"), value_of(fields, "grpc-message")));
+  end_call(status_in(fields));
 }
 
 void JsonCall::on_more(Exchange& call, std::size_t) {

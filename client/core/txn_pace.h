@@ -1,0 +1,37 @@
+#pragma once
+
+#include <chrono>
+
+#include "conclave/base/clock.h"
+
+namespace conclave::client {
+
+// Decides when a connection's transactions are worth a stream (api/txn_stream.h). A command that
+// takes one lock never opens one, and a store without the method is seldom asked.
+class TxnPace {
+ public:
+  // A stream ends after this long without a transaction, since gRPC pings while a call is open.
+  static constexpr Duration kIdleLife = std::chrono::seconds(1);
+  static constexpr Duration kPauseAfterRefusal = std::chrono::minutes(10);
+  static constexpr int kBusyCalls = 4;
+
+  // Notes a transaction. Returns whether a stream should be open for the next ones.
+  bool note_call(Instant now) {
+    calls_ = now < idle_at_ ? calls_ + (calls_ < kBusyCalls ? 1 : 0) : 1;
+    idle_at_ = now + kIdleLife;
+    return calls_ == kBusyCalls && now >= refused_until_;
+  }
+  // A stream has ended, before or after the server's first message.
+  void note_end(Instant now, bool was_served) {
+    calls_ = 0;
+    if (!was_served) refused_until_ = now + kPauseAfterRefusal;
+  }
+  Instant idle_at() const { return idle_at_; }
+
+ private:
+  int calls_ = 0;  // in a row, without an idle time between them
+  Instant idle_at_ = Instant::min();
+  Instant refused_until_ = Instant::min();
+};
+
+}  // namespace conclave::client

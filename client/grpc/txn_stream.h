@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "conclave/client/core/channel.h"
+#include "conclave/client/core/txn_pace.h"
+#include "conclave/client/grpc/completions.h"
+#include "conclave/store/executor.h"
+
+namespace grpc {
+class Channel;
+}
+
+namespace conclave::client {
+
+// Carries a busy client's transactions on one stream, one at a time, if the server has
+// api/txn_stream.h. The answers and statuses are those of unary calls, except that a request whose
+// connection breaks always counts as sent.
+//
+// Threads: the executor's tasks. Destroying it cancels its transaction without a callback.
+class TxnStream {
+ public:
+  TxnStream(Executor& executor, Completions& completions)
+      : executor_(executor), completions_(completions) {}
+  ~TxnStream();
+  TxnStream(const TxnStream&) = delete;
+  TxnStream& operator=(const TxnStream&) = delete;
+
+  // Call it before each short transaction on a `channel` that is connected. It opens and closes the
+  // stream as needed. False: this transaction needs a call of its own.
+  bool prepare(const std::shared_ptr<grpc::Channel>& channel, std::string_view token);
+  // Only right after prepare() has returned true.
+  void send(const std::string& request, Instant deadline, Channel::UnaryDone done);
+
+ private:
+  class Call;
+
+  void on_reply(const std::string& reply);
+  void on_end(const CallStatus& status);
+  void close_when_idle();
+  void close();
+
+  Executor& executor_;
+  Completions& completions_;
+  TxnPace pace_;
+  std::shared_ptr<Call> call_;  // null: no stream
+  std::shared_ptr<grpc::Channel> channel_;
+  std::string token_;
+  bool is_served_ = false;   // the server's first message has come
+  Channel::UnaryDone done_;  // of the transaction under way
+  Executor::TimerId deadline_timer_ = 0;
+  Executor::TimerId idle_timer_ = 0;
+};
+
+}  // namespace conclave::client
