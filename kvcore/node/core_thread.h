@@ -99,7 +99,7 @@ class CoreThread final : public Node {
   void step();
   enum class Sync { none, done, replaced };
   Sync sync_here(const Host& host);
-  bool has_several_calls() const { return unanswered_ > 1 + replica_->waiting_for_turns(); }
+  bool has_several_calls() const { return unanswered_ > 2 + replica_->waiting_for_turns(); }
   void await_host(std::unique_lock<std::mutex>& lock);
   void let_go();
   void carry_out(replica::Output output);
@@ -144,8 +144,8 @@ class CoreThread final : public Node {
   int attaching_ = 0;            // threads that wait until it is free
   std::uint64_t sync_here_ = 0;  // number of the driving thread's current sync; 0: none
   std::uint64_t syncs_here_ = 0;
-  std::shared_ptr<const Host> host_;  // the front whose thread has attached
-  std::thread::id attached_;          // none: the core thread drives
+  std::shared_ptr<const Host> host_;         // the front whose thread has attached
+  std::thread::id attached_;                 // none: the core thread drives
   std::shared_ptr<transport::Inbox> inbox_;  // of the links; lent to host_ while there are both
   std::chrono::steady_clock::time_point next_step_{};
   std::uint64_t next_stream_ = 1;

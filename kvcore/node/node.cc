@@ -35,6 +35,7 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
   result.max_txn_operations = options.max_txn_operations;
   result.max_watch_streams = options.max_watch_streams;
   result.max_watchers_per_stream = options.max_watchers_per_stream;
+  result.group_commit_window = std::chrono::milliseconds(1);
   result.max_request_bytes = options.max_request_bytes;
   result.quota_bytes = options.quota_bytes;
   result.retention.age = options.history_retention;

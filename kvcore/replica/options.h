@@ -48,6 +48,7 @@ struct Options {
   int election_ticks = 10;
   int heartbeat_ticks = 1;
   Duration request_timeout{std::chrono::seconds(7)};
+  Duration group_commit_window{};  // see writes/group_commit.h; zero: no write waits
   std::size_t max_txn_operations = 128;
   std::uint64_t max_request_bytes = 1572864;
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;

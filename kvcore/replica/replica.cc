@@ -136,7 +136,8 @@ std::size_t Replica::callers() const {
 std::optional<Instant> Replica::next_deadline() const {
   std::optional<Instant> deadline = watches_.next_deadline();
   for (const std::optional<Instant> due :
-       {leases_.next_deadline(), elections_.next_campaign(), checkpoints_.next_deadline()}) {
+       {leases_.next_deadline(), elections_.next_campaign(), checkpoints_.next_deadline(),
+        proposals_.next_deadline()}) {
     if (due) deadline = deadline ? std::min(*deadline, *due) : *due;
   }
   return deadline;
@@ -187,6 +188,7 @@ Result<void> Replica::process(Instant now) {
   notice_leader(now);
   callers_.note_time(now);
   publication_.propose_if_due(now);
+  proposals_.send_lone(now);
   if (core_.draining) elections_.hand_over();
   recovery_.proceed(now);
   level_rise_.proceed(now);

@@ -18,6 +18,15 @@ std::string serialized(const Proposal& proposal) {
   return payload;
 }
 
+// The size of a transaction that takes or releases a lock, with room to spare.
+constexpr std::size_t kTurnBytesMax = 2 << 10;
+
+// The key that the transaction deletes first, if it begins with that.
+const std::string* released_by(const etcdserverpb::TxnRequest& txn) {
+  if (txn.success().empty() || !txn.success(0).has_request_delete_range()) return nullptr;
+  return &txn.success(0).request_delete_range().key();
+}
+
 }  // namespace
 
 std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Message* response,
@@ -149,10 +158,19 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
   core_.clock.advance(now);
   proposal.set_cluster_time_ms(core_.clock.now_ms());
   payload = serialized(proposal);
+  append_lone(/*has_company=*/true);
   if (proposal.has_member_change()) {
     // The leader checks rights here: the follower may not know yet that authentication is on.
     if (const auto refusal = core_.state.refuse_for_rights(proposal)) return refusal;
     return members_.propose(proposal.member_change(), payload, now);
+  }
+  if (proposal.has_txn() && payload.size() <= kTurnBytesMax && cost.copied_bytes == 0) {
+    const bool waits = !lone_ && is_log_idle() && core_.may_send() && group_commit_.begin_wait(now);
+    if (const std::string* key = released_by(proposal.txn())) group_commit_.note_release(*key);
+    if (waits) {
+      lone_ = Lone{payload, core_.raft.term(), now + core_.options.group_commit_window};
+      return std::nullopt;
+    }
   }
   std::vector<std::string> payloads;
   payloads.push_back(core_.is_grouped() ? payload : std::move(payload));
@@ -162,6 +180,26 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
   }
   costs_.appended(cost);
   return std::nullopt;
+}
+
+bool Proposals::is_log_idle() const {
+  return core_.raft.log().committed() == core_.raft.log().last_index();
+}
+
+void Proposals::send_lone(Instant now) {
+  if (lone_) {
+    if (now >= lone_->due.value_or(now)) append_lone(/*has_company=*/false);
+  } else if (is_log_idle()) {
+    group_commit_.note_idle(now);
+  }
+}
+
+// If the term has ended, the write is lost like any entry that the next leader lacks.
+void Proposals::append_lone(bool has_company) {
+  if (!lone_) return;
+  if (std::exchange(lone_->due, std::nullopt)) group_commit_.end_wait(has_company);
+  const bool is_lost = !core_.leads() || core_.raft.term() != lone_->term;
+  if (is_lost || core_.raft.propose({lone_->payload})) lone_.reset();
 }
 
 void Proposals::send_parked(Instant now) {

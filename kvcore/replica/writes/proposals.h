@@ -8,6 +8,7 @@
 #include "conclave/replica/core.h"
 #include "conclave/replica/membership/member_changes.h"
 #include "conclave/replica/writes/forwarded_once.h"
+#include "conclave/replica/writes/group_commit.h"
 #include "conclave/replica/writes/pending_calls.h"
 #include "conclave/replica/writes/write_costs.h"
 
@@ -18,7 +19,10 @@ namespace conclave::replica {
 class Proposals {
  public:
   Proposals(Core& core, MemberChanges& members, WriteCosts::HasRoom has_room)
-      : core_(core), members_(members), costs_(core, std::move(has_room)) {}
+      : core_(core),
+        members_(members),
+        costs_(core, std::move(has_room)),
+        group_commit_(core.options.group_commit_window) {}
 
   // Returns a refusal, or nothing; then the caller `id` is answered later, normally when the entry
   // is applied. At `deadline` it is refused as a timeout; by default that is
@@ -49,6 +53,9 @@ class Proposals {
   void send_delayed(Instant now) {
     if (!delayed_.empty() || !delayed_long_.empty()) send_admitted(now);
   }
+  // Appends the write that has waited in vain for a second one (group_commit.h), once it is due.
+  void send_lone(Instant now);
+  std::optional<Instant> next_deadline() const { return lone_ ? lone_->due : std::nullopt; }
   // Resends forwarded writes that the leader should have appended by now.
   void send_again(Instant now);
 
@@ -94,9 +101,18 @@ class Proposals {
     Instant deadline{};
   };
 
+  // An entry that waits for a second one. To its caller it is like one that is not committed yet.
+  struct Lone {
+    std::string payload;
+    raft::Term term = 0;
+    std::optional<Instant> due;  // none: it waits only for the end of a transfer of leadership
+  };
+
   std::optional<api::Refusal> send(Write write, Instant now);
   std::optional<api::Refusal> append(Proposal& proposal, const WriteCosts::Cost& cost,
                                      std::string& payload, Instant now);
+  bool is_log_idle() const;
+  void append_lone(bool has_company);
   void delay(const Write& write, std::size_t work);
   void send_admitted(Instant now);
   void send_kept(const PendingCalls::Pending& call, Instant now);
@@ -106,6 +122,8 @@ class Proposals {
   Core& core_;
   MemberChanges& members_;
   WriteCosts costs_;
+  GroupCommit group_commit_;
+  std::optional<Lone> lone_;
   std::uint64_t next_sequence_ = 1;
   PendingCalls pending_;
   PendingCalls parked_;  // wait for a leader, under numbers of their own

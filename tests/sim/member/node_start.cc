@@ -33,6 +33,8 @@ replica::Options SimNode::replica_options() {
   options.election_ticks = kElectionTicks;
   options.steady_contact = kTick * kElectionTicks;
   options.request_timeout = 5s;
+  // A long window lets faults meet a write that waits in it.
+  options.group_commit_window = id() % 2 == 0 ? 1ms : 200ms;
   options.kept_log_entries = site_.plan.kept_log_entries;
   options.batch_age = site_.plan.batch_age;
   options.quota_bytes = site_.plan.quota_bytes;

@@ -6,6 +6,6 @@ conclave_test(replica_test
           repair_test.cc replica_test.cc revision_times_test.cc snapshot_test.cc state_machine_test.cc
           cluster_level_test.cc
           turns_test.cc file_shrinking_test.cc
-          slices_test.cc
+          slices_test.cc group_commit_test.cc
   LINKS conclave_test_member
   LABELS core)
