@@ -178,6 +178,7 @@ void Claim::finish_wait(Result<void> result) {
 
 void Claim::finish_release(Result<void> result) {
   executor().cancel(std::exchange(grace_timer_, 0));
+  if (result && !loss_ && machine_->phase() == ClaimMachine::Phase::ended) is_released_ = true;
   if (const Done done = std::exchange(release_done_, nullptr)) done(std::move(result));
   leave_session_if_done();
 }

@@ -50,6 +50,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
     held_ = false;
     release_announced_ = true;
   }
+  // A release has been answered, and has left nothing to report.
+  bool is_released() const { return is_released_.load(); }
   bool release_announced() const { return release_announced_.load(); }
   std::stop_token lost() const { return lost_.get_token(); }
   SessionCore& session() const { return *session_; }
@@ -101,6 +103,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   std::atomic<bool> held_ = false;
   std::atomic<bool> release_announced_ = false;
+  std::atomic<bool> is_released_ = false;
   bool outlives_session_ = false;  // read once `held_` is set
   std::stop_source lost_;
 

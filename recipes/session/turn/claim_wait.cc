@@ -50,6 +50,8 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
 }
 
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
+  // As when a handle is destroyed after its release().
+  if (claim->is_released()) return {};
   Executor& executor = claim->executor();
   if (machine::is_own_thread(executor)) {
     async_release(claim, timeout, [](const Result<void>&) {});
