@@ -5,6 +5,7 @@
 #include <string>
 
 #include "conclave/base/text/text.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/cli/registry/address_warning.h"
 #include "conclave/cli/turns/holding.h"
 #include "conclave/registry/entries.h"
