@@ -38,7 +38,7 @@ case "$what" in
     packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
-    packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format)
+    packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format mold)
     packages+=(chromium chromium-driver fonts-inter) # for the console
     ;;
   package)

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Runs clang-tidy on the given sources and headers: tidy_files.py BUILD_DIRECTORY JOBS FILE...
 
-Most of clang-tidy's time goes into the headers that a source includes. So sources that the build compiles as one batch
-are checked as one, too, and a header is checked with a source that includes it. Only findings in the given files count.
+Most of clang-tidy's time goes into the headers that a source includes. So sources that the build compiles in batches
+are checked many at a time, and a header is checked with a source that includes it. If such a run fails, perhaps only
+since two names collide, each batch is checked by itself. Only findings in the given files count.
 """
 import concurrent.futures
+import dataclasses
 import json
 import pathlib
 import re
@@ -20,6 +22,7 @@ TIDY = ["clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--head
     ["-Wno-error", "-w", f"-I{ROOT}", "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow",
      # Asio 1.74 does not know that today's clang has the standard's coroutines.
      "-DBOOST_ASIO_HAS_CO_AWAIT", "-DBOOST_ASIO_HAS_STD_COROUTINE"]]
+SOURCES_OF_UNIT = 20
 
 Command = dict[str, str]  # an entry of compile_commands.json
 
@@ -41,10 +44,45 @@ def reached_from(sources: list[pathlib.Path], build: pathlib.Path) -> set[pathli
     return reached
 
 
-def plan(files: list[pathlib.Path], build: pathlib.Path, scratch: pathlib.Path) -> list[pathlib.Path]:
-    """Returns the files to run clang-tidy on, and writes their commands to `scratch`."""
+@dataclasses.dataclass
+class Unit:
+    """What one run of clang-tidy reads."""
+    sources: list[pathlib.Path]
+    command: Command | None = None  # None: clang-tidy finds one by the path
+    parts: list["Unit"] = dataclasses.field(default_factory=list)
+
+
+def command_for(source: pathlib.Path, like: Command) -> Command:
+    return {"directory": like["directory"], "file": str(source),
+            "command": like["command"].replace(like["file"], str(source))}
+
+
+def joined(parts: list[Unit]) -> Unit:
+    if len(parts) == 1:
+        return parts[0]
+    commands = [part.command for part in parts if part.command]
+    flags = dict.fromkeys(flag for each in commands for flag in re.findall(r" -(?:D|I|isystem )\S+", each["command"]))
+    return Unit([source for part in parts for source in part.sources],
+                commands[0] | {"command": commands[0]["command"] + "".join(flags)}, parts)
+
+
+def packed(batches: list[Unit]) -> list[Unit]:
+    """Joins neighbours. Tests, the product, and sources with planted bugs stay among their own kind."""
+    kinds: dict[tuple[bool, bool], list[list[Unit]]] = {}
+    for batch in batches:
+        is_planted = "CONCLAVE_PLANTED_BUGS" in (batch.command or {}).get("command", "")
+        packs = kinds.setdefault((ROOT / "tests" in batch.sources[0].parents, is_planted), [[]])
+        if sum(len(part.sources) for part in packs[-1]) >= SOURCES_OF_UNIT:
+            packs.append([])
+        packs[-1].append(batch)
+    return [joined(pack) for packs in kinds.values() for pack in packs]
+
+
+def plan(files: list[pathlib.Path], build: pathlib.Path) -> tuple[list[Unit], list[Command]]:
+    """Returns what to run clang-tidy on, and the commands for single files."""
     commands: list[Command] = []
-    units: list[pathlib.Path] = []
+    batches: list[Unit] = []
+    programs: list[Unit] = []
     left = [path for path in files if path.suffix == ".cc"]
     for command in json.loads((build / "compile_commands.json").read_text()):
         batch = pathlib.Path(command["file"])
@@ -54,23 +92,13 @@ def plan(files: list[pathlib.Path], build: pathlib.Path, scratch: pathlib.Path) 
         members = included_by(batch, build)
         # clang-tidy takes the flags for a header from the source whose path is nearest.
         commands += [command_for(member, command) for member in members]
-        chosen = [member for member in members if member in left]
-        left = [path for path in left if path not in chosen]
-        if len(chosen) > 1:
-            # By this name the analyzer knows that it is to look into the included sources.
-            units.append(scratch / f"UnifiedSource_{batch.name}")
-            units[-1].write_text("".join(f'#include "{member}"\n' for member in chosen))
-            commands.append(command_for(units[-1], command))
-        else:
-            units += chosen
-    (scratch / "compile_commands.json").write_text(json.dumps(commands))
+        if chosen := [member for member in members if member in left]:
+            left = [path for path in left if path not in chosen]
+            has_main = any("\nint main(" in path.read_text() for path in chosen)
+            (programs if has_main else batches).append(Unit(chosen, command))
     reached = reached_from([path for path in files if path.suffix == ".cc"], build)
-    return units + left + [path for path in files if path not in reached]
-
-
-def command_for(source: pathlib.Path, like: Command) -> Command:
-    return {"directory": like["directory"], "file": str(source),
-            "command": like["command"].replace(like["file"], str(source))}
+    alone = left + [path for path in files if path not in reached]
+    return packed(batches) + programs + [Unit([path]) for path in alone], commands
 
 
 def spellings(path: pathlib.Path, build: pathlib.Path) -> list[str]:
@@ -83,16 +111,31 @@ def main() -> int:
     build = pathlib.Path(sys.argv[1]).resolve()
     files = [pathlib.Path(name).resolve() for name in sys.argv[3:]]
     only = json.dumps([{"name": name} for path in files for name in spellings(path, build)])
-    with tempfile.TemporaryDirectory() as scratch:
-        def passes(unit: pathlib.Path) -> bool:
-            run = subprocess.run([*TIDY, "-p", scratch, f"--line-filter={only}", str(unit)],
-                                 capture_output=True, text=True, check=False)
-            if run.returncode != 0:
-                print(run.stdout + run.stderr, end="", flush=True)
-            return run.returncode == 0
+    units, commands = plan(files, build)
 
-        with concurrent.futures.ThreadPoolExecutor(int(sys.argv[2])) as pool:
-            passed = list(pool.map(passes, plan(files, build, pathlib.Path(scratch))))
+    def passes(unit: Unit) -> bool:
+        with tempfile.TemporaryDirectory() as scratch:
+            source, known = unit.sources[0], commands
+            if unit.command:
+                if len(unit.sources) > 1:
+                    # By this name the analyzer knows that it is to look into the included sources.
+                    source = pathlib.Path(scratch, "UnifiedSource.cc")
+                    source.write_text("".join(f'#include "{each}"\n' for each in unit.sources))
+                known = [command_for(source, unit.command)]
+            pathlib.Path(scratch, "compile_commands.json").write_text(json.dumps(known))
+            run = subprocess.run([*TIDY, "-p", scratch, f"--line-filter={only}", str(source)],
+                                 capture_output=True, text=True, check=False)
+        if run.returncode == 0:
+            return True
+        if unit.parts:
+            cause = next((line for line in run.stdout.splitlines() if "error: " in line), "")
+            print(f"lint: {len(unit.parts)} batches are checked one by one, after: {cause}", flush=True)
+            return all([passes(part) for part in unit.parts])
+        print(run.stdout + run.stderr, end="", flush=True)
+        return False
+
+    with concurrent.futures.ThreadPoolExecutor(int(sys.argv[2])) as pool:
+        passed = list(pool.map(passes, units))
     return 0 if all(passed) else 1
 
 
