@@ -20,7 +20,7 @@ namespace pb = etcdserverpb;
 class TxnStreamServer : public FrontTest {
  protected:
   void open() {
-    const grpc::internal::RpcMethod method(api::kTxnStreamPath.data(),
+    const grpc::internal::RpcMethod method(path_.c_str(),
                                            grpc::internal::RpcMethod::BIDI_STREAMING);
     stream_.reset(
         grpc::internal::ClientReaderWriterFactory<pb::TxnRequest, pb::TxnResponse>::Create(
@@ -33,6 +33,7 @@ class TxnStreamServer : public FrontTest {
     return stream_->Read(&response) ? response.header().revision() : -1;
   }
 
+  const std::string path_{api::kTxnStreamPath};
   std::unique_ptr<grpc::ClientContext> context_ = context();
   std::unique_ptr<grpc::ClientReaderWriter<pb::TxnRequest, pb::TxnResponse>> stream_;
 };
@@ -100,6 +101,7 @@ TEST_F(TxnStreamServer, AShutdownWaitsForTheTransactionThatHasBegun) {
   handler_.answer(0);
   EXPECT_EQ(next_revision(), 1);
   EXPECT_EQ(stream_->Finish().error_message(), "etcdserver: server stopped");
+  ended.get();
 }
 
 TEST_F(TxnStreamServer, TheAnswerMayComeAfterTheClientAndTheFrontHaveGone) {
