@@ -6,7 +6,7 @@
 # A source that lacks an #include may find it in the one before. `make tidy` compiles each by itself and tells.
 #
 # CMake's own UNITY_BUILD writes absolute paths, by which ccache would miss in every other clone.
-option(CONCLAVE_BATCHES "compile several sources at a time; OFF compiles each by itself" ${PROJECT_IS_TOP_LEVEL})
+option(CONCLAVE_BATCHES "compile several sources at a time; OFF compiles each by itself" ON)
 set(CONCLAVE_BATCH_SIZE 12)
 
 # conclave_batch(RESULT NAME source …): puts into RESULT what the target NAME is to compile for these sources.
