@@ -32,5 +32,7 @@ fi
 # Its own build directory, so that it can run beside the tests. Only the generated headers are made there.
 cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release > /dev/null
 ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$' | xargs ninja -C build-lint --quiet
+# clang-tidy takes much memory, which it gets faster in large pages.
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 ending_in 'cc|h' | xargs -r scripts/tidy_files.py build-lint "${JOBS:-$(nproc)}"
 echo "lint: no findings in $(ending_in 'cc|h|sh|py|m?js' | wc -l) files"

@@ -2,7 +2,7 @@
 """Runs clang-tidy on the given sources and headers: tidy_files.py BUILD_DIRECTORY JOBS FILE...
 
 Most of clang-tidy's time goes into the headers that a source includes. So sources that the build compiles in batches
-are checked many at a time, and a header is checked with a source that includes it. If such a run fails, perhaps only
+are checked many at a time, and a header is checked with a source that includes it. If they do not compile together,
 since two names collide, each batch is checked by itself. Only findings in the given files count.
 """
 import concurrent.futures
@@ -16,10 +16,11 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 # Version 22 passes over the system's headers, and takes a third of 14's time. The compiler's own warnings are gcc's
-# job, and the analyzer's deep mode would triple the time.
+# job. The analyzer gives up early on a function with very many paths: its defaults, which `make tidy` has, would take
+# several times as long.
 TIDY = ["clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*"] + [
     f"--extra-arg={word}" for word in
-    ["-Wno-error", "-w", f"-I{ROOT}", "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow",
+    ["-Wno-error", "-w", f"-I{ROOT}", "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=10000",
      # Asio 1.74 does not know that today's clang has the standard's coroutines.
      "-DBOOST_ASIO_HAS_CO_AWAIT", "-DBOOST_ASIO_HAS_STD_COROUTINE"]]
 SOURCES_OF_UNIT = 20
@@ -127,9 +128,9 @@ def main() -> int:
                                  capture_output=True, text=True, check=False)
         if run.returncode == 0:
             return True
-        if unit.parts:
-            cause = next((line for line in run.stdout.splitlines() if "error: " in line), "")
-            print(f"lint: {len(unit.parts)} batches are checked one by one, after: {cause}", flush=True)
+        errors = [line for line in run.stdout.splitlines() if "[clang-diagnostic-error]" in line]
+        if unit.parts and errors:
+            print(f"lint: {len(unit.parts)} batches are checked one by one, after: {errors[0]}", flush=True)
             return all([passes(part) for part in unit.parts])
         print(run.stdout + run.stderr, end="", flush=True)
         return False
