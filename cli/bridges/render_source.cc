@@ -26,6 +26,9 @@ constexpr std::size_t kLookupsAtOnce = 16;
 constexpr auto kLookupTimeout = 2s;
 constexpr auto kAnswerAge = 5s;
 constexpr Duration kProbeInterval = 5s;
+// Keys and values are compared with the store's in pieces of this size, at 1 kB a second at most.
+constexpr std::size_t kComparedBytes = 4096;
+constexpr Duration kPausePerByte = 1ms;
 
 class Services final : public RenderSource {
  public:
@@ -162,10 +165,37 @@ class Keys final : public RenderSource {
       found = client_.get(count, {.stop = stop});
     }
     if (stop.stop_requested()) return;
+    const bool was_away = is_away_;
     tell_of(found ? Result<void>() : found.error());
-    if (found && (found->count != std::ssize(keys_) || found->revision < revision_)) {
+    if (found && (was_away || found->count != std::ssize(keys_) || found->revision < revision_ ||
+                  next_values_differ(count.revision, stop))) {
       watcher_.reset();
     }
+  }
+
+  // A store that was replaced between two probes may have as many keys, with other values. Reading
+  // them all each time would cost too much, so they take turns.
+  bool next_values_differ(std::int64_t revision, const std::stop_token& stop) {
+    if (keys_.empty() || BootClock::now() < compare_at_) return false;
+    auto first = keys_.lower_bound(next_compared_);
+    if (first == keys_.end()) first = keys_.begin();
+    auto end = first;
+    std::size_t bytes = 0;
+    for (; end != keys_.end() && bytes < kComparedBytes; ++end) {
+      bytes += prefix_.size() + end->first.size() + end->second.size();
+    }
+    const auto found =
+        client_.get({.key = prefix_ + first->first,
+                     .range_end = end == keys_.end() ? range_.range_end : prefix_ + end->first,
+                     .revision = revision},
+                    {.stop = stop});
+    if (!found) return false;
+    next_compared_ = end == keys_.end() ? "" : end->first;
+    compare_at_ = BootClock::now() + static_cast<std::int64_t>(bytes) * kPausePerByte;
+    return !std::equal(first, end, found->kvs.begin(), found->kvs.end(),
+                       [this](const auto& own, const KeyValue& kv) {
+                         return prefix_ + own.first == kv.key && own.second == kv.value;
+                       });
   }
 
   void tell_of(const Result<void>& answer) {
@@ -182,6 +212,8 @@ class Keys final : public RenderSource {
   std::int64_t revision_ = 0;       // of keys_
   std::optional<Watcher> watcher_;  // for later changes
   bool is_away_ = false;
+  std::string next_compared_;
+  Instant compare_at_ = Instant::min();
 };
 
 class ServicesAndKeys final : public RenderSource {

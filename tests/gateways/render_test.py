@@ -1,6 +1,7 @@
 """What `conclave render` does to the file that it finds."""
 import os
 import shutil
+import signal
 import struct
 
 from rig import BIN, Rig
@@ -9,7 +10,7 @@ from rig import BIN, Rig
 class Render(Rig):
     def setUp(self) -> None:
         super().setUp()
-        self.start_store(BIN / "conclaved")
+        [(self.store_port, self.store)] = self.start_store(BIN / "conclaved").items()
         self.do("put", "app/a", "1")
         (self.folder / "template").write_text("a={{value.a}}")
         self.words = ("render", "template", "out", "--prefix", "app/", "--once")
@@ -56,6 +57,22 @@ class Render(Rig):
         self.assertIn("value.b in line 1", self.recent())
         self.do("del", "app/a")
         self.assertEqual((self.conclave(*self.words).wait(), self.out.read_text()), (1, "\n1"))
+
+    def test_a_wiped_store_with_the_same_revisions_and_another_value_is_followed(self) -> None:
+        (self.folder / "template").write_text("{{#keys}}{{name}}={{value}} {{/keys}}")
+        render = self.conclave("render", "template", "out", "--prefix", "app/")
+        self.until("the first file", self.out.exists)
+        render.send_signal(signal.SIGSTOP)
+        self.store.kill()
+        self.store.wait()
+        shutil.rmtree(self.folder / f"m{self.store_port}")
+        assert isinstance(self.store.args, list)
+        self.start(*self.store.args)
+        self.until("the new store", lambda: self.conclave("get", "x").wait() == 0)
+        self.do("put", "app/a", "2")
+        self.do("put", "app/b", "3")
+        render.send_signal(signal.SIGCONT)
+        self.until("the new values", lambda: self.out.read_text() == "a=2 b=3 ")
 
     def test_a_group_that_is_shut_out_stays_so(self) -> None:
         if os.geteuid() != 0:
