@@ -341,6 +341,13 @@ class Candidacy {
 
 Result<CandidacyProcesses> fork_for_candidacy(const Invocation& invocation,
                                               const runner::HookSetting& setting) {
+  // First: if the guardian of a check or of --priority-from is killed, all younger ones are, too.
+  std::optional<runner::GuardedHooks> spare;
+  if (!setting.on_demote.empty()) {
+    auto second = runner::GuardedHooks::prepare(setting, invocation.command_line);
+    if (!second) return second.error();
+    spare.emplace(*std::move(second));
+  }
   auto check = prepare_health_check(invocation);
   if (!check) return check.error();
   std::optional<PrioritySource> priority;
@@ -348,12 +355,6 @@ Result<CandidacyProcesses> fork_for_candidacy(const Invocation& invocation,
     auto source = PrioritySource::prepare(invocation);
     if (!source) return source.error();
     priority.emplace(*std::move(source));
-  }
-  std::optional<runner::GuardedHooks> spare;
-  if (!setting.on_demote.empty()) {
-    auto second = runner::GuardedHooks::prepare(setting, invocation.command_line);
-    if (!second) return second.error();
-    spare.emplace(*std::move(second));
   }
   auto hooks = runner::GuardedHooks::prepare(setting, invocation.command_line);
   if (!hooks) return hooks.error();

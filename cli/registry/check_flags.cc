@@ -108,6 +108,9 @@ class CheckLine {
       return Error{Errc::io, "the check has not ended in time"};
     }
     if (!end->started) return Error{Errc::io, "the check cannot be run"};
+    if (end->cause == EndCause::abandoned) {
+      return Error{Errc::io, "the check's guardian was killed; start conclave again"};
+    }
     const int ended = end->wait_status;
     const int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
     if (status == 0) return {};

@@ -304,6 +304,21 @@ class OnConclaved(Candidates):
         self.sees(f"{B} demote {B}")
         self.sees(f"{B} lead {B}", 2)
 
+    def test_a_leader_is_demoted_if_the_guardian_of_its_check_or_priority_is_killed(self) -> None:
+        for value, flag in ((A, "--check"), (B, "--priority-from")):
+            leader = self.stand(value, flag, f"test ! -e {value}.dies || kill -KILL $PPID; echo 1",
+                                "--check-interval", "100ms")
+            self.serves("db", value)
+            self.touch(f"{value}.dies")
+            self.assertEqual(leader.wait(), 1)
+            self.assertTrue(self.events(f"{value} demote {value}"), self.recent())
+
+    def test_a_check_whose_guardian_is_killed_fails(self) -> None:
+        self.conclave("register", "db", A, "--check", "test ! -e dies || kill -KILL $PPID", "--check-interval", "100ms")
+        self.serves("db", A)
+        self.touch("dies")
+        self.serves("db")
+
     def test_rights(self) -> None:
         for line in ("user add root:secret", "role add root", "user grant-role root root", "user add ann:secret",
                      "role add db", "user grant-role ann db", "role grant-permission db readwrite db/ --prefix",
