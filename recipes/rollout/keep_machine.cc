@@ -29,10 +29,7 @@ void KeepMachine::on_txn(Present present, std::uint64_t /*request*/,
     if (!machine::is_transient(error.code) && error.code != Errc::resource_exhausted && !lasts_) {
       return end(error);
     }
-    if (!trouble_) actions_.emplace_back(Fact(Note{"waiting for the store: " + error.message}));
-    trouble_ = error;
-    look_at_ = present.now + backoff_.next();
-    return;
+    return trouble(present, error);
   }
   if (asked_ != Asked::look) {
     untroubled();
@@ -43,7 +40,8 @@ void KeepMachine::on_txn(Present present, std::uint64_t /*request*/,
     return look(present);
   }
   const Result<View> view = View::read(keys_, pin_.holder.id, *answer);
-  if (!view) return end(view.error());
+  // A plan that cannot be read may be deleted next, and the work must not outlast that.
+  if (!view) return lasts_ ? trouble(present, view.error()) : end(view.error());
   const Holder* own = view->own();
   if (own != nullptr && own->token == pin_.holder.token && view->plan) {
     return while_held(present, *view, *own);
@@ -121,6 +119,12 @@ void KeepMachine::while_gone(Present present, const View& view) {
                                          " was admitted: start the version to go on with"});
   }
   end(RolloutAdmission{});
+}
+
+void KeepMachine::trouble(Present present, const Error& error) {
+  if (!trouble_) actions_.emplace_back(Fact(Note{"waiting for the store: " + error.message}));
+  trouble_ = error;
+  look_at_ = present.now + backoff_.next();
 }
 
 void KeepMachine::untroubled() {

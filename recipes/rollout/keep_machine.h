@@ -45,6 +45,7 @@ class KeepMachine {
   void while_held(Present present, const View& view, const Holder& own);
   void while_gone(Present present, const View& view);
   bool lacks_result(const View& view) const;
+  void trouble(Present present, const Error& error);
   void untroubled();
   void end(Result<RolloutAdmission> answer);
 

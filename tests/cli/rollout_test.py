@@ -288,11 +288,15 @@ class OnConclaved(Fleet):
     def test_a_damaged_plan_hides_no_other_and_can_be_deleted(self) -> None:
         self.order("start")
         self.do("rollout", "start", "whole")
+        host = self.host("a", BLOCK)
+        self.until("its start", self.lines)
         self.do("put", "+rollout/up/s/plan", "damaged")
+        self.until("that the host sees it", lambda: "cannot be read" in self.recent())
         self.ends(self.conclave("rollout", "status"), 1)
         self.assertRegex(self.recent(), "up/s/plan cannot be read.*\nwhole: standing")
         self.order("delete", status=1)
         self.order("delete", "--force")
+        self.ends(host, 121)
         self.assertEqual(self.output("rollout", "status"), "whole: standing\n")
 
     def test_windows_on_both_nights_of_a_clock_change(self) -> None:
