@@ -47,6 +47,8 @@ std::vector<std::pair<std::string, int>> common_arguments(const Options& options
       // Switch off features that nobody uses here and that cost time for every message.
       {GRPC_ARG_ENABLE_CHANNELZ, 0},
       {GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0},
+      // gRPC would inflate a stranger's megabyte to a gigabyte before any check.
+      {GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0},
       {GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
        clamped(options.packet_bytes_max + kMessageOverheadBytes)},
       {GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, -1},

@@ -30,22 +30,23 @@ class DescribeCall final : public std::enable_shared_from_this<DescribeCall> {
   void on_called(bool ok) {
     if (!ok) return;
     await_describe(reception_);
-    Description description;
+    request_.Clear();
     if (const std::string fault = fault_of_caller(context_, reception_.options.tls);
         !fault.empty()) {
       const grpc::Status refused(grpc::StatusCode::PERMISSION_DENIED, fault);
-      return writer_.Finish(description, refused, finished_.begin(shared_from_this()));
+      return writer_.FinishWithError(refused, finished_.begin(shared_from_this()));
     }
+    Description description;
     description.set_text(reception_.events.description());
-    writer_.Finish(description, grpc::Status::OK, finished_.begin(shared_from_this()));
+    writer_.Finish(raw_message(description), grpc::Status::OK, finished_.begin(shared_from_this()));
   }
   void on_finished(bool) {}
 
   Reception& reception_;
   const EventLoop::Hold hold_;
   grpc::ServerContext context_;
-  DescribeRequest request_;
-  grpc::ServerAsyncResponseWriter<Description> writer_;
+  grpc::ByteBuffer request_;
+  grpc::ServerAsyncResponseWriter<grpc::ByteBuffer> writer_;
   Operation<DescribeCall, &DescribeCall::on_called> called_;
   Operation<DescribeCall, &DescribeCall::on_finished> finished_;
 };

@@ -30,7 +30,18 @@ struct Reception {
   std::function<std::shared_ptr<PeerTraffic>(MemberId)> traffic_with{};  // null for a stranger
 
   DirectFailures direct_failures{};
-  PeerService::AsyncService service{};
+  // gRPC reads a unary request before the caller is checked. It stays raw, since decoded it could
+  // take eight times the size of the largest packet.
+  PeerService::WithRawMethod_Describe<
+      PeerService::WithRawMethod_FetchSnapshot<PeerService::WithAsyncMethod_Link<
+          PeerService::WithAsyncMethod_Snapshot<PeerService::Service>>>>
+      service{};
 };
+
+// For the answer of a raw method.
+inline grpc::ByteBuffer raw_message(const google::protobuf::MessageLite& message) {
+  const grpc::Slice slice(message.SerializeAsString());
+  return {&slice, 1};
+}
 
 }  // namespace conclave::transport

@@ -17,7 +17,7 @@ class SnapshotCall final : public std::enable_shared_from_this<SnapshotCall> {
       : reception_(reception), hold_(reception.loop), writer_(&context_) {}
 
   void await() {
-    reception_.service.RequestFetchSnapshot(&context_, &request_, &writer_, reception_.loop.queue(),
+    reception_.service.RequestFetchSnapshot(&context_, &bytes_, &writer_, reception_.loop.queue(),
                                             reception_.loop.queue(),
                                             called_.begin(shared_from_this()));
   }
@@ -28,10 +28,14 @@ class SnapshotCall final : public std::enable_shared_from_this<SnapshotCall> {
     await_snapshot_request(reception_);
     Hello hello;
     if (const auto refusal = check_caller(context_, reception_, hello)) return fail(*refusal);
+    if (!grpc::SerializationTraits<SnapshotRequest>::Deserialize(&bytes_, &request_).ok()) {
+      return fail({grpc::StatusCode::INVALID_ARGUMENT, "the request cannot be decoded"});
+    }
     const MemberId receiver = hello.from.member;
     if (request_.end() != NOT_ENDED) {
       reception_.offers.end(receiver, request_.number(), told_end());
-      return writer_.Finish({}, grpc::Status::OK, finished_.begin(shared_from_this()));
+      return writer_.Finish(raw_message(SnapshotChunk()), grpc::Status::OK,
+                            finished_.begin(shared_from_this()));
     }
     reception_.offers.read(
         receiver, request_.number(), request_.chunk(),
@@ -48,7 +52,7 @@ class SnapshotCall final : public std::enable_shared_from_this<SnapshotCall> {
     SnapshotChunk chunk;
     chunk.set_is_last(!read->has_value());
     chunk.set_data(std::move(*read).value_or(std::string()));
-    writer_.Finish(chunk, grpc::Status::OK, finished_.begin(shared_from_this()));
+    writer_.Finish(raw_message(chunk), grpc::Status::OK, finished_.begin(shared_from_this()));
   }
   void fail(const grpc::Status& status) {
     writer_.FinishWithError(status, finished_.begin(shared_from_this()));
@@ -57,8 +61,9 @@ class SnapshotCall final : public std::enable_shared_from_this<SnapshotCall> {
   Reception& reception_;
   const EventLoop::Hold hold_;
   grpc::ServerContext context_;
+  grpc::ByteBuffer bytes_;
   SnapshotRequest request_;
-  grpc::ServerAsyncResponseWriter<SnapshotChunk> writer_;
+  grpc::ServerAsyncResponseWriter<grpc::ByteBuffer> writer_;
   Operation<SnapshotCall, &SnapshotCall::on_called> called_;
   Operation<SnapshotCall, &SnapshotCall::on_finished> finished_;
 };

@@ -1,4 +1,9 @@
+#include <grpcpp/impl/codegen/client_unary_call.h>
+#include <grpcpp/impl/codegen/rpc_method.h>
 #include <gtest/gtest.h>
+
+#include "conclave/transport/handshake.h"
+#include "conclave/transport/peer.grpc.pb.h"
 
 #include "tests/unit/transport/members.h"
 
@@ -28,6 +33,40 @@ TEST(Describe, EveryAnswerIsPassedOnUntilOneIsSufficient) {
                                        [&](const std::string&) { return ++answers < 0; });
   ASSERT_TRUE(asked) << asked.error().message;
   EXPECT_EQ(answers, 2);
+}
+
+// Decoded, a request could take many times its size.
+TEST(PeerPort, AStrangersRequestIsNotDecoded) {
+  Member member(1);
+  member.start();
+  const auto channel =
+      grpc::CreateChannel(member.url().substr(7), grpc::InsecureChannelCredentials());
+  const auto ask = [&](const std::string& name) {
+    const std::string path = "/conclave.transport.PeerService/" + name;
+    const grpc::Slice malformed(std::string(3, '\xff'));
+    grpc::ClientContext context;
+    grpc::ByteBuffer answer;
+    return grpc::internal::BlockingUnaryCall(channel.get(),
+                                             {path.c_str(), grpc::internal::RpcMethod::NORMAL_RPC},
+                                             &context, grpc::ByteBuffer(&malformed, 1), &answer);
+  };
+  EXPECT_TRUE(ask("Describe").ok());
+  EXPECT_EQ(ask("FetchSnapshot").error_message(), "the caller does not say who it is");
+}
+
+TEST(PeerPort, NoRequestIsInflated) {
+  Member member(1);
+  member.start();
+  const auto stub = PeerService::NewStub(
+      grpc::CreateChannel(member.url().substr(7), grpc::InsecureChannelCredentials()));
+  grpc::ClientContext context;
+  context.set_compression_algorithm(GRPC_COMPRESS_GZIP);
+  write_hello({.from = {kCluster, 2, 20}, .to = 1}, context);
+  SnapshotRequest request;
+  request.set_reason(std::string(10'000, 'a'));
+  SnapshotChunk chunk;
+  EXPECT_EQ(stub->FetchSnapshot(&context, request, &chunk).error_message(),
+            "the request cannot be decoded");
 }
 
 constexpr auto kAnyAnswer = [](const std::string&) { return true; };
