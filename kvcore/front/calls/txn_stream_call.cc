@@ -58,6 +58,9 @@ void TxnStreamCall::on_drained() {
 }
 
 void TxnStreamCall::give_up(api::Refusal reason) {
+  // The client takes the status for that of its next request, which may be on its way and will not
+  // be read. `stopped` would leave that outcome unknown.
+  if (reason == api::Refusal::stopped) reason = api::Refusal::no_leader;
   if (txn_ == nullptr || txn_->is_finished_) return end(status_of(reason));
   last_ = status_of(reason);
 }

@@ -100,8 +100,14 @@ TEST_F(TxnStreamServer, AShutdownWaitsForTheTransactionThatHasBegun) {
   EXPECT_EQ(watch->Finish().error_message(), "etcdserver: server stopped");
   handler_.answer(0);
   EXPECT_EQ(next_revision(), 1);
-  EXPECT_EQ(stream_->Finish().error_message(), "etcdserver: server stopped");
+  EXPECT_EQ(stream_->Finish().error_message(), "etcdserver: no leader");
   ended.get();
+}
+
+TEST_F(TxnStreamServer, AShutdownSaysThatARequestOnItsWayMayBeSentElsewhere) {
+  open();
+  front_->shutdown(std::chrono::minutes(1));
+  EXPECT_EQ(stream_->Finish().error_message(), "etcdserver: no leader");
 }
 
 TEST_F(TxnStreamServer, TheAnswerMayComeAfterTheClientAndTheFrontHaveGone) {
