@@ -15,12 +15,14 @@ if [ ! -d "$work/debian" ]; then
   # shellcheck disable=SC2016  # apt expands it
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | sed -n 1p)
   rm -rf "$work/unfinished" && mkdir -p "$work"
-  debootstrap --variant=minbase --include=systemd,dbus,curl bookworm "$work/unfinished" "$mirror" > "$work/debootstrap.log"
+  # debootstrap may leave /proc mounted, whose copy would fill the disk. This way its mounts end with it.
+  unshare --mount debootstrap --variant=minbase --include=systemd,dbus,curl bookworm "$work/unfinished" "$mirror" \
+    > "$work/debootstrap.log"
   mv "$work/unfinished" "$work/debian"
 fi
 root=$work/root
 rm -rf "$root"
-cp -a "$work/debian" "$root"
+cp -a --one-file-system "$work/debian" "$root"
 "$here/../../packaging/package.sh" "$build" "$root/opt/first"
 REVISION=2 "$here/../../packaging/package.sh" "$build" "$root/opt/second"
 cp "$here"/{in_container,move_in}.sh "$here/../install/locker/main.cc" "$root/opt"
