@@ -84,8 +84,11 @@ TEST_F(LinksTest, APacketOverTheLimitIsLostAlone) {
 TEST_F(LinksTest, ControlOvertakesAFullBulkLane) {
   start();
   const auto bulk = numbered("p", 60, 1'000'000);
+  // Otherwise the lane may empty as fast as it is filled.
+  b_.events.block();
   for (const std::string& packet : bulk) a_.links->send(2, Lane::bulk, packet);
   a_.links->send(2, Lane::control, "heartbeat");
+  b_.events.let_go();
   ASSERT_TRUE(b_.events.wait_for([&] { return b_.events.packets.size() == bulk.size() + 1; }));
   const auto& packets = b_.events.packets;
   const auto at = std::find(packets.begin(), packets.end(), "heartbeat");
