@@ -38,7 +38,9 @@ Result<void> receive(RawStream& stream, const Arguments& arguments, SnapshotFile
       Error error = of_store(bytes.error());
       // The timeout applies to each chunk, not to the whole call. If it expires, the server has
       // stopped responding.
-      if (error.code == Errc::timed_out) error.code = Errc::unavailable;
+      if (error.code == Errc::timed_out) {
+        error = {Errc::unavailable, "the store has not answered within --command-timeout"};
+      }
       return file.size() == 0 ? error : broken_off(std::move(error));
     }
     if (!*bytes) break;

@@ -47,7 +47,8 @@ Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const Argume
   // A watch that gets no answer has no error to report; a read returns one.
   const auto read =
       client.get(Get{.key = key, .count_only = true}, {.timeout = std::chrono::milliseconds(100)});
-  return read ? confirmed.error() : read.error();
+  if (!read) return read.error();
+  return Error{Errc::timed_out, "the store has not confirmed the watch within --command-timeout"};
 }
 
 // Prints the events and runs the handler, if not null, for each. Returns the exit status if the

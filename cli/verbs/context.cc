@@ -26,17 +26,6 @@ bool can_be_read_again(const std::string& path) {
   return path != "-" && place && !place->in_place;
 }
 
-// The client has these texts when its time is over, and they do not say what it has waited for.
-std::string with_cause_of_timeout(const Error& error) {
-  for (const char* bare :
-       {"Deadline Exceeded", "before the request was sent", "nothing came before the timeout"}) {
-    if (!error.message.ends_with(bare)) continue;
-    return error.message + ": the store has not answered in time" +
-           (error.code == Errc::unknown_outcome ? ", and may still carry the request out" : "");
-  }
-  return error.message;
-}
-
 }  // namespace
 
 void explain_failures_with(UnreadVariables variables) {
@@ -44,7 +33,7 @@ void explain_failures_with(UnreadVariables variables) {
 }
 
 int fail(const Error& error) {
-  std::string text = with_cause_of_timeout(error);
+  std::string text = error.message;
   const bool is_unreachable = status_of(error.code) == ExitStatus::unreachable;
   const bool is_usage = error.code == Errc::invalid_argument;
   if (!unread().sentence.empty() && !is_usage && (is_unreachable || unread().may_explain(text))) {

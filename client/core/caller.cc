@@ -24,9 +24,15 @@ constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr std::string_view kAuthenticationOff = "authentication is not enabled";
 
 // Returns the store's own text unchanged, and a transport's text together with the endpoint.
+constexpr char kSilence[] = "the store has not answered in time";
+
 std::string describe(const CallStatus& status, const std::string& endpoint,
                      const std::string& method) {
   if (status.message.starts_with("etcdserver: ")) return status.message;
+  // gRPC's text for this does not say what the call has waited for.
+  if (status.code == static_cast<int>(api::StatusCode::deadline_exceeded)) {
+    return endpoint + ": " + (status.message.empty() ? "" : status.message + ": ") + kSilence;
+  }
   if (!status.message.empty()) return endpoint + ": " + status.message;
   // Without a text there is only the code.
   if (status.code == static_cast<int>(api::StatusCode::unimplemented)) {
@@ -174,6 +180,9 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
       }
       if (call.request.kind == CallKind::write) {
         endpoints_->failed(attempt.endpoint);
+        if (error.message.ends_with(kSilence)) {
+          error.message += ", and may still carry the request out";
+        }
         return finish(id, Error{Errc::unknown_outcome, std::move(error.message)});
       }
       break;
@@ -213,8 +222,8 @@ void Caller::deadline_passed(CallId id) {
   }
   if (call.under_way.empty()) {
     if (call.connecting != 0) return finish(id, dialer_->failure());
-    return finish(id, call.last_error.value_or(Error{
-                          Errc::timed_out, "the deadline passed before the request was sent"}));
+    const std::string unsent = "the deadline passed before the request was sent: ";
+    return finish(id, call.last_error.value_or(Error{Errc::timed_out, unsent + kSilence}));
   }
   const Endpoints::Index silent = call.under_way.back().endpoint;
   const std::string text = endpoints_->name(silent) + ": no answer before the deadline";

@@ -177,6 +177,16 @@ INSTANTIATE_TEST_SUITE_P(
                                  "etcdserver: request timed out, possibly due to previous "
                                  "leader failure"}));
 
+TEST_F(CallerTest, MutationThatTimesOutSaysWhatItHasWaitedFor) {
+  open({"a:1"});
+  put();
+  answer(CallStatus{4, "Deadline Exceeded"});
+  ASSERT_TRUE(put_);
+  EXPECT_EQ(put_->error().message,
+            "a:1: Deadline Exceeded: the store has not answered in time, and may still carry the "
+            "request out");
+}
+
 TEST_F(CallerTest, MutationRefusedBeforeProposingIsTriedElsewhere) {
   for (const CallStatus& status :
        {CallStatus{8, "etcdserver: too many requests"}, CallStatus{14, "etcdserver: no leader"},
