@@ -187,9 +187,10 @@ Result<void> write_successor(const fs::path& fresh, const fs::path& old, std::st
   fs::remove(fresh, ignored);
   const int file =
       ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, replaces ? 0600 : 0666);
-  if (file < 0) return cannot_write(fresh, errno);
+  // Errors name the user's file. The other name differs each time, so they would all look new.
+  if (file < 0) return cannot_write(old, errno);
   Result<void> good = replaces ? take_after(file, old, before) : Result<void>();
-  if (good) return fill(file, fresh, bytes);
+  if (good) return fill(file, old, bytes);
   ::close(file);
   fs::remove(fresh, ignored);
   return good;

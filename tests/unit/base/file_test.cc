@@ -77,6 +77,14 @@ TEST_F(FileTest, ASuccessorHasTheRightsOfTheOldOne) {
   EXPECT_EQ(made.st_gid, stat_of(file("old")).st_gid);
 }
 
+TEST_F(FileTest, ASuccessorsErrorIsTheSameEachTime) {
+  const std::filesystem::path old = file("absent/old");
+  const Result<void> written = write_successor(successor_path(old), old, "x");
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().message,
+            "cannot write " + old.string() + ": No such file or directory");
+}
+
 TEST_F(FileTest, TheUmaskDecidesAboutTheFirstOne) {
   const mode_t before = ::umask(027);
   EXPECT_TRUE(write_successor(file("new"), file("old"), "x"));
