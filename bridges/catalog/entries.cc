@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/text/utf8.h"
+#include "conclave/registry/impossible_host.h"
 
 namespace conclave::catalog {
 namespace {
@@ -171,7 +172,7 @@ Json target_json(const Instance& instance) {
 }  // namespace
 
 bool is_passing(const KnownInstance& known) {
-  return known.gets_requests() && known.instance.address.find('%') == std::string::npos;
+  return known.gets_requests() && !registry::has_impossible_host(known.instance.address);
 }
 
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,

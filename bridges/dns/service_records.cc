@@ -7,6 +7,7 @@
 
 #include "conclave/base/crc32c.h"
 #include "conclave/base/random.h"
+#include "conclave/registry/impossible_host.h"
 #include "conclave/registry/other_forms.h"
 
 namespace conclave::dns {
@@ -31,8 +32,7 @@ std::string address_bytes(const std::string& host) {
 std::vector<Record> records_of(const Instance& instance, const std::string& label,
                                const std::string& zone) {
   const Result<HostPort> at = parse_host_port(instance.address);
-  // Some resolvers fail the whole answer for one target that is no host name.
-  if (!at || at->host.find('%') != std::string::npos) return {};
+  if (!at || registry::has_impossible_host(instance.address)) return {};
   const bool is_far = !zone.empty() && instance.zone != zone;
   const std::string address = address_bytes(at->host);
   const std::int64_t weight = std::min<std::int64_t>(instance.weight * kWeightFactor, UINT16_MAX);

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "conclave/cli/verbs/context.h"
+#include "conclave/registry/impossible_host.h"
 #include "conclave/registry/instance.h"
 
 namespace conclave::cli {
@@ -12,7 +13,7 @@ namespace conclave::cli {
 // wildcard is no error: it works where all clients run on the same machine.
 inline void warn_of_unreachable(const std::string& address) {
   std::string host = parse_host_port(address).value().host;
-  if (host.find('%') != std::string::npos) {
+  if (registry::has_impossible_host(address)) {
     say(address + " has a \"%\", which no host name has: gateways will send it nothing");
   }
   // 0.0.0.0, and [::] in all its spellings.
