@@ -6,13 +6,12 @@
 #include <string>
 #include <utility>
 
-#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
-#include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/repeated_command.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/health/probe.h"
 
@@ -94,12 +93,11 @@ class CheckLine {
   explicit CheckLine(GuardedCommand line) : line_(std::move(line)) {}
 
   Result<void> run(Duration timeout, const std::stop_token& stop) {
-    constexpr std::chrono::hours kNever(24 * 365 * 100);
     const Instant deadline = BootClock::now() + timeout;
     if (runs_) line_.end_now();
     std::optional<CommandEnd> end;
     if (!runs_ || await_end(deadline, stop)) {
-      line_.start(kNever, BootClock::now() + kNever, {});
+      start_once(line_, {});
       end = await_end(deadline, stop);
       if (!end) line_.terminate();
     }
@@ -119,16 +117,9 @@ class CheckLine {
 
  private:
   std::optional<CommandEnd> await_end(Instant deadline, const std::stop_token& stop) {
-    const StopEvent stopped(stop);
-    for (;;) {
-      const std::optional<CommandEnd> end = line_.poll_end();
-      runs_ = !end;
-      const auto left = std::chrono::ceil<std::chrono::milliseconds>(
-          std::min<Duration>(deadline - BootClock::now(), std::chrono::minutes(1)));
-      if (end || stop.stop_requested() || left.count() <= 0) return end;
-      pollfd sources[2] = {{line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
-      ::poll(sources, 2, static_cast<int>(left.count()));
-    }
+    const std::optional<CommandEnd> end = cli::await_end(line_, stop, deadline);
+    runs_ = !end;
+    return end;
   }
 
   GuardedCommand line_;

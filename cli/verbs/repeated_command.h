@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -14,5 +15,12 @@ namespace conclave::cli {
 CommandEnd run_once(GuardedCommand& command,
                     std::vector<std::pair<std::string, std::string>> environment,
                     const std::stop_token& stop, Instant deadline = Instant::max());
+
+// The two halves of run_once(). await_end() returns nothing if the command still runs at `deadline`
+// or at a stop request, and does not end it.
+void start_once(GuardedCommand& command,
+                std::vector<std::pair<std::string, std::string>> environment);
+std::optional<CommandEnd> await_end(GuardedCommand& command, const std::stop_token& stop,
+                                    Instant deadline);
 
 }  // namespace conclave::cli
