@@ -199,7 +199,7 @@ class LockComparison {
     const std::string permits = round.substr(round.rfind(':') + 1);
     Row row = begin_row("semaphore", round, ours_, "semaphore of " + permits);
     if (const RoundFigures* curator = add_peer(row, kCurator, curator_, round)) {
-      row.metrics.push_back({"times Curator", "", ours_.at(round).rate / curator->rate});
+      row.metrics.push_back({kTimesCurator, "", ours_.at(round).rate / curator->rate});
     }
     return row;
   }

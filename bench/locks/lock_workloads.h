@@ -9,6 +9,7 @@ namespace conclave::bench {
 // These workloads start their peers themselves, so the ratios are metrics of their rows.
 inline constexpr char kTimesBetterPeer[] = "times the better peer";
 inline constexpr char kTimesGo[] = "times Go";
+inline constexpr char kTimesCurator[] = "times Curator";
 inline constexpr char kLessCpuThanGo[] = "times less client CPU than Go";
 inline constexpr char kTimesEtcdctl[] = "times as fast as etcdctl";
 
