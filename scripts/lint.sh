@@ -14,13 +14,29 @@ if [ $# -eq 0 ]; then
     echo "lint: this clone lacks commit $release; get it with git fetch --unshallow" >&2
     exit 1
   }
-  mapfile -t files < <(git diff --name-only --find-renames=30% -l0 --diff-filter=A "$release"
-    git ls-files --others --exclude-standard)
+  # Without -z git quotes names that are not ASCII.
+  mapfile -d '' files < <(git diff -z --name-only --find-renames=30% -l0 --diff-filter=A "$release" &&
+    git ls-files -z --others --exclude-standard)
+  wait $!
+else
+  for file; do
+    [ -f "$file" ] || { echo "lint: $file is no file; name it from the top of the tree" >&2; exit 1; }
+  done
 fi
 ending_in() { printf '%s\n' "${files[@]}" | grep -E "\.($1)\$" || true; }
+# Scripts without an ending, by the program in their first line.
+run_by() {
+  local file line
+  for file in "${files[@]}"; do
+    if [[ ${file##*/} != *.* && -f $file ]] && read -r line < "$file" && [[ $line =~ ^#!.*[/\ ]($1)($|\ ) ]]; then
+      printf '%s\n' "$file"
+    fi
+  done
+}
+xargs() { command xargs -d '\n' "$@"; }
 
-ending_in 'sh|postinst|prerm|postrm' | xargs -r shellcheck
-ending_in py | xargs -r pyflakes3
+{ ending_in 'sh|postinst|prerm|postrm'; run_by 'sh|bash'; } | xargs -r shellcheck
+{ ending_in py; run_by python3; } | xargs -r pyflakes3
 ending_in py | { grep -v '^tests/' || true; } | xargs -r mypy --strict --cache-dir=/dev/null --no-error-summary
 ending_in 'cc|h' | xargs -r clang-format --dry-run --Werror
 if [ -n "$(ending_in 'm?js|ts')" ]; then

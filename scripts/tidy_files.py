@@ -10,6 +10,7 @@ import dataclasses
 import json
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -111,7 +112,7 @@ def spellings(path: pathlib.Path, build: pathlib.Path) -> list[str]:
 def main() -> int:
     build = pathlib.Path(sys.argv[1]).resolve()
     files = [pathlib.Path(name).resolve() for name in sys.argv[3:]]
-    only = json.dumps([{"name": name} for path in files for name in spellings(path, build)])
+    only = json.dumps([{"name": name} for path in files for name in spellings(path, build)], ensure_ascii=False)
     units, commands = plan(files, build)
 
     def passes(unit: Unit) -> bool:
@@ -124,7 +125,10 @@ def main() -> int:
                     source.write_text("".join(f'#include "{each}"\n' for each in unit.sources))
                 known = [command_for(source, unit.command)]
             pathlib.Path(scratch, "compile_commands.json").write_text(json.dumps(known))
-            run = subprocess.run([*TIDY, "-p", scratch, f"--line-filter={only}", str(source)],
+            # In a file, since one word of a command line may have only 128 KiB.
+            options = pathlib.Path(scratch, "options")
+            options.write_text(shlex.quote(f"--line-filter={only}"))
+            run = subprocess.run([*TIDY, "-p", scratch, f"@{options}", str(source)],
                                  capture_output=True, text=True, check=False)
         if run.returncode == 0:
             return True

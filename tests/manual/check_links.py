@@ -11,7 +11,9 @@ import sys
 
 from pages import Page, files_of, pages_of, report
 
-LINK = re.compile(r"\]\(([^)\s]+)\)")
+LINK = re.compile(r"""\]\(([^)\s]+)(?:\s+["'][^)]*)?\)""")
+# A link's definition on a line of its own, and one in HTML.
+OTHER_LINKS = [re.compile(r"^\[[^]^]+\]: +(\S+)"), re.compile(r'<\w[^>]* (?:href|src)="([^"]+)"')]
 SOURCE_FILE = re.compile(r"`([\w/]+\.(?:h|cc|proto|cmake|py|md))`")
 # The changelog names the files of its time, and these two are no source files.
 HISTORY = "CHANGELOG.md"
@@ -34,7 +36,8 @@ def links_of(page: Page) -> list[tuple[int, str, str]]:
     """Line, file and anchor of each link within the tree."""
     links = []
     for number, line in page.prose:
-        for link in LINK.findall(re.sub(r"`[^`]*`", "", line)):
+        text = re.sub(r"`[^`]*`", "", line)
+        for link in (link for form in [LINK, *OTHER_LINKS] for link in form.findall(text)):
             if "://" not in link:
                 path, _, anchor = link.partition("#")
                 target = posixpath.join(posixpath.dirname(page.name), path) if path else page.name

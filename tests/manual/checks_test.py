@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """The manual's checks find what is wrong with a page, and pass what is right."""
+import pathlib
+import tempfile
 import unittest
 
 from check_links import check_pages
-from pages import parse_page
+from pages import files_of, parse_page
 from run_examples import run_page
 
 
@@ -43,9 +45,17 @@ class Pages(unittest.TestCase):
 
     def test_each_fault_is_found(self) -> None:
         for text in ["[a](gone.md)", "[a](README.md#gone)", "`gone.h`", "`cli/gone/`", "```sh\ntrue\n```",
-                     "<!-- not run -->\n```sh\ntrue\n```", "<!-- terminal -->\n\ntext", "```text"]:
+                     "<!-- not run -->\n```sh\ntrue\n```", "<!-- terminal -->\n\ntext", "```text",
+                     '[a](gone.md "title")', "[a]: gone.md", '<img src="gone.png">', "~~~sh", "> ```sh"]:
             with self.subTest(text):
                 self.assertEqual(len(findings_of(text)), 1)
+
+    def test_an_unpacked_archive_has_its_files(self) -> None:
+        with tempfile.TemporaryDirectory() as tree:
+            for name in ["README.md", "docs/lock.md", "build/results.md"]:
+                pathlib.Path(tree, name).parent.mkdir(exist_ok=True)
+                pathlib.Path(tree, name).touch()
+            self.assertEqual(files_of(pathlib.Path(tree)), ["README.md", "docs/lock.md"])
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import re
 import subprocess
 
 MARK = re.compile(r"<!-- (not run|file|before|terminal|own server)(?:: (.+))? -->")
+UNREAD_FENCE = re.compile(r"\s*(~~~|>[>\s]*```)")
 MARKS_WITH_TEXT = {"not run", "file", "before"}
 CHECKED_LANGUAGES = {"console", "crontab", "cpp", "text"}
 
@@ -57,6 +58,8 @@ def parse_page(name: str, text: str) -> Page:
             if marks:
                 page.faults.append(f"{name}:{number}: a mark stands directly above its fence")
                 marks = []
+            if UNREAD_FENCE.match(line):
+                page.faults.append(f"{name}:{number}: an example stands between lines of three backticks")
             page.prose.append((number, line))
     if block:
         page.faults.append(f"{name}:{block.line}: this fence is not closed")
@@ -65,6 +68,11 @@ def parse_page(name: str, text: str) -> Page:
 
 def files_of(tree: pathlib.Path) -> list[str]:
     """All files that are in the repository, or would be after `git add`."""
+    if not (tree / ".git").exists():
+        # An unpacked archive. Git would fail, or answer for a repository around it.
+        tops = [top for top in tree.iterdir() if not top.name.startswith(("build", ".cache"))]
+        return sorted(str(path.relative_to(tree)) for top in tops for path in [top, *top.rglob("*")]
+                      if path.is_file() and path.parent.name != "__pycache__")
     listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
                             cwd=tree, capture_output=True, check=True, text=True).stdout
     return sorted({name for name in listed.split("\0") if (tree / name).is_file()})

@@ -9,10 +9,13 @@ Prints one line a finding and exits 1 if there is any.
 import collections
 import pathlib
 import re
-import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "tests/manual"))
+from pages import files_of  # noqa: E402
+
 LINES_MAX = 500
 FILES_IN_FOLDER_MAX = 36
 # The top-level folders from the ground up. One may include those before it, and no other.
@@ -25,11 +28,6 @@ GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client", "bri
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
                 for folder in rooms.split() if not folder.startswith("demos/")]
-
-
-def tracked_files():
-    listed = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, check=True).stdout
-    return [ROOT / name for name in listed.decode().split("\0") if name and (ROOT / name).is_file()]
 
 
 def permissions():
@@ -67,9 +65,11 @@ def check_includes(findings):
                 continue
             for number, line in enumerate(path.read_text().splitlines(), 1):
                 where = f"{path.relative_to(ROOT)}:{number}"
-                found = re.match(r'#include "conclave/([a-z_]+)/', line)
+                found = re.match(r'#include ["<]conclave/([a-z_]+)/', line)
                 if found and found[1] not in allowed.get(room, {room}):
                     findings.append(f"{where}: room {room} may not include room {found[1]}")
+                if line.startswith('#include "../'):
+                    findings.append(f"{where}: name the header by its room, as conclave/ROOM/FILE")
                 if re.match(r"#include <grpc", line) and folder not in GRPC_ROOMS:
                     findings.append(f"{where}: room {room} may not include gRPC")
 
@@ -129,7 +129,7 @@ def check_version(findings, files):
 
 
 def main():
-    files = tracked_files()
+    files = [ROOT / name for name in files_of(ROOT)]
     findings = []
     check_includes(findings)
     check_floors(findings)
