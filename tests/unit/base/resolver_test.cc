@@ -1,0 +1,83 @@
+#include "conclave/base/os/resolver.h"
+
+#include <array>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <thread>
+
+#include <gtest/gtest.h>
+#include <net/if.h>
+#include <netdb.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/base/os/unique_fd.h"
+
+namespace conclave {
+namespace {
+
+constexpr int kNoNamespaces = 77;
+
+// Answers each question with "the name exists, but has no such record".
+[[noreturn]] void answer_without_records(int socket) {
+  for (;;) {
+    std::array<unsigned char, 512> packet{};
+    SocketAddress from{.size = sizeof(sockaddr_storage)};
+    const ssize_t size = ::recvfrom(socket, packet.data(), packet.size(), 0,
+                                    reinterpret_cast<sockaddr*>(&from.storage), &from.size);
+    if (size < 4) continue;
+    packet[2] = 0x85;
+    packet[3] = 0x80;
+    ::sendto(socket, packet.data(), static_cast<std::size_t>(size), 0, from.get(), from.size);
+  }
+}
+
+// Gives this process a network, an /etc and a name server of its own.
+bool enter_own_network(const std::string& etc) {
+  if (::unshare(CLONE_NEWUSER | CLONE_NEWNS | CLONE_NEWNET) != 0) return false;
+  if (::mount(etc.c_str(), "/etc", nullptr, MS_BIND, nullptr) != 0) return false;
+  UniqueFd socket(::socket(AF_INET, SOCK_DGRAM, 0));
+  ifreq loopback{.ifr_ifrn = {"lo"}, .ifr_ifru = {.ifru_flags = IFF_UP}};
+  if (::ioctl(socket.get(), SIOCSIFFLAGS, &loopback) != 0) return false;
+  const SocketAddress address = resolve_host("127.0.0.1", 53, AI_NUMERICHOST)->front();
+  if (::bind(socket.get(), address.get(), address.size) != 0) return false;
+  std::thread([socket = std::move(socket)] { answer_without_records(socket.get()); }).detach();
+  return true;
+}
+
+void expect_in_own_network(const std::function<bool()>& holds) {
+  std::string etc = testing::TempDir() + "etc-XXXXXX";
+  ASSERT_NE(::mkdtemp(etc.data()), nullptr);
+  std::ofstream(etc + "/hosts") << "127.0.0.1 twice\n127.0.0.1 twice\n";
+  std::ofstream(etc + "/host.conf") << "multi on\n";
+  std::ofstream(etc + "/nsswitch.conf") << "hosts: files dns\n";
+  std::ofstream(etc + "/resolv.conf") << "nameserver 127.0.0.1\n";
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(!enter_own_network(etc) ? kNoNamespaces : holds() ? 0 : 1);
+  int status = -1;
+  ::waitpid(child, &status, 0);
+  std::filesystem::remove_all(etc);
+  if (WEXITSTATUS(status) == kNoNamespaces) GTEST_SKIP() << "no namespaces may be made here";
+  EXPECT_EQ(status, 0);
+}
+
+TEST(Resolver, AnAddressThatIsListedTwiceComesOnce) {
+  expect_in_own_network([] {
+    const auto found = resolve_host("twice", 80);
+    return found && found->size() == 1;
+  });
+}
+
+TEST(Resolver, ANameWithoutAnAddressIsNotFound) {
+  expect_in_own_network([] {
+    const auto found = resolve_host("empty.test", 80);
+    return !found && found.error().code == Errc::not_found;
+  });
+}
+
+}  // namespace
+}  // namespace conclave
