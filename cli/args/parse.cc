@@ -8,6 +8,8 @@
 #include <boost/program_options.hpp>
 
 #include "conclave/base/text/text.h"
+#include "conclave/base/text/utf8.h"
+#include "conclave/cli/args/flag_words.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
 #include "conclave/cli/format/text.h"
@@ -55,16 +57,6 @@ std::vector<Flag> flags_of_no_verb() {
   std::vector<Flag> flags{kHelp};
   for (const Flag& flag : global_flags()) flags.push_back(flag);
   return flags;
-}
-
-bool is_flag(const std::string& word) {
-  return word.size() > 1 && word[0] == '-';
-}
-
-// Whether `word` is the flag, without a value.
-bool names(const std::string& word, const Flag& flag) {
-  return word == "--" + std::string(flag.name) ||
-         (flag.letter != 0 && word == std::string{'-', flag.letter});
 }
 
 // Whether the flag in `word` takes the next word as its value.
@@ -235,18 +227,7 @@ class Parser {
     return *found;
   }
 
-  // Boost would take the "a" of "--prefix a" as the value of the boolean flag.
-  void complete_booleans() {
-    for (std::string& word : words_) {
-      for (const Flag& flag : flags_) {
-        if (flag.kind != FlagKind::boolean) continue;
-        if (names(word, flag)) word = "--" + std::string(flag.name) + "=true";
-      }
-    }
-  }
-
   Result<void> read_words() {
-    complete_booleans();
     options::options_description description;
     for (const Flag& flag : flags_) {
       std::string names(flag.name);
@@ -259,7 +240,7 @@ class Parser {
     try {
       using options::command_line_style::allow_guessing;
       using options::command_line_style::unix_style;
-      const auto parsed = options::command_line_parser(words_)
+      const auto parsed = options::command_line_parser(spelled_for_boost(words_, flags_))
                               .options(description)
                               .positional(operands)
                               .style(unix_style & ~allow_guessing)
@@ -273,7 +254,9 @@ class Parser {
         hint = " (flags of the command stand after --)";
       }
       if (arguments_.verb == nullptr) flags_.push_back({.name = "version"});
-      const std::string typed = error.get_option_name();
+      // The value is cut off: it may be a password.
+      const std::string word = error.get_option_name();
+      const std::string typed = word.substr(0, word.find('='));
       return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
     } catch (const options::error_with_option_name& error) {
       return wrong("flag " + error.get_option_name() + " lacks its value or has one too many");
@@ -286,6 +269,8 @@ class Parser {
 
   Result<void> take(const options::option& option) {
     if (option.position_key >= 0) {
+      // Boost makes an operand of "--=x", which is a flag without a name.
+      if (std::ranges::any_of(option.original_tokens, is_flag)) return wrong("unknown flag --=");
       arguments_.operands.insert(arguments_.operands.end(), option.value.begin(),
                                  option.value.end());
       return {};
@@ -324,8 +309,15 @@ class Parser {
         });
     for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
       const InputKind kind = kind_of_operand(*verb, i);
+      const std::string& word = arguments_.operands[i];
+      // The API has no other names for users and roles; the server could not read the request.
+      if ((verb->name.starts_with("user ") || verb->name.starts_with("role ")) &&
+          ((kind == InputKind::name && !is_utf8(word)) ||
+           (kind == InputKind::login && !is_utf8(word.substr(0, word.find(':')))))) {
+        return wrong(subject_of_operand(*verb, i) + " must be UTF-8");
+      }
       if (kind == InputKind::name && any_name) continue;
-      auto text = as_meant(kind, arguments_.operands[i], subject_of_operand(*verb, i));
+      auto text = as_meant(kind, word, subject_of_operand(*verb, i));
       if (!text) return wrong(text.error().message);
       arguments_.operands[i] = *std::move(text);
     }

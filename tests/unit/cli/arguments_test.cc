@@ -79,6 +79,35 @@ TEST_F(ArgumentsTest, ABooleanDoesNotEatTheNextWord) {
   EXPECT_FALSE(parse({"get", "a", "--prefix=false"})->is_set("prefix"));
 }
 
+TEST_F(ArgumentsTest, AnEqualsSignWorksAsInEtcdctl) {
+  const auto arguments = parse({"get", "-w=json", "--user=", "a", "--password=-h=x"});
+  ASSERT_TRUE(arguments);
+  EXPECT_EQ(arguments->text("write-out"), "json");
+  EXPECT_EQ(arguments->text("user"), "");
+  EXPECT_EQ(arguments->text("password"), "-h=x");
+  EXPECT_THAT(arguments->operands, ElementsAre("a"));
+  EXPECT_THAT(complaint({"get", "a", "--limit="}), HasSubstr("takes a whole number"));
+  EXPECT_THAT(complaint({"del", "a", "--prefix="}), HasSubstr("takes true or false"));
+}
+
+TEST_F(ArgumentsTest, AValueThatLooksLikeAFlagStaysAsItIs) {
+  for (const std::string value : {"-h", "--hex", "-w=json"}) {
+    const auto arguments = parse({"run", "a", "--label", value});
+    ASSERT_TRUE(arguments) << value;
+    EXPECT_EQ(arguments->text("label"), value);
+  }
+  EXPECT_THAT(complaint({"run", "a", "--label", "-w", "json"}), HasSubstr("lacks its value"));
+}
+
+TEST_F(ArgumentsTest, AFlagWithoutANameIsNoOperand) {
+  EXPECT_THAT(complaint({"del", "a", "--=z"}), HasSubstr("unknown flag"));
+}
+
+TEST_F(ArgumentsTest, TheValueOfAMisspeltFlagIsNotRepeated) {
+  EXPECT_THAT(complaint({"get", "a", "--pasword=secret"}),
+              HasSubstr("unknown flag --pasword; did you mean --password?"));
+}
+
 TEST_F(ArgumentsTest, EmptyWordsAreOperands) {
   const auto arguments = parse({"get", "--prefix", ""});
   ASSERT_TRUE(arguments);

@@ -59,6 +59,12 @@ class InputRulesTest : public testing::Test {
   std::string file_ = "secret\n";
 };
 
+TEST_F(InputRulesTest, NamesOfUsersAndRolesAreUtf8) {
+  EXPECT_THAT(complaint({"user", "add", "ren\xe9:secret"}), HasSubstr("the name must be UTF-8"));
+  EXPECT_THAT(complaint({"role", "get", "caf\xe9"}), HasSubstr("the role must be UTF-8"));
+  EXPECT_EQ(complaint({"role", "grant-permission", "caf\xc3\xa9", "read", "\xff"}), "none");
+}
+
 TEST_F(InputRulesTest, NoVerbTakesANameWithWhatNobodySees) {
   for (const std::string name :
        {"a\r", "a\n", "a ", " a", "a\tb", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
