@@ -41,8 +41,9 @@ int main(int argc, char** argv) {
     const std::string text = arguments->verb != nullptr  ? help_text(*arguments->verb)
                              : !arguments->group.empty() ? help_text(all_verbs(), arguments->group)
                                                          : help_text(all_verbs());
-    std::fputs(text.c_str(), words.empty() ? stderr : stdout);
-    return static_cast<int>(words.empty() ? ExitStatus::usage : ExitStatus::success);
+    if (!words.empty()) return print(text);
+    std::fputs(text.c_str(), stderr);
+    return static_cast<int>(ExitStatus::usage);
   }
   if (arguments->verb == nullptr) {
     return fail({conclave::Errc::invalid_argument, "no command is named; see conclave --help"});
