@@ -3,7 +3,7 @@
 // Settings of the whole process. They are for a program's own code, never for the library.
 namespace conclave::client {
 
-// Debian's Abseil searches for deadlocks in each of gRPC's locks, which costs a tenth of a call.
+// Debian's Abseil searches for deadlocks in each of gRPC's locks; see docs/library.md.
 void turn_off_deadlock_search();
 
 // Starts gRPC's threads and leaves them running, since ending them with the last client takes
