@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 
 #include "conclave/base/clock.h"
 
@@ -14,6 +15,10 @@ class TxnPace {
   static constexpr Duration kIdleLife = std::chrono::seconds(1);
   static constexpr Duration kPauseAfterRefusal = std::chrono::minutes(10);
   static constexpr int kBusyCalls = 4;
+  // To a gateway a stream is one request, which it cuts off at a size (nginx: 1 MiB) or an age, or
+  // when it reloads. That would leave an outcome unknown, so the client begins a new one earlier.
+  static constexpr std::size_t kStreamBytes = 256 << 10;
+  static constexpr Duration kStreamLife = std::chrono::seconds(3);
 
   // Notes a transaction. Returns whether a stream should be open for the next ones.
   bool note_call(Instant now) {
@@ -21,6 +26,12 @@ class TxnPace {
     idle_at_ = now + kIdleLife;
     return calls_ == kBusyCalls && now >= refused_until_;
   }
+  void note_open(Instant now) {
+    used_up_at_ = now + kStreamLife;
+    sent_bytes_ = 0;
+  }
+  void note_sent(std::size_t bytes) { sent_bytes_ += bytes; }
+  bool is_used_up(Instant now) const { return now >= used_up_at_ || sent_bytes_ >= kStreamBytes; }
   // A stream has ended, before or after the server's first message.
   void note_end(Instant now, bool was_served) {
     calls_ = 0;
@@ -32,6 +43,8 @@ class TxnPace {
   int calls_ = 0;  // in a row, without an idle time between them
   Instant idle_at_ = Instant::min();
   Instant refused_until_ = Instant::min();
+  Instant used_up_at_ = Instant::min();
+  std::size_t sent_bytes_ = 0;
 };
 
 }  // namespace conclave::client

@@ -154,14 +154,17 @@ TxnStream::~TxnStream() {
 }
 
 bool TxnStream::prepare(const std::shared_ptr<grpc::Channel>& channel, std::string_view token) {
-  const bool is_wanted = pace_.note_call(executor_.now());
+  const Instant now = executor_.now();
+  const bool is_wanted = pace_.note_call(now);
   if (done_) return false;
+  if (call_ && pace_.is_used_up(now)) close();
   if (call_ && channel == channel_ && token == token_) return is_served_ && !call_->is_ending();
   if (call_) {
     // A proxy's transactions have many tokens, so a new stream has to be earned again.
-    pace_.note_end(executor_.now(), /*was_served=*/true);
+    pace_.note_end(now, /*was_served=*/true);
     close();
   } else if (is_wanted) {
+    pace_.note_open(now);
     channel_ = channel;
     token_ = token;
     call_ = std::make_shared<Call>(*this);
@@ -178,6 +181,7 @@ void TxnStream::send(const std::string& request, Instant deadline, Channel::Unar
     deadline_timer_ = 0;
     on_end({grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"});
   });
+  pace_.note_sent(request.size());
   call_->exchange(request);
 }
 
