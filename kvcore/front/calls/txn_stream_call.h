@@ -28,6 +28,9 @@ class TxnStreamCall final : public GrpcCall, private Exchange::Carrier {
   void on_last_message() override { end({}); }
   void on_drained() override;
   void on_over() override { close_txn(); }
+  // HAProxy passes a reset on in place of the status, which would turn a refusal into an unknown
+  // outcome. The client closes the stream when it has the status.
+  bool stops_its_request() const override { return false; }
 
   // Called by the transaction's call.
   void on_consumed(Exchange&, std::size_t) override {}

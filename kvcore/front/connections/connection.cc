@@ -144,6 +144,13 @@ void Connection::go_away() {
   if (finished_at_ == Time::max()) session_ != nullptr ? session_->go_away() : end();
 }
 
+// gRPC drops the status of a stream that is still half open when it finds the connection closed.
+void Connection::stop_answered() {
+  if (session_ == nullptr) return;
+  session_->stop_answered();
+  write_some();
+}
+
 void Connection::on_ready(std::uint32_t events) {
   if (is_over_) return;
   if ((events & EPOLLOUT) != 0 && !held_.empty()) output_is_due();

@@ -57,6 +57,7 @@ class Connection final : public Pollable,
   void send_away();
   // Takes no new requests. The connection ends when its calls are answered.
   void go_away();
+  void stop_answered();
   // Ends the connection at once, even if calls are open.
   void end();
   bool is_over() const { return is_over_; }

@@ -90,6 +90,7 @@ void Connections::close(std::chrono::milliseconds patience, Closed closed) {
 void Connections::close_on() {
   while (is_step_done()) {
     if (closing_ == Closing::closing_connections) {
+      for (auto next = open_.begin(); next != open_.end();) (next++)->stop_answered();
       for (auto next = open_.begin(); next != open_.end();) (next++)->end();
       return closed_.entirely();
     }

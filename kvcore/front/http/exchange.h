@@ -61,6 +61,9 @@ class Exchange {
   // Counts the memory of the unsent answer anew; see OutgoingBody.
   virtual void recount() { body_.recount(); }
 
+  // Whether an answer that ends before its request also resets the HTTP/2 stream.
+  virtual bool stops_its_request() const { return true; }
+
   bool is_open() const { return carrier_ != nullptr; }
   void consume(std::size_t bytes) {
     if (is_open()) carrier_->on_consumed(*this, bytes);

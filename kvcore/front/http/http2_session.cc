@@ -136,7 +136,7 @@ struct Http2Session::Callbacks {
     if (frame->hd.type == NGHTTP2_GOAWAY) self(user).is_over_ = self(user).is_refused_;
     if (!ends_stream(*frame)) return 0;
     const Exchange* exchange = exchange_of(session, frame->hd.stream_id);
-    if (exchange != nullptr && !exchange->is_complete_) {
+    if (exchange != nullptr && !exchange->is_complete_ && exchange->stops_its_request()) {
       nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
     }
     return 0;
@@ -302,6 +302,14 @@ void Http2Session::go_away() {
                         nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
                         nullptr, 0);
   host_.output_is_due();
+}
+
+void Http2Session::stop_answered() {
+  for (const Exchange* exchange = first_; exchange != nullptr; exchange = exchange->next_) {
+    if (nghttp2_session_get_stream_local_close(session_, exchange->stream_) == 1) {
+      nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, exchange->stream_, NGHTTP2_NO_ERROR);
+    }
+  }
 }
 
 void Http2Session::refuse(std::string_view why) {

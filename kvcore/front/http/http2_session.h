@@ -41,6 +41,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   void ping() override;
   void send_away() override;
   void go_away() override;
+  void stop_answered() override;
   void refuse(std::string_view why) override;
   std::uint64_t answers() const override { return answers_; }
 

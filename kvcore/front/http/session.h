@@ -89,6 +89,8 @@ class Session {
   virtual void send_away() {}
   // Takes no new requests. Those that have arrived are still answered.
   virtual void go_away() = 0;
+  // Resets the streams that are answered but still open; see Exchange::stops_its_request().
+  virtual void stop_answered() {}
   // Ends the session: sends the client the reason, and answers none of its requests.
   virtual void refuse(std::string_view why) = 0;
 

@@ -11,6 +11,8 @@
 #include "conclave/api/txn_stream.h"
 
 #include "tests/unit/front/front_fixture.h"
+#include "tests/unit/front/raw_client.h"
+#include "tests/unit/front/session_fixture.h"
 
 namespace conclave::front {
 namespace {
@@ -75,6 +77,24 @@ TEST_F(TxnStreamServer, ARefusalEndsTheStreamAndWhatFollowsIsNotDone) {
   EXPECT_EQ(next_revision(), -1);
   EXPECT_EQ(stream_->Finish().error_message(), "etcdserver: no leader");
   EXPECT_EQ(handler_.held(), 0U);
+}
+
+TEST_F(TxnStreamServer, NoResetFollowsARefusal) {
+  handler_.refuse_with(api::Refusal::no_leader);
+  const RawClient gateway(front_->urls().front());
+  const std::string head = literal(":method", "POST") + literal(":scheme", "http") +
+                           literal(":path", path_) + literal(":authority", "h") +
+                           literal("content-type", "application/grpc");
+  gateway.send(std::string(kPreface) + concatenated({{settings},
+                                                     {headers, end_headers, 1, head},
+                                                     {data, none, 1, std::string(5, '\0')}}));
+  // The trailers' frame, without its length.
+  std::string received =
+      gateway.read_until(Frame{headers, end_headers | end_stream, 1}.encoded().substr(3));
+  gateway.send(Frame{ping, none, 0, "the last"}.encoded());
+  received += gateway.read_until("the last");
+  EXPECT_EQ(received.find(Frame{rst_stream, none, 1, big_endian(no_error)}.encoded()),
+            std::string::npos);
 }
 
 TEST_F(TxnStreamServer, ALongRequestIsRefusedWithTheLimit) {
@@ -144,7 +164,8 @@ class TxnStreamClient : public FrontTest {
     return on_loop([&] { return stream_->prepare(channel_, token); });
   }
   // Keeps the client busy until the stream takes a transaction.
-  std::future<Answer> send(Duration timeout = std::chrono::seconds(30)) {
+  std::future<Answer> send(Duration timeout = std::chrono::seconds(30),
+                           const std::string& request = "") {
     const auto answer = std::make_shared<std::promise<Answer>>();
     const auto done = [answer](const CallStatus& status, std::string_view reply) {
       pb::TxnResponse response;
@@ -153,7 +174,7 @@ class TxnStreamClient : public FrontTest {
     };
     const auto attempt = [&] {
       if (!stream_->prepare(channel_, "")) return false;
-      stream_->send("", loop_.now() + timeout, done);
+      stream_->send(request, loop_.now() + timeout, done);
       return true;
     };
     for (int attempts = 0; attempts < 30'000; ++attempts) {
@@ -191,6 +212,18 @@ TEST_F(TxnStreamClient, ATransactionDoesNotWaitBehindAnother) {
 TEST_F(TxnStreamClient, AnotherTokenDoesNotUseTheStream) {
   EXPECT_EQ(send().get().status.code, 0);
   EXPECT_FALSE(is_offered("new"));
+}
+
+TEST_F(TxnStreamClient, AStreamIsReplacedBeforeAGatewayFindsItTooLong) {
+  pb::TxnRequest request;
+  request.add_success()->mutable_request_put()->set_value(std::string(16'000, 'v'));
+  std::size_t bytes = 0;
+  do {
+    ASSERT_EQ(send(std::chrono::seconds(30), request.SerializeAsString()).get().status.code, 0);
+    bytes += request.ByteSizeLong();
+    ASSERT_LT(bytes, 1U << 20);
+  } while (is_offered());
+  EXPECT_EQ(send().get().status.code, 0);
 }
 
 TEST_F(TxnStreamClient, ARefusalIsThatOfItsOwnTransactionOnly) {
@@ -233,6 +266,14 @@ TEST(TxnPace, OnlyABusyClientWantsAStream) {
   EXPECT_FALSE(pace.note_call(now));
   EXPECT_FALSE(pace.note_call(now));
   EXPECT_TRUE(pace.note_call(now));
+}
+
+TEST(TxnPace, AStreamIsUsedUpByItsAge) {
+  client::TxnPace pace;
+  const Instant start{};
+  pace.note_open(start);
+  EXPECT_FALSE(pace.is_used_up(start + client::TxnPace::kStreamLife / 2));
+  EXPECT_TRUE(pace.is_used_up(start + client::TxnPace::kStreamLife));
 }
 
 TEST(TxnPace, AStoreWithoutTheMethodIsAskedAgainOnlyAfterAPause) {
