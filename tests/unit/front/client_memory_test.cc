@@ -212,7 +212,9 @@ TEST_F(ClientMemoryTest, AConnectionCannotOpenStreamsWithoutEnd) {
   const RawClient greedy = client();
   send_and_ping(greedy, deaf_hello());
   std::string bytes;
-  for (std::uint32_t stream = 1; stream < 12'000; stream += 2) {
+  // Half of the account holds fewer than 4,700. They are counted at the end of the loop's turn,
+  // which may have read 1,750 more.
+  for (std::uint32_t stream = 1; stream < 2 * 8'000; stream += 2) {
     bytes += head_of(stream, "/etcdserverpb.Watch/Watch").encoded();
   }
   send_and_ping(greedy, bytes);
@@ -222,7 +224,7 @@ TEST_F(ClientMemoryTest, AConnectionCannotOpenStreamsWithoutEnd) {
   const std::string text = asker.read_to_the_end();
   const std::string name = R"(grpc_code="ResourceExhausted",grpc_method="Watch")";
   ASSERT_NE(text.find(name), std::string::npos);
-  EXPECT_GT(std::stoi(text.substr(text.find("} ", text.find(name)) + 2)), 500);
+  EXPECT_GT(std::stoi(text.substr(text.find("} ", text.find(name)) + 2)), 8'000 - 4'700 - 1'750);
 }
 
 TEST_F(ClientMemoryTest, ARequestOfManyEmptyPartsIsRefusedUndecoded) {
