@@ -1,3 +1,4 @@
+#include <csignal>
 #include <cstdio>
 #include <utility>
 
@@ -65,8 +66,11 @@ Result<Saved> save(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return client.error();
   const std::string& path = arguments.operands.at(0);
+  // A file that grows beyond `ulimit -f` is then an error like a full disk.
+  (void)std::signal(SIGXFSZ, SIG_IGN);
   auto file = SnapshotFile::create(path);
   if (!file) return file.error();
+  file->remove_at_signal();
   const auto endpoint = source(*client, arguments);
   if (!endpoint) return endpoint.error();
   auto stream = RawClient(*client).open_at(*endpoint, "/etcdserverpb.Maintenance/Snapshot",

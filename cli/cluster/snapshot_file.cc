@@ -1,6 +1,8 @@
 #include "conclave/cli/cluster/snapshot_file.h"
 
 #include <cerrno>
+#include <climits>
+#include <csignal>
 #include <cstdio>
 #include <filesystem>
 #include <system_error>
@@ -21,11 +23,24 @@ Error failed(const std::string& what, const std::string& path) {
 }
 
 // Whether the path still leads to the file that was opened there.
-bool is_at(int fd, const std::string& path) {
+bool is_at(int fd, const char* path) {
   struct stat opened {};
   struct stat there {};
-  return ::fstat(fd, &opened) == 0 && ::stat(path.c_str(), &there) == 0 &&
-         opened.st_ino == there.st_ino && opened.st_dev == there.st_dev;
+  return ::fstat(fd, &opened) == 0 && ::stat(path, &there) == 0 && opened.st_ino == there.st_ino &&
+         opened.st_dev == there.st_dev;
+}
+
+// What the signal handler removes. It needs no allocation, and outlives the SnapshotFile.
+struct {
+  int fd = -1;
+  char path[PATH_MAX] = {};
+} unfinished;
+
+void remove_and_die(int signal) {
+  // After the commit, that name may belong to another process.
+  if (is_at(unfinished.fd, unfinished.path)) ::unlink(unfinished.path);
+  (void)std::signal(signal, SIG_DFL);
+  (void)std::raise(signal);
 }
 
 }  // namespace
@@ -60,7 +75,7 @@ Result<SnapshotFile> SnapshotFile::create(const std::string& named, Existing exi
   const bool locked = ::flock(file.get(), LOCK_EX | LOCK_NB) == 0;
   if (!locked && errno != EWOULDBLOCK) return failed("lock", part);
   // Another process that held the lock may have renamed or removed the file between open and lock.
-  if (!locked || !is_at(file.get(), part)) {
+  if (!locked || !is_at(file.get(), part.c_str())) {
     return Error{Errc::io, part + " is being written by another process"};
   }
   // A file left behind by a killed process may have other permissions.
@@ -70,6 +85,18 @@ Result<SnapshotFile> SnapshotFile::create(const std::string& named, Existing exi
   SnapshotFile created(path, part, std::move(file));
   created.existing_ = existing;
   return created;
+}
+
+void SnapshotFile::remove_at_signal() const {
+  if (part_ == path_) return;
+  unfinished.fd = file_.get();
+  unfinished.path[part_.copy(unfinished.path, PATH_MAX - 1)] = '\0';
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGQUIT}) {
+    struct sigaction action {};
+    if (::sigaction(signal, nullptr, &action) != 0 || action.sa_handler == SIG_IGN) continue;
+    action.sa_handler = remove_and_die;
+    ::sigaction(signal, &action, nullptr);
+  }
 }
 
 Result<void> SnapshotFile::append(std::string_view bytes) {
