@@ -17,10 +17,14 @@ SAMPLE = ROOT / "tests/fuzz/corpus/etcd_snapshot/etcd-3.7.db"
 CONCLAVE = BIN / "conclave"
 
 
+def example_of(section: str) -> str:
+    text = (ROOT / "docs/moving.md").read_text().split(f"\n## {section}\n")[1]
+    return re.sub(r"(?m)^(\$| +) ", "", text.split("```console\n")[1].split("```")[0])
+
+
 def commands_of(section: str) -> list[str]:
-    text = (ROOT / "docs/moving.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
     # tests/packaging/move_in.sh runs those that need the package.
-    return re.findall(r"^\$ ((?:conclave|etcdutl) .*)$", text, re.MULTILINE)
+    return re.findall(r"^((?:conclave|etcdutl) .*?)(?: &&)?$", example_of(section), re.MULTILINE)
 
 
 class Servers(Rig):
@@ -245,6 +249,34 @@ class Files(Servers):
                 process.terminate()
                 self.assertEqual(process.wait(), -signal.SIGTERM)
             self.assertEqual(list(self.folder.glob("new*")), [])
+
+    def test_a_save_that_is_ended_leaves_nothing(self) -> None:
+        (server,) = self.start_store(BIN / "conclaved").values()
+        (self.folder / "old").write_text("precious")
+        self.do("put", "k", "v" * 5000)
+        limited = self.start("/bin/sh", "-c", 'ulimit -f 2; exec "$@"', "sh", CONCLAVE, "--endpoints", self.endpoints,
+                             "snapshot", "save", "old")
+        self.assertEqual(limited.wait(), 1)
+        self.assertEqual([file.read_text() for file in self.folder.glob("old*")], ["precious"])
+
+        server.send_signal(signal.SIGSTOP)
+        save = self.conclave("snapshot", "save", "old", "--command-timeout", "1m", "--dial-timeout", "1m")
+        self.until("a part", (self.folder / "old.part").exists)
+        status = pathlib.Path(f"/proc/{save.pid}/status")
+        self.until("a handler", lambda: int(status.read_text().split("SigCgt:")[1].split()[0], 16)
+                   >> (signal.SIGTERM - 1) & 1)
+        save.terminate()
+        self.assertEqual(save.wait(), -signal.SIGTERM)
+        self.assertEqual([file.read_text() for file in self.folder.glob("old*")], ["precious"])
+
+    def test_a_pasted_example_ends_at_a_failed_save(self) -> None:
+        # What follows would stop the store, and put an earlier run's file into service.
+        stubs = "".join(f"{name}() {{ echo {name}; false; }}\n"
+                        for name in ("conclave", "systemctl", "mkdir", "mv", "chown", "etcdutl"))
+        for section in ("In", "Out"):
+            ran = subprocess.run(["/bin/sh", "-c", stubs + example_of(section)], env={"PATH": str(self.folder)},
+                                 capture_output=True, text=True)
+            self.assertEqual((ran.stdout, ran.stderr), ("conclave\n", ""))
 
     def test_pipes_and_the_progress_bar(self) -> None:
         terminal, its_device = pty.openpty()
