@@ -37,6 +37,14 @@ int complain(const Error& error, ExitStatus status) {
   return status;
 }
 
+// A start that fails logs no notices, but a misspelt variable may be the reason for it.
+int cannot_start(Error error, const Config& config) {
+  for (const std::string& notice : config.notices) {
+    if (notice.find("did you mean") != std::string::npos) error.message += " (" + notice + ")";
+  }
+  return complain(error, kCannotServe);
+}
+
 // Passes the first failure of the node from the node's thread to the main thread.
 class FailureMail {
  public:
@@ -204,9 +212,9 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
   front::FrontOptions front_options = config.front;
   front_options.tls.on_refused = [&log](const std::string& text) { log.warn(text); };
   Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
-  if (!proxy) return complain(proxy.error(), kCannotServe);
+  if (!proxy) return cannot_start(proxy.error(), config);
   Result<std::unique_ptr<front::Front>> front = front::Front::listen(front_options, **proxy);
-  if (!front) return complain(front.error(), kCannotServe);
+  if (!front) return cannot_start(front.error(), config);
   for (const std::string& notice : config.notices) log.warn(notice);
   if (is_open_to_web_pages(config.front)) {
     log.warn(
@@ -234,14 +242,14 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
 
 int serve(Config config, int signal_fd) {
   if (const Result<void> made = make_own_certificates(config); !made) {
-    return complain(made.error(), kCannotServe);
+    return cannot_start(made.error(), config);
   }
   // gRPC, which connects members, reads this setting only from the environment.
   if (!config.front.tls.cipher_list.empty()) {
     setenv("GRPC_SSL_CIPHER_SUITES", config.front.tls.cipher_list.c_str(), 1);
   }
   Result<std::unique_ptr<Log>> opened = Log::open(config.log);
-  if (!opened) return complain(opened.error(), kCannotServe);
+  if (!opened) return cannot_start(opened.error(), config);
   Log& log = **opened;
   take_grpc_log(&log);
   if (config.proxy) return serve_as_proxy(config, signal_fd, log);
@@ -256,7 +264,7 @@ int serve(Config config, int signal_fd) {
   // The node is declared first, so that it is destroyed after the front, whose thread drives it.
   std::unique_ptr<Node> node;
   Result<std::unique_ptr<front::Front>> front = front::Front::open(front_options);
-  if (!front) return complain(front.error(), kCannotServe);
+  if (!front) return cannot_start(front.error(), config);
   if (config.advertises_listen_urls) {
     options.client_urls.clear();
     for (const Url& url : (*front)->urls()) {
@@ -265,11 +273,11 @@ int serve(Config config, int signal_fd) {
   }
   Result<std::unique_ptr<Node>> started =
       Node::start(std::move(options), [&failure](const Error& error) { failure.post(error); });
-  if (!started) return complain(started.error(), kCannotServe);
+  if (!started) return cannot_start(started.error(), config);
   node = *std::move(started);
   if (Result<void> serving = (*front)->serve(*node, node.get()); !serving) {
     node->stop();
-    return complain(serving.error(), kCannotServe);
+    return cannot_start(serving.error(), config);
   }
 
   // Logged only now, so that a start that fails prints only the reason.

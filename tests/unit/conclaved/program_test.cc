@@ -56,7 +56,7 @@ class Port {
 
 class Program {
  public:
-  explicit Program(std::vector<std::string> arguments) {
+  explicit Program(std::vector<std::string> arguments, std::string variable = {}) {
     int ends[2];
     EXPECT_EQ(pipe2(ends, O_CLOEXEC), 0);
     posix_spawn_file_actions_t actions;
@@ -65,7 +65,7 @@ class Program {
     std::vector<char*> argv = {const_cast<char*>(PRETEND_CONCLAVED)};
     for (std::string& argument : arguments) argv.push_back(argument.data());
     argv.push_back(nullptr);
-    char* environment[] = {nullptr};
+    char* environment[] = {variable.empty() ? nullptr : variable.data(), nullptr};
     EXPECT_EQ(posix_spawn(&pid_, PRETEND_CONCLAVED, &actions, nullptr, argv.data(), environment),
               0);
     posix_spawn_file_actions_destroy(&actions);
@@ -171,6 +171,15 @@ TEST(Program, APortInUseIsOneLineAndStatus1) {
 TEST(Program, ANodeThatCannotStartIsOneLineAndStatus1) {
   Program program({"--data-dir=locked", "--listen-client-urls=http://127.0.0.1:0"});
   EXPECT_EQ(program.read_all(), "conclaved: locked: another process has it open\n");
+  EXPECT_EQ(program.exit_status(), 1);
+}
+
+TEST(Program, AStartThatFailsNamesAMisspeltVariable) {
+  Program program({"--data-dir=locked", "--listen-client-urls=http://127.0.0.1:0"},
+                  "CONCLAVE_DATADIR=mine");
+  EXPECT_EQ(program.read_all(),
+            "conclaved: locked: another process has it open (ignored: CONCLAVE_DATADIR is no flag "
+            "of conclaved or etcd; did you mean --data-dir?)\n");
   EXPECT_EQ(program.exit_status(), 1);
 }
 
