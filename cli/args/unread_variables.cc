@@ -28,6 +28,12 @@ UnreadVariables unread_variables(const Arguments& arguments, const Environment& 
     theirs.append(comma).append(other);
     ours.append(comma).append(own);
   }
+  // The singular is the usual typing error, since most people have one address.
+  if (count == 0 && !arguments.has("endpoints") && environment("CONCLAVE_ENDPOINT")) {
+    theirs = "CONCLAVE_ENDPOINT";
+    ours = variable_of("endpoints");
+    count = 1;
+  }
   if (count == 0) return {};
   return {theirs + (count == 1 ? " is" : " are") + " set but ignored: conclave reads " + ours,
           arguments.list("endpoints")};

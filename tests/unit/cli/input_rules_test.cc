@@ -172,6 +172,9 @@ TEST_F(InputRulesTest, EtcdctlsVariablesAreNamedIfTheyDiffer) {
   EXPECT_EQ(sentence({"services"}),
             "ETCDCTL_ENDPOINTS is set but ignored: conclave reads CONCLAVE_ENDPOINTS");
   EXPECT_EQ(sentence({"services", "--endpoints", "h:1"}), "");
+  variables_ = {{"CONCLAVE_ENDPOINT", "h:1"}};
+  EXPECT_EQ(sentence({"services"}),
+            "CONCLAVE_ENDPOINT is set but ignored: conclave reads CONCLAVE_ENDPOINTS");
 }
 
 TEST(Durations, WhatTheCommandPrintsItReads) {
