@@ -47,7 +47,7 @@ std::string help_text() {
   text << "usage: conclaved [--FLAG VALUE | --FLAG=VALUE]...\n\n"
           "Serves the etcd v3 API, alone or as a member of a cluster. Without flags it serves\n"
           "http://127.0.0.1:2379 and keeps its data in ./default.conclave.\n\n"
-          "  conclaved --data-dir /var/lib/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
+          "  conclaved --data-dir /srv/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
           "  conclaved --name a --listen-client-urls http://10.0.0.1:2379 \\\n"
           "    --listen-peer-urls http://10.0.0.1:2380 \\\n"
           "    --initial-advertise-peer-urls http://10.0.0.1:2380 \\\n"

@@ -220,7 +220,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands_max = 1,
       .summary = "make a member of a new cluster from a saved snapshot",
       .details = kRestoreDetails,
-      .example = "  conclave snapshot restore backup.db --name a --data-dir /var/lib/conclave \\\n"
+      .example = "  conclave snapshot restore backup.db --name a --data-dir /srv/conclave \\\n"
                  "    --initial-advertise-peer-urls http://10.0.0.1:2380 \\\n"
                  "    --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
       .flags = kRestoreFlags},
