@@ -28,6 +28,9 @@ constexpr Duration kAnswerPatience = 10min;
 constexpr Duration kBearerIdleMax = 60s;
 constexpr std::size_t kIdleBearersMax = 4096;
 constexpr Duration kWithoutStoreMax = 3s;
+// A restored etcd neither accepts nor refuses a token from before: it lets the call wait. Below the
+// second after which a silent member loses its streams.
+constexpr Duration kTrialPatience = 800ms;
 
 template <class Type, class... Types>
 concept AnyOf = (std::same_as<Type, Types> || ...);
@@ -226,12 +229,15 @@ client::Caller::CallId Core::send(const ApiCall& call, Bearer& bearer, Answered 
   ++calls_;
   const bool is_write = kIsSentOnce<ApiCall> || call.writes(*call.request);
   const Instant now = lines_.executor.now();
+  // In a longer outage a call does not wait: its client, whose patience is usually no greater,
+  // would never learn that nothing was done.
+  const bool is_long_away = !has_store_ && now - lost_at_ >= kSendingPatience;
   const auto last = std::make_shared<CallStatus>();
   return bearer.caller.call({.method = ApiCall::kPath,
                              .message = call.request->SerializeAsString(),
                              .kind = is_write ? CallKind::write : CallKind::read,
                              .deadline = now + kAnswerPatience,
-                             .send_until = now + kSendingPatience,
+                             .send_until = is_long_away ? now : now + kSendingPatience,
                              .last_status = last},
                             [this, token = bearer.token, last,
                              answered = std::move(answered)](const Result<std::string>& reply) {
@@ -359,13 +365,16 @@ void Core::choose_token(const std::string& key, const std::string& fresh) {
   etcdserverpb::RangeRequest trial;
   trial.set_key(std::string(1, '\0'));
   trial.set_count_only(true);
-  send(api::RangeCall{{&trial}}, *bearer_of(*shared),
-       [this, key, fresh, shared = *shared](const Result<std::string>& reply,
-                                            const CallStatus& last) {
-         const bool is_valid =
-             reply || last.message == api::text_of(Refusal::permission_denied).text;
-         end_login(key, {}, is_valid ? shared : fresh);
-       });
+  ++calls_;
+  bearer_of(*shared)->caller.call(
+      {.method = api::RangeCall::kPath,
+       .message = trial.SerializeAsString(),
+       .deadline = lines_.executor.now() + kTrialPatience},
+      [this, key, fresh, shared = *shared](const Result<std::string>& reply) {
+        const bool is_valid =
+            reply || reply.error().message == api::text_of(Refusal::permission_denied).text;
+        end_login(key, {}, is_valid ? shared : fresh);
+      });
 }
 
 void Core::end_login(const std::string& key, const Outcome& outcome, const std::string& token) {

@@ -96,6 +96,10 @@ TEST_F(CoreTest, WithoutAStoreClientsHearSoon) {
   executor_.advance(6s);
   ASSERT_TRUE(put.outcome && put.outcome->is_refused());
   EXPECT_EQ(put.outcome->text(), "etcdserver: no leader") << "nothing was done";
+  put.outcome.reset();
+  submit(put);
+  executor_.advance(100ms);
+  EXPECT_TRUE(put.outcome) << "in a long outage, before its client gives up";
 }
 
 TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
@@ -264,13 +268,13 @@ class ProxyLoginTest : public CoreTest {
     executor_.run();
   }
   // The token that a client gets if the store issues `fresh`, and answers a trial of an earlier
-  // token with `trial`.
+  // token with `trial`, or never if that is not `sent`.
   std::string token_for(const std::string& fresh, const CallStatus& trial = {}) {
     Asked<api::AuthenticateCall> login;
     submit(login);
     answer_login(fresh);
-    if (network_.has_call()) network_.take_call().answer(trial);
-    executor_.run();
+    if (network_.has_call() && trial.sent) network_.take_call().answer(trial);
+    executor_.advance(trial.sent ? 0s : 1s);
     EXPECT_TRUE(login.outcome && !login.outcome->is_refused());
     return login.response.token();
   }
@@ -290,6 +294,7 @@ TEST_F(ProxyLoginTest, ClientsShareATokenWhileTheStoreAcceptsIt) {
   network_.take_call().answer(rejected_);
   executor_.run();
   EXPECT_EQ(token_for("t6"), "t6");
+  EXPECT_EQ(token_for("t7", {0, "", false}), "t7") << "a restored etcd lets an old token wait";
 }
 
 TEST_F(ProxyLoginTest, OnlyALoginThatBeganLaterAnswersAClient) {
