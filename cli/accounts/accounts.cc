@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/utf8.h"
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/account_text.h"
@@ -55,6 +56,12 @@ Result<std::string> new_password(const Arguments& arguments, const std::string& 
   if (!arguments.is_set("interactive")) {
     std::string line;
     std::getline(std::cin, line);
+    // In UTF-16 the byte of a line's end may be half of a letter.
+    if (!std::cin.eof() && (line.starts_with("\xff\xfe") || line.starts_with("\xfe\xff"))) {
+      const Result<std::string> rest = all_of_standard_input();
+      if (!rest) return rest.error();
+      line += '\n' + *rest;
+    }
     if (std::string password = password_in(line); !password.empty()) return password;
     return Error{Errc::invalid_argument, "there is no password on standard input"};
   }
@@ -66,6 +73,11 @@ Result<std::string> new_password(const Arguments& arguments, const std::string& 
   if (password.empty()) return Error{Errc::invalid_argument, "the password is empty"};
   if (typed("Type password of " + user + " again for confirmation: ") == password) return password;
   return Error{Errc::invalid_argument, "the passwords differ"};
+}
+
+// The protocol carries a password as text.
+Error not_text() {
+  return {Errc::invalid_argument, "the password is not text in UTF-8"};
 }
 
 std::string lines(const auto& names) {
@@ -88,6 +100,7 @@ int run_user_add(const Invocation& invocation) {
     if (!password) return fail(password.error());
     request.set_password(*password);
   }
+  if (!is_utf8(request.password())) return fail(not_text());
   return change<AuthUserAddResponse>(arguments, "UserAdd", request,
                                      "User " + given.name + " created\n");
 }
@@ -97,6 +110,7 @@ int run_user_passwd(const Invocation& invocation) {
   auto request = named<AuthUserChangePasswordRequest>(arguments);
   const auto password = new_password(arguments, request.name());
   if (!password) return fail(password.error());
+  if (!is_utf8(*password)) return fail(not_text());
   request.set_password(*password);
   return change<AuthUserChangePasswordResponse>(arguments, "UserChangePassword", request,
                                                 "Password updated\n");

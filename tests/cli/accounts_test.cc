@@ -60,6 +60,21 @@ TEST_F(AccountsTest, APasswordComesFromAFile) {
               HasSubstr("--password-file: cannot read " + file("absent")));
 }
 
+TEST_F(AccountsTest, AFileThatSetsAPasswordAlsoLogsIn) {
+  const auto set_password = [this](const std::string& bytes) {
+    std::ofstream(file("password")) << bytes;
+    // The shell gets "--endpoints" and its value first, and so needs a script of its own.
+    std::ofstream(file("from-file"))
+        << "#!/bin/sh\nexec " CONCLAVE_COMMAND " \"$@\" < " << file("password");
+    std::filesystem::permissions(file("from-file"), std::filesystem::perms::owner_all);
+    return status_of(start(file("from-file"),
+                           {"--user", "root:r", "user", "passwd", "ann", "--interactive=false"}));
+  };
+  EXPECT_EQ(set_password("p\xe4ss\n"), 123) << "Latin-1";
+  ASSERT_EQ(set_password("\xff\xfe\x0a\x4e\x0b\x4e"), 0) << "two Chinese letters in UTF-16";
+  EXPECT_EQ(as("ann", {"--password-file", file("password"), "get", name_ + "/a"}).status, 0);
+}
+
 TEST_F(AccountsTest, NoProcessListShowsThePassword) {
   // Between the two stands the guardian.
   const Words show{"sh", "-c",
