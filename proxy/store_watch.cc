@@ -25,7 +25,8 @@ StoreWatch::StoreWatch(const Lines& lines, client::Caller& caller, const Scope& 
                        std::int64_t start_revision, Owner& owner)
     : lines_(lines), caller_(caller), scope_(scope), owner_(owner), next_revision_(start_revision) {
   lines_.endpoints.on_stalled(alive_, [this](client::Endpoints::Index index) {
-    if (stream_ && endpoint_ == index) reopen(/*endpoint_failed=*/true);
+    if (stream_ && endpoint_ == index && lines_.endpoints.size() > 1)
+      reopen(/*endpoint_failed=*/true);
   });
   connect();
 }

@@ -20,6 +20,9 @@ constexpr Duration kPatience = milliseconds(500);
 // only that the deadline was short.
 constexpr Duration kStallTime = milliseconds(1000);
 
+// Logins are costly, and a server may be silent because it is overloaded.
+constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
+
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr std::string_view kAuthenticationOff = "authentication is not enabled";
 
@@ -50,7 +53,16 @@ Caller::Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random&
       dialer_(&dialer),
       random_(&random),
       credentials_(std::move(credentials)),
-      token_(credentials_.token) {}
+      token_(credentials_.token) {
+  if (!has_credentials()) return;
+  // A restored etcd neither accepts nor refuses a token from before: it lets every request wait. As
+  // the silence may have another cause, the old token serves until there is a new one.
+  endpoints.on_stalled(alive_, [this, next = Instant::min()](Endpoints::Index) mutable {
+    if (token_.empty() || authenticating_ || executor_->now() < next) return;
+    next = executor_->now() + kSpareLoginPause;
+    authenticate();
+  });
+}
 
 Caller::~Caller() {
   for (auto& [id, call] : calls_) {
@@ -221,9 +233,13 @@ void Caller::deadline_passed(CallId id) {
     return;
   }
   if (call.under_way.empty()) {
-    if (call.connecting != 0) return finish(id, dialer_->failure());
+    // A call that waits for a login fails for the reason for which that has not ended.
+    const auto login =
+        std::ranges::find_if(calls_, [](const auto& each) { return each.second.authenticates; });
+    const Call& waiting = needs_token() && login != calls_.end() ? login->second : call;
+    if (waiting.connecting != 0) return finish(id, dialer_->failure());
     const std::string unsent = "the deadline passed before the request was sent: ";
-    return finish(id, call.last_error.value_or(Error{Errc::timed_out, unsent + kSilence}));
+    return finish(id, waiting.last_error.value_or(Error{Errc::timed_out, unsent + kSilence}));
   }
   const Endpoints::Index silent = call.under_way.back().endpoint;
   const std::string text = endpoints_->name(silent) + ": no answer before the deadline";

@@ -24,7 +24,6 @@ void Endpoints::failed(Index index) {
 
 void Endpoints::stalled(Index index) {
   failed(index);
-  if (rotation_ == 1) return;
   for (const Listener& listener : listeners_) {
     if (!listener.alive.expired()) listener.call(index);
   }

@@ -17,7 +17,7 @@ KeptStream::KeptStream(Executor& executor, Endpoints& endpoints, Dialer& dialer,
       backoff_(backoff),
       owner_(std::move(owner)) {
   endpoints.on_stalled(alive_, [this](Endpoints::Index index) {
-    if (stream_ && endpoint_ == index) leave_endpoint();
+    if (stream_ && endpoint_ == index && endpoints_->size() > 1) leave_endpoint();
   });
 }
 

@@ -348,6 +348,36 @@ TEST_F(AuthenticationTest, ClusterThatAsksForNoUserIsServedWithoutToken) {
   EXPECT_EQ(network_.take_call().token, "");
 }
 
+TEST_F(AuthenticationTest, ACallThatWaitsForItSaysThatThereIsNoConnection) {
+  open({"a:1"}, {.user = "ann", .password = "secret"});
+  network_.disconnect("a:1");
+  put(kSecond);
+  executor_.advance(kSecond + Caller::kDeadlineGrace);
+  ASSERT_TRUE(put_);
+  EXPECT_EQ(put_->error().code, Errc::unavailable);
+  EXPECT_TRUE(put_->error().message.starts_with("a:1")) << put_->error().message;
+}
+
+TEST_F(AuthenticationTest, IsRepeatedIfTheStoreLetsATokenWaitButNotOften) {
+  open({"a:1"}, {.user = "ann", .password = "secret"});
+  const auto let_wait = [this](const std::string& token) {
+    auto call = network_.take_call();
+    EXPECT_EQ(call.token, token);
+    executor_.advance(5 * kSecond);
+    call.answer(CallStatus{4, "Deadline Exceeded"});
+    executor_.run();
+  };
+  put();
+  expect_authentication_and_answer("t1");
+  let_wait("t1");
+  ASSERT_TRUE(network_.has_call());
+  expect_authentication_and_answer("t2");
+  put_.reset();
+  put();
+  let_wait("t2");
+  EXPECT_FALSE(network_.has_call());
+}
+
 TEST_F(AuthenticationTest, FailsOverLikeARead) {
   open({"a:1", "b:1"}, {.user = "ann", .password = "secret"});
   put();
