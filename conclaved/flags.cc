@@ -356,6 +356,18 @@ void read_accounts(FlagReader& values, Config& config) {
   node.signed_tokens = *std::move(tokens);
 }
 
+// A proxy that is its own store passes one request on for ever, until memory is full. This knows
+// only the cases that need no resolver.
+bool reaches(const std::string& endpoint, const Url& listener) {
+  const Result<Url> url =
+      parse_url(endpoint.find("://") == std::string::npos ? "http://" + endpoint : endpoint);
+  if (!url || url->port != listener.port) return false;
+  const auto address_of = [](const std::string& host) {
+    return host == "localhost" || is_wildcard_host(host) ? "127.0.0.1" : host;
+  };
+  return address_of(url->host) == address_of(listener.host);
+}
+
 void read_proxy(FlagReader& values, Config& config) {
   // etcd 2 had the value "off".
   const std::string& endpoints = values.text("proxy");
@@ -365,6 +377,10 @@ void read_proxy(FlagReader& values, Config& config) {
   for (const std::string& endpoint : proxy.endpoints) {
     const auto parsed = client::parse_endpoint(endpoint);
     if (!parsed) values.fail_flag("proxy", parsed.error().message);
+    for (const Url& listener : config.front.listen_urls) {
+      if (!reaches(endpoint, listener)) continue;
+      values.fail_flag("proxy", "the proxy itself listens there; see --listen-client-urls");
+    }
   }
   proxy.read_age_max = values.duration("proxy-max-age");
   proxy.watchers_per_stream_max = config.node.max_watchers_per_stream;

@@ -398,6 +398,15 @@ TEST(Flags, AProxyHasTheEndpointsOfAStore) {
             "--proxy=on: endpoint \"on\": it has no port; host:port is expected");
 }
 
+TEST(Flags, AProxyIsNotItsOwnStore) {
+  EXPECT_EQ(refusal({"--proxy=localhost:2379"}),
+            "--proxy=localhost:2379: the proxy itself listens there; see --listen-client-urls");
+  const std::string listen = "--listen-client-urls=http://10.0.0.9:2379,http://0.0.0.0:7";
+  EXPECT_NE(refusal({"--proxy=a:1,http://10.0.0.9:2379", listen}), "accepted");
+  EXPECT_NE(refusal({"--proxy=127.0.0.1:7", listen}), "accepted");
+  EXPECT_EQ(refusal({"--proxy=127.0.0.1:2379,10.0.0.1:7", listen}), "accepted");
+}
+
 TEST(Flags, AWrongVariableIsNamed) {
   EXPECT_EQ(refusal({}, {{"CONCLAVE_ELECTION_TIMEOUT", "soon"}}),
             "CONCLAVE_ELECTION_TIMEOUT=soon: not a number from 1 to 50000");
