@@ -242,7 +242,8 @@ constexpr VerbRow kClusterRows[] = {
     {{.name = "alarm disarm",
       .summary = "clear all alarms",
       .details = kAlarmDetails,
-      .example = "  conclave compaction 1000 --physical && conclave alarm disarm"},
+      .example = "  conclave compaction 1000 --physical && conclave defrag --cluster && conclave "
+                 "alarm disarm"},
      run_alarm_disarm},
 };
 

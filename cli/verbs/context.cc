@@ -26,6 +26,12 @@ bool can_be_read_again(const std::string& path) {
   return path != "-" && place && !place->in_place;
 }
 
+// The store's own words sound like a wrong argument.
+std::string with_need_of_login(const std::string& text) {
+  return text.ends_with("user name is empty") ? text + "; authentication is on, so log in (--user)"
+                                              : text;
+}
+
 }  // namespace
 
 void explain_failures_with(UnreadVariables variables) {
@@ -33,7 +39,7 @@ void explain_failures_with(UnreadVariables variables) {
 }
 
 int fail(const Error& error) {
-  std::string text = error.message;
+  std::string text = with_need_of_login(error.message);
   const bool is_unreachable = status_of(error.code) == ExitStatus::unreachable;
   const bool is_usage = error.code == Errc::invalid_argument;
   if (!unread().sentence.empty() && !is_usage && (is_unreachable || unread().may_explain(text))) {
@@ -50,7 +56,7 @@ Error of_store(Error error) {
 
 void say(const std::string& text) {
   static std::atomic<bool> is_explained = false;
-  std::fprintf(stderr, "conclave: %s\n", text.c_str());
+  std::fprintf(stderr, "conclave: %s\n", with_need_of_login(text).c_str());
   if (!unread().sentence.empty() && unread().may_explain(text) && !is_explained.exchange(true)) {
     say(unread().sentence);
   }

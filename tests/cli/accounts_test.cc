@@ -49,7 +49,7 @@ TEST_F(AccountsTest, ARecipeSaysWhichRightIsMissing) {
   EXPECT_NE(refused.status, 0);
   EXPECT_THAT(refused.output, HasSubstr("permission denied"));
   EXPECT_THAT(refused.output, HasSubstr("other/"));
-  EXPECT_THAT(run({"get", "a"}).output, HasSubstr("user name is empty"));
+  EXPECT_THAT(run({"get", "a"}).output, HasSubstr("user name is empty; authentication is on"));
   EXPECT_THAT(as("ann:wrong", {"get", "a"}).output, HasSubstr("invalid user ID or password"));
 }
 
