@@ -62,6 +62,15 @@ bool was_sent(const grpc::Status& status, const grpc::ClientContext& context) {
          !text.starts_with("DNS resolution failed");
 }
 
+// A port with TLS accepts the connection, and closes it at the first plain bytes.
+std::string suspicion_without_tls(std::string_view failure) {
+  const bool is_closed =
+      failure.ends_with("Socket closed") || failure.ends_with("Connection reset by peer");
+  return is_closed && failure.starts_with("failed to connect")
+             ? "if the store uses TLS, write https://"
+             : "";
+}
+
 CallStatus to_status(const grpc::Status& status, const grpc::ClientContext& context) {
   return {.code = static_cast<int>(status.error_code()),
           .message = status.error_message(),
@@ -286,8 +295,9 @@ class GrpcChannel final : public Channel {
     if (!connected()) renew();
     unary(kSignOfLife, {}, {}, executor_->now() + connect_timeout_,
           [tls = tls_, done = std::move(done)](CallStatus status, std::string_view) {
-            const std::string suspicion =
-                tls != nullptr && status.code != 0 ? tls->suspicion(status.message) : "";
+            if (status.code == 0) return done(status);
+            const std::string suspicion = tls != nullptr ? tls->suspicion(status.message)
+                                                         : suspicion_without_tls(status.message);
             if (!suspicion.empty()) status.message += "; " + suspicion;
             done(status);
           });

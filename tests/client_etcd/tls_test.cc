@@ -75,6 +75,16 @@ TEST_F(Tls, BothSidesProveWhoTheyAre) {
   EXPECT_NE(error_with(), Errc{});
 }
 
+TEST_F(Tls, AClientWithoutItIsToldSo) {
+  const std::string endpoint = client().options().endpoints.front();
+  const std::string port = endpoint.substr(endpoint.rfind(':'));
+  Client plain = unwrap(Client::connect({.endpoints = {"127.0.0.1" + port}}));
+  EXPECT_TRUE(test::wait_until([&] {
+    const auto got = plain.get("k", {.timeout = std::chrono::milliseconds(500)});
+    return !got && got.error().message.ends_with("if the store uses TLS, write https://");
+  }));
+}
+
 TEST_F(Tls, ARenewedCertificateNeedsNoRestart) {
   make_certificate("renewed", "stranger");
   ClientOptions options = client().options();
