@@ -70,6 +70,7 @@ Result<std::vector<OwnedShard>> ShardMember::next(const std::vector<OwnedShard>&
   return core_->next(seen, stop, deadline);
 }
 void ShardMember::give_back(const OwnedShard& shard) {
+  core_->hide(shard);
   core_->executor().post([core = core_, shard] { core->give_back(shard); });
 }
 Guard ShardMember::guard(const OwnedShard& shard) const {

@@ -51,7 +51,8 @@ struct OwnedShard {
 //
 // Caveat: as with a Mutex, a process paused for longer than its session's TTL keeps working after
 // the next owner has started. The store rejects its writes only if they use guard() or txn(). Also,
-// if a member does not give a shard back, the next owner keeps waiting.
+// if a member does not give a shard back, the next owner keeps waiting. A shard can go without
+// having been `wanted`: when its key is deleted, or the store is restored.
 //
 // Threads: any. Lifetime: the Session's Client must outlive it. A member that loses its session
 // loses all its shards: open a new session and join again.
@@ -60,16 +61,19 @@ struct OwnedShard {
 //   if (!member) return member.error();
 //   for (std::vector<OwnedShard> owned;;) {
 //     Result<std::vector<OwnedShard>> next = member->next(owned);
-//     if (!next) return next.error();  // work on none
-//     owned = *next;
 //     for (const OwnedShard& shard : owned) {
-//       if (!shard.wanted) {
-//         work_on(shard);
-//       } else {
-//         stop_work_on(shard);
+//       if (!next || std::ranges::count(*next, shard) == 0) stop_work_on(shard);
+//     }
+//     if (!next) return next.error();
+//     for (const OwnedShard& shard : *next) {
+//       if (shard.wanted) {
 //         member->give_back(shard);
+//       } else if (std::ranges::count(owned, shard) == 0) {
+//         work_on(shard);
 //       }
 //     }
+//     owned = *next;
+//     std::erase_if(owned, [](const OwnedShard& shard) { return shard.wanted; });
 //   }
 class ShardMember {
  public:
@@ -91,8 +95,8 @@ class ShardMember {
                                        std::stop_token stop = {},
                                        std::optional<Instant> deadline = {}) const;
 
-  // Stop working on the shard before this call. Does not block. If nobody else wants it, it comes
-  // back, with another fence.
+  // Stop working on the shard before this call. Does not block; shards() and next() leave the shard
+  // out from now on. If nobody else wants it, it comes back, with another fence.
   void give_back(const OwnedShard& shard);
 
   Guard guard(const OwnedShard& shard) const;

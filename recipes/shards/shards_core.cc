@@ -17,9 +17,30 @@ void ShardsCore::start() {
 }
 
 void ShardsCore::give_back(const OwnedShard& shard) {
-  if (stopped()) return;
-  machine_.give_back(executor().now(), shard);
-  run();
+  if (!stopped()) {
+    machine_.give_back(executor().now(), shard);
+    run();
+  }
+  const std::lock_guard lock(mutex_);
+  std::erase(hidden_, shard);
+}
+
+// A shard may cease to be wanted while its user stops work on it. If next() showed it then, the
+// user would begin again on a shard that is on its way to the store.
+void ShardsCore::hide(const OwnedShard& shard) {
+  const std::lock_guard lock(mutex_);
+  hidden_.push_back(shard);
+  drop_hidden();
+  changed_.notify_all();
+}
+
+// Under mutex_.
+void ShardsCore::drop_hidden() {
+  for (const OwnedShard& hidden : hidden_) {
+    std::erase_if(shards_, [&](const OwnedShard& shard) {
+      return shard.number == hidden.number && shard.fence == hidden.fence;
+    });
+  }
 }
 
 void ShardsCore::leave() {
@@ -35,6 +56,7 @@ void ShardsCore::on_session_lost(const Error& reason) {
 void ShardsCore::report(Owned owned) {
   const std::lock_guard lock(mutex_);
   shards_ = std::move(owned.shards);
+  drop_hidden();
   changed_.notify_all();
 }
 

@@ -27,6 +27,8 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   void leave();
   void on_session_lost(const Error& reason) override;
 
+  // The user's threads do not see the shard any more, although give_back() has yet to run.
+  void hide(const OwnedShard& shard);
   std::vector<OwnedShard> shards() const;
   Result<std::vector<OwnedShard>> next(const std::vector<OwnedShard>& seen,
                                        const std::stop_token& stop,
@@ -42,6 +44,7 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   void report(Owned owned);
   void report(const OutOfGroup& out);
   void end(Error reason);
+  void drop_hidden();
 
   const std::shared_ptr<session::SessionCore> session_;
   ShardsMachine machine_;
@@ -50,6 +53,7 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   mutable std::condition_variable_any changed_;
   // Under mutex_.
   std::vector<OwnedShard> shards_;
+  std::vector<OwnedShard> hidden_;
   std::optional<Error> ended_;
 };
 

@@ -1,4 +1,5 @@
 #include <chrono>
+#include <future>
 #include <memory>
 #include <optional>
 #include <set>
@@ -84,6 +85,27 @@ TEST_F(ShardsStoresTest, ALostSessionTakesItsShardsAlong) {
   EXPECT_TRUE(first.shards().empty());
   EXPECT_EQ(first.next({}).error().code, Errc::session_lost);
   EXPECT_TRUE(test::wait_until([&] { return second.shards().size() == 12; }));
+}
+
+TEST_F(ShardsStoresTest, AShardThatWasGivenBackIsGoneAtOnce) {
+  Session session = Session::open(*client_).value();
+  ShardMember member = join(session, "a");
+  ASSERT_TRUE(test::wait_until([&] { return member.shards().size() == 12; }));
+  const std::vector<OwnedShard> before = member.shards();
+  const std::vector<OwnedShard> rest(before.begin() + 1, before.end());
+
+  // The client's thread is busy, so the member has not heard of it yet.
+  std::promise<void> go_on;
+  Store& store = *client_;
+  store.executor().post([busy = go_on.get_future().share()] { busy.wait(); });
+  member.give_back(before.front());
+  EXPECT_EQ(member.shards(), rest);
+  go_on.set_value();
+
+  EXPECT_TRUE(test::wait_until([&] {
+    const std::vector<OwnedShard> now = member.shards();
+    return now.size() == 12 && now.front().fence > before.front().fence;
+  }));
 }
 
 TEST_F(ShardsStoresTest, WrongOptionsAreRefused) {
