@@ -16,6 +16,8 @@ constexpr Duration kLeaderLooksEvery = std::chrono::seconds(10);
 constexpr std::uint64_t kOthersLookEverySeconds = 600;
 // The wall clock may be set while the host waits for a time.
 constexpr std::int64_t kClockCheckEveryMs = 5000;
+// After an outage, the time that pinned holders get to put their permits back.
+constexpr Duration kHoldersFirst = std::chrono::seconds(5);
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 
 // Older tickets sort later, so the key ahead is the next one.
@@ -72,6 +74,7 @@ void AskMachine::on_txn(Present present, std::uint64_t request, const Result<Txn
       in_doubt_ = true;
     }
     if (code != Errc::not_found || lease_ == 0) return trouble(present, answer.error());
+    out_of_touch_ = true;
     drop_lease(present);
     return look(present);
   }
@@ -87,6 +90,9 @@ void AskMachine::on_txn(Present present, std::uint64_t request, const Result<Txn
 void AskMachine::take_look(Present present, const TxnResult& answer) {
   Result<View> view = View::read(keys_, request_.id, answer);
   if (!view) return end(present, view.error());
+  if (std::exchange(out_of_touch_, false) && waits_ && !request_.machine.empty()) {
+    holders_first_until_ = present.now + kHoldersFirst;
+  }
   const auto place = [&answer](std::size_t from_end, const std::string& key) {
     Place found;
     const OpResult& read = answer.results.at(answer.results.size() - from_end);
@@ -128,7 +134,8 @@ void AskMachine::decide(Present present, Sight& sight) {
   if (!windows) return end(present, Error{Errc::refused, windows.error().message});
   sight.obstacles = obstacles(view, *windows, request_.zone, present.wall_ms);
   const bool alone = sight.gate.ahead.empty() && sight.zone.ahead.empty();
-  if (lease_ == 0 && alone && sight.obstacles.empty() && !(raced_ && waits_)) {
+  if (lease_ == 0 && alone && sight.obstacles.empty() && !(raced_ && waits_) &&
+      present.now >= holders_first_until_) {
     return admit(present, view);
   }
   if (!waits_) {
@@ -185,7 +192,9 @@ void AskMachine::queue_up(Present present, const Sight& sight) {
     return send(present, Asked::step, std::move(txn));
   }
   if (!sight.gate.ahead.empty()) return rest(present, sight, sight.gate.ahead, false);
-  if (!sight.obstacles.empty()) return rest(present, sight, keys_.shared, true);
+  if (!sight.obstacles.empty() || present.now < holders_first_until_) {
+    return rest(present, sight, keys_.shared, true);
+  }
   admit(present, view);
 }
 
@@ -240,6 +249,7 @@ void AskMachine::rest(Present present, const Sight& sight, const std::string& wa
   const std::chrono::seconds seldom(kOthersLookEverySeconds / 2 +
                                     random_.below(kOthersLookEverySeconds));
   look_at_ = present.now + (leads ? kLeaderLooksEvery : Duration(seldom));
+  if (present.now < holders_first_until_) look_at_ = std::min(look_at_, holders_first_until_);
   clock_check_at_ = wake_ms_ == 0 ? Instant::max() : present.now;
 }
 
@@ -292,7 +302,10 @@ void AskMachine::on_renew(Present present, const Result<Renewal>& answer) {
   if (ended_ || lease_ == 0) return;
   renew_at_ = present.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
   if (answer || !current) return;
-  if (answer.error().code == Errc::not_found) drop_lease(present);
+  if (answer.error().code == Errc::not_found) {
+    out_of_touch_ = true;
+    drop_lease(present);
+  }
   // The read tells the user if the store is away.
   stale_ = true;
   if (asked_ == Asked::nothing) look(present);
@@ -320,6 +333,7 @@ void AskMachine::trouble(Present present, const Error& error) {
   }
   if (!trouble_) actions_.emplace_back(Fact(Note{"waiting for the store: " + error.message}));
   trouble_ = error;
+  out_of_touch_ = out_of_touch_ || machine::is_transient(error.code);
   look_at_ = present.now + backoff_.next(random_);
 }
 

@@ -102,6 +102,9 @@ class AskMachine {
   std::optional<RolloutRefusal> refusal_{};
   std::optional<Error> trouble_{};
   Backoff backoff_ = machine::kRetryBackoff;
+  // Since the latest read the store was away or has lost our lease, and perhaps permits, too.
+  bool out_of_touch_ = false;
+  Instant holders_first_until_ = Instant::min();
 
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;

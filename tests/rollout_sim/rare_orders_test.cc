@@ -1,9 +1,12 @@
 // Orders of events that the simulation reaches only with many seeds.
+#include <chrono>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include <gtest/gtest.h>
 
+#include "conclave/rollout/ask_machine.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
@@ -23,6 +26,19 @@ class RareRolloutOrders : public testing::Test {
   }
   Txn made(const RolloutOrder& order) { return *order_txn(keys_, view(order.host), order, kNowMs); }
   bool commit(const Txn& txn) { return store_.txn(txn)->succeeded; }
+  // Answers the machine's transactions and grants until it rests.
+  void serve(AskMachine& asker, Present present) {
+    asker.on_timer(present);
+    for (auto actions = asker.take_actions(); !actions.empty(); actions = asker.take_actions()) {
+      for (const AskMachine::Action& action : actions) {
+        if (const auto* send = std::get_if<machine::SendTxn>(&action)) {
+          asker.on_txn(present, send->request, store_.txn(send->txn));
+        } else if (const auto* grant = std::get_if<machine::SendGrant>(&action)) {
+          asker.on_grant(present, store_.grant(grant->ttl, grant->id, present.now));
+        }
+      }
+    }
+  }
 
   const Keys keys_{"r"};
   sim::ModelStore store_;
@@ -65,6 +81,27 @@ TEST_F(RareRolloutOrders, AnAdmissionFromBeforeARestoreDoesNotPassAPauseAtTheSam
   ASSERT_TRUE(commit(made({.kind = Kind::pause})));
   ASSERT_EQ(view().plan_revision, before.plan_revision);
   EXPECT_FALSE(commit(late.txn()));
+}
+
+TEST_F(RareRolloutOrders, AWaiterLetsHostsAtWorkPutTheirPermitsBackAfterARestore) {
+  using std::chrono::seconds;
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+  const sim::ModelStore backup = store_;
+  const View before = view("a");
+  Change admission(keys_, before, kNowMs);
+  admission.admit({.id = "a", .machine = "a"}, "token");
+  ASSERT_TRUE(commit(admission.txn()));
+  const Instant start{};
+  AskMachine waiter("r", {.id = "b", .machine = "b"}, true, 1);
+  waiter.start({start, kNowMs});
+  serve(waiter, {start, kNowMs});
+
+  store_ = backup;
+  serve(waiter, {start + seconds(10), kNowMs});
+  serve(waiter, {start + seconds(14), kNowMs});
+  EXPECT_TRUE(view().holders.empty());
+  serve(waiter, {start + seconds(15), kNowMs});
+  EXPECT_EQ(view().holders.size(), 1U);
 }
 
 }  // namespace
