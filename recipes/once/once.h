@@ -92,7 +92,7 @@ struct TickAnswer {
 //   Once report(session, "report", {.every = std::chrono::hours(1)});
 //   Result<TickAnswer> tick = report.begin();
 //   if (!tick) return tick.error();
-//   if (tick->run) return tick->run->finish(write_report() ? 0 : 1);
+//   if (tick->run) return tick->run->finish(write_report(tick->run->lock().lost()) ? 0 : 1);
 class Once {
  public:
   Once(Session& session, std::string name, OnceOptions options);

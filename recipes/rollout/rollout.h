@@ -106,7 +106,9 @@ struct RolloutOrder {
 //
 // Caveats. A permit has no lease: it is held until finish() or release(), an operator, or the
 // plan's release_overdue frees it. No stop interrupts a host that is at work. Windows and soaks go
-// by each host's own clock.
+// by each host's own clock. Two processes with the same id and machine get the same permit: let
+// only one run. Unless keep() runs beside the work, a host does not learn that its permit was taken
+// away, and a wiped or restored store admits others in its place.
 //
 // Promises: at no revision does an admission exceed the limits or the wave, or pass a pause, a
 // failure stop or a hold; a host that is done with a version is not admitted for it again. Only a
