@@ -73,6 +73,24 @@ Result<void> set_named_terms(const Arguments& arguments, const Rollout& rollout)
   return done;
 }
 
+// Windows and blackouts say when the fleet may be touched, whatever the version. A line that does
+// not name them must not let hosts begin at noon.
+Result<void> start_in_stored_windows(const Arguments& arguments, const Rollout& rollout,
+                                     RolloutOrder start) {
+  const Result<RolloutState> state = rollout.status();
+  if (!state && state.error().code != Errc::not_found) return state.error();
+  if (state && !arguments.has("window")) start.plan.windows = state->plan.windows;
+  if (state && !arguments.has("blackout")) start.plan.blackouts = state->plan.blackouts;
+  return rollout.order(start);
+}
+
+Result<void> give_order(const Arguments& arguments, const Rollout& rollout,
+                        const RolloutOrder& order) {
+  if (order.kind == OrderedKind::set) return set_named_terms(arguments, rollout);
+  if (order.kind == OrderedKind::start) return start_in_stored_windows(arguments, rollout, order);
+  return rollout.order(order);
+}
+
 }  // namespace
 
 int run_rollout_order(const Invocation& invocation) {
@@ -83,8 +101,7 @@ int run_rollout_order(const Invocation& invocation) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const Rollout rollout(*client, arguments.operands.front());
-  const Result<void> done =
-      order->kind == OrderedKind::set ? set_named_terms(arguments, rollout) : rollout.order(*order);
+  const Result<void> done = give_order(arguments, rollout, *order);
   if (!done) return fail(with_needed_rights(arguments, done.error()));
   if (order->kind == OrderedKind::erase) return 0;
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.

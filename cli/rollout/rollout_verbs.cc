@@ -117,7 +117,7 @@ constexpr Flag kRolloutDeleteFlags[] = {
 
 constexpr std::string_view kRolloutStartDetails =
     "Stores the plan by which conclave rollout run admits hosts. Another --version begins\n"
-    "anew, without results and failures; permits, holds and a pause stay. The same line again\n"
+    "anew, without results or failures; permits, holds, windows and a pause stay. The same line\n"
     "changes nothing, but lifts an abort. A standing plan replaces a version only after abort.\n"
     "\n"
     "A wave opens when the hosts before it have ended and --soak has passed. Any failure in\n"

@@ -234,7 +234,9 @@ class OnConclaved(Fleet):
         hour = datetime.datetime.now(datetime.timezone.utc).hour
         windows = [f"Mon,Wed {(hour + 3) % 24:02}:00-{(hour + 4) % 24:02}:00", f"{(hour + 5) % 24:02}:00-"
                    f"{(hour + 6) % 24:02}:00 UTC"]
-        self.order("start", "--version", "v1", "--limit", 3, "--window", windows[0], "--window", windows[1])
+        self.order("start", "--version", "v0", "--window", windows[0], "--window", windows[1], "--blackout", "2001-01-01")
+        self.order("start", "--version", "v1", "--limit", 3)
+        self.assertEqual(self.state()["plan"]["blackouts"], ["2001-01-01"])
         self.assertEqual(self.state()["plan"]["windows"], windows)
         host = self.host("a")
         self.until("its wait", lambda: "waiting: the window opens" in self.recent())
