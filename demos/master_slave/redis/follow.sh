@@ -1,8 +1,31 @@
 #!/bin/sh
-# --on-follower: makes Redis a replica of the leader, whose value is HOST:PORT.
+# --on-follower: makes Redis a replica of the leader, whose value is HOST:PORT. A replica drops its
+# data for its master's, so those that the leader lacks are saved first, beside Redis's own dump.
 set -eu
 # shellcheck source-path=SCRIPTDIR
 . "${0%/*}/common.sh"
 
-redis replicaof "${CONCLAVE_LEADER%:*}" "${CONCLAVE_LEADER##*:}" >/dev/null
+host=${CONCLAVE_LEADER%:*} port=${CONCLAVE_LEADER##*:}
+ours=$(redis info replication keyspace)
+theirs=$(redis -h "$host" -p "$port" info replication)
+field() { printf '%s\n' "$1" | sed -n "s/^$2:\([-0-9a-f]*\).*/\1/p"; }
+
+# The leader goes on with our history, or has left it at a later point than ours.
+leader_has_our_data() {
+  history=$(field "$ours" master_replid)
+  [ "$history" = "$(field "$theirs" master_replid)" ] || {
+    [ "$history" = "$(field "$theirs" master_replid2)" ] &&
+      [ "$(field "$ours" master_repl_offset)" -lt "$(field "$theirs" second_repl_offset)" ]
+  }
+}
+
+if [ "${ours#*:keys=}" != "$ours" ] && ! leader_has_our_data; then
+  dump=$(redis config get dir | tail -n 1)/$(redis config get dbfilename | tail -n 1)
+  # Without the time limit of redis(): this takes long.
+  redis-cli -e -p "${REDIS_PORT:-6379}" save >/dev/null
+  copy=$(mktemp "$dump.saved-XXXXXX")
+  { cp "$dump" "$copy" && sync "$copy"; } || { rm "$copy" && exit 1; }
+  echo "had data that $CONCLAVE_LEADER lacks; they are in $copy"
+fi
+redis replicaof "$host" "$port" >/dev/null
 echo "is a replica of $CONCLAVE_LEADER"

@@ -1,0 +1,58 @@
+"""The hooks for Redis lose no data, whoever has come to lead."""
+import os
+import pathlib
+import shutil
+import subprocess
+
+from rig import PEERS, Rig
+
+HOOKS = pathlib.Path(__file__).resolve().parents[2] / "demos/master_slave/redis"
+
+
+class Follow(Rig):
+    def ask(self, port: int, *words: object) -> str:
+        return subprocess.run([PEERS / "redis-cli", "-p", str(port), *map(str, words)],
+                              capture_output=True, text=True, check=False).stdout.strip()
+
+    def redis(self, dump: pathlib.Path | None = None) -> int:
+        port = self.port()
+        folder = self.folder / str(port)
+        folder.mkdir()
+        if dump:
+            shutil.copy(dump, folder / "dump.rdb")
+        self.start(PEERS / "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", folder, "--save", "",
+                   "--repl-diskless-sync-delay", 0, "--repl-ping-replica-period", 3600)
+        self.until("a Redis", lambda: self.ask(port, "ping") == "PONG")
+        return port
+
+    def follow(self, port: int, leader: int) -> list[pathlib.Path]:
+        """Returns the copies that the follower has made so far."""
+        environment = {**os.environ, "PATH": f"{PEERS}:{os.environ['PATH']}", "REDIS_PORT": str(port),
+                       "CONCLAVE_LEADER": f"127.0.0.1:{leader}"}
+        self.until("the hook", lambda: subprocess.run([HOOKS / "follow.sh"], env=environment, stdout=self.log,
+                                                      stderr=self.log, check=False).returncode == 0)
+        self.until("a link", lambda: "master_link_status:up" in self.ask(port, "info", "replication"))
+        return list((self.folder / str(port)).glob("*.saved-*"))
+
+    def test_an_empty_leader_does_not_cost_the_data(self) -> None:
+        full, empty = self.redis(), self.redis()
+        self.ask(full, "set", "k", "precious")
+        [copy] = self.follow(full, empty)
+        self.assertEqual(self.ask(self.redis(copy), "get", "k"), "precious")
+
+    def test_only_a_replica_that_is_ahead_of_its_new_leader_makes_a_copy(self) -> None:
+        master, successor, even, ahead = (self.redis() for _ in range(4))
+        for replica in successor, even, ahead:
+            self.assertEqual(self.follow(replica, master), [])
+        self.ask(master, "set", "k", "1")
+        for replica in successor, even:
+            self.until("the write", lambda: self.ask(replica, "get", "k") == "1")
+        self.assertEqual(self.follow(even, master), [])
+        self.ask(even, "replicaof", "127.0.0.1", 0)
+        self.ask(successor, "replicaof", "no", "one")
+        self.ask(master, "set", "k", "2")
+        self.until("the late write", lambda: self.ask(ahead, "get", "k") == "2")
+
+        self.assertEqual(self.follow(even, successor), [])
+        [copy] = self.follow(ahead, successor)
+        self.assertEqual(self.ask(self.redis(copy), "get", "k"), "2")
