@@ -41,6 +41,7 @@ bool enter_own_network(const std::string& etc) {
   if (::unshare(CLONE_NEWUSER | CLONE_NEWNS | CLONE_NEWNET) != 0) return false;
   if (::mount(etc.c_str(), "/etc", nullptr, MS_BIND, nullptr) != 0) return false;
   UniqueFd socket(::socket(AF_INET, SOCK_DGRAM, 0));
+  if (!socket.valid()) return false;
   ifreq loopback{.ifr_ifrn = {"lo"}, .ifr_ifru = {.ifru_flags = IFF_UP}};
   if (::ioctl(socket.get(), SIOCSIFFLAGS, &loopback) != 0) return false;
   const SocketAddress address = resolve_host("127.0.0.1", 53, AI_NUMERICHOST)->front();
