@@ -21,7 +21,8 @@ inline bool names(const std::string& word, const Flag& flag) {
 }
 
 // Respells the flags so that Boost reads them as etcdctl does. Left to itself, it takes the "a" of
-// "--prefix a" as a value, keeps the "=" of "-w=json", and refuses "--user=".
+// "--prefix a" as a value, and keeps the "=" of "-w=json". Its refusal of "--password=" stays: that
+// is what an unset variable leaves.
 inline std::vector<std::string> spelled_for_boost(std::span<const std::string> words,
                                                   std::span<const Flag> flags) {
   const auto flag_named = [flags](const std::string& word) -> const Flag* {
@@ -38,9 +39,7 @@ inline std::vector<std::string> spelled_for_boost(std::span<const std::string> w
       continue;
     }
     out.push_back("--" + std::string(flag->name));
-    if (equals == words[i].size() - 1) {
-      out.emplace_back();
-    } else if (equals != std::string::npos) {
+    if (equals != std::string::npos) {
       out.back() += words[i].substr(equals);
     } else if (flag->kind == FlagKind::boolean) {
       out.back() += "=true";

@@ -80,14 +80,17 @@ TEST_F(ArgumentsTest, ABooleanDoesNotEatTheNextWord) {
 }
 
 TEST_F(ArgumentsTest, AnEqualsSignWorksAsInEtcdctl) {
-  const auto arguments = parse({"get", "-w=json", "--user=", "a", "--password=-h=x"});
+  const auto arguments = parse({"get", "-w=json", "a", "--password=-h=x"});
   ASSERT_TRUE(arguments);
   EXPECT_EQ(arguments->text("write-out"), "json");
-  EXPECT_EQ(arguments->text("user"), "");
   EXPECT_EQ(arguments->text("password"), "-h=x");
   EXPECT_THAT(arguments->operands, ElementsAre("a"));
-  EXPECT_THAT(complaint({"get", "a", "--limit="}), HasSubstr("takes a whole number"));
-  EXPECT_THAT(complaint({"del", "a", "--prefix="}), HasSubstr("takes true or false"));
+}
+
+TEST_F(ArgumentsTest, WhatAnUnsetVariableLeavesIsRefused) {
+  for (const std::string flag : {"--password=", "--limit=", "--prefix=", "-w="}) {
+    EXPECT_THAT(complaint({"get", "a", flag}), HasSubstr("lacks its value")) << flag;
+  }
 }
 
 TEST_F(ArgumentsTest, AValueThatLooksLikeAFlagStaysAsItIs) {
