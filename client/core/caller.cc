@@ -234,9 +234,9 @@ void Caller::deadline_passed(CallId id) {
   }
   if (call.under_way.empty()) {
     // A call that waits for a login fails for the reason for which that has not ended.
-    const auto login =
-        std::ranges::find_if(calls_, [](const auto& each) { return each.second.authenticates; });
-    const Call& waiting = needs_token() && login != calls_.end() ? login->second : call;
+    const auto is_login = [](const auto& each) { return each.second.authenticates; };
+    const auto login = needs_token() ? std::ranges::find_if(calls_, is_login) : calls_.end();
+    const Call& waiting = login != calls_.end() ? login->second : call;
     if (waiting.connecting != 0) return finish(id, dialer_->failure());
     const std::string unsent = "the deadline passed before the request was sent: ";
     return finish(id, waiting.last_error.value_or(Error{Errc::timed_out, unsent + kSilence}));
