@@ -21,6 +21,7 @@ using client::Fate;
 // While the store elects a leader or restarts, calls wait for this long. Then they are refused with
 // a status that says that nothing was done, so that their clients may go to another server.
 constexpr Duration kSendingPatience = 5s;
+constexpr Duration kConnectingTime = 500ms;
 // A call that was sent ends when its client gives up. This limit is for calls whose client has
 // vanished.
 constexpr Duration kAnswerPatience = 10min;
@@ -229,23 +230,24 @@ client::Caller::CallId Core::send(const ApiCall& call, Bearer& bearer, Answered 
   ++calls_;
   const bool is_write = kIsSentOnce<ApiCall> || call.writes(*call.request);
   const Instant now = lines_.executor.now();
-  // In a longer outage a call does not wait: its client, whose patience is usually no greater,
+  // In a longer outage a call hardly waits: its client, whose patience is usually no greater,
   // would never learn that nothing was done.
   const bool is_long_away = !has_store_ && now - lost_at_ >= kSendingPatience;
   const auto last = std::make_shared<CallStatus>();
-  return bearer.caller.call({.method = ApiCall::kPath,
-                             .message = call.request->SerializeAsString(),
-                             .kind = is_write ? CallKind::write : CallKind::read,
-                             .deadline = now + kAnswerPatience,
-                             .send_until = is_long_away ? now : now + kSendingPatience,
-                             .last_status = last},
-                            [this, token = bearer.token, last,
-                             answered = std::move(answered)](const Result<std::string>& reply) {
-                              if (!reply && client::judge(*last).fate == Fate::token_rejected) {
-                                memory_.logins.forget(token);
-                              }
-                              answered(reply, *last);
-                            });
+  return bearer.caller.call(
+      {.method = ApiCall::kPath,
+       .message = call.request->SerializeAsString(),
+       .kind = is_write ? CallKind::write : CallKind::read,
+       .deadline = now + kAnswerPatience,
+       .send_until = now + (is_long_away ? kConnectingTime : kSendingPatience),
+       .last_status = last},
+      [this, token = bearer.token, last,
+       answered = std::move(answered)](const Result<std::string>& reply) {
+        if (!reply && client::judge(*last).fate == Fate::token_rejected) {
+          memory_.logins.forget(token);
+        }
+        answered(reply, *last);
+      });
 }
 
 template <class ApiCall>
