@@ -77,11 +77,17 @@ Result<void> set_named_terms(const Arguments& arguments, const Rollout& rollout)
 // not name them must not let hosts begin at noon.
 Result<void> start_in_stored_windows(const Arguments& arguments, const Rollout& rollout,
                                      RolloutOrder start) {
-  const Result<RolloutState> state = rollout.status();
-  if (!state && state.error().code != Errc::not_found) return state.error();
-  if (state && !arguments.has("window")) start.plan.windows = state->plan.windows;
-  if (state && !arguments.has("blackout")) start.plan.blackouts = state->plan.blackouts;
-  return rollout.order(start);
+  Result<void> done;
+  for (int tries = 0; tries < kMostTriesToSet; ++tries) {
+    const Result<RolloutState> state = rollout.status();
+    if (!state) return state.error().code == Errc::not_found ? rollout.order(start) : state.error();
+    if (!arguments.has("window")) start.plan.windows = state->plan.windows;
+    if (!arguments.has("blackout")) start.plan.blackouts = state->plan.blackouts;
+    start.if_revision = state->revision;
+    done = rollout.order(start);
+    if (done || done.error().code != Errc::mismatch) break;
+  }
+  return done;
 }
 
 Result<void> give_order(const Arguments& arguments, const Rollout& rollout,

@@ -139,7 +139,7 @@ void AskMachine::decide(Present present, Sight& sight) {
     return admit(present, view);
   }
   if (!waits_) {
-    tell_waiting(sight);
+    tell_waiting(present, sight);
     return end(present, RolloutAdmission{.refusal = refusal_.value()});
   }
   wake_ms_ = windows->at(present.wall_ms).until_ms;
@@ -171,7 +171,7 @@ void AskMachine::queue_up(Present present, const Sight& sight) {
   const char rank = canary ? '2' : (view.record.begun ? '1' : '0');
   if (std::exchange(rank_, rank) != rank) drop_lease(present);
   if (lease_ == 0) {
-    if (!refusal_ && !sight.obstacles.empty()) tell_waiting(sight);
+    if (!refusal_ && !sight.obstacles.empty()) tell_waiting(present, sight);
     asked_ = Asked::lease;
     actions_.emplace_back(machine::SendGrant{static_cast<LeaseId>(random_.next() >> 1) | 1,
                                              request_.ttl, present.now + machine::kRequestTimeout});
@@ -220,8 +220,11 @@ void AskMachine::admit(Present present, const View& view) {
   send(present, Asked::admission, change.txn());
 }
 
-void AskMachine::tell_waiting(const Sight& sight) {
+void AskMachine::tell_waiting(Present present, const Sight& sight) {
   RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
+  if (present.now < holders_first_until_) {
+    refusal.text = "after an outage, hosts at work have 5 s to put their permits back";
+  }
   if (!sight.obstacles.empty()) refusal = sight.obstacles.front();
   if (refusal_ == refusal) return;
   refusal_ = refusal;
@@ -231,7 +234,7 @@ void AskMachine::tell_waiting(const Sight& sight) {
 // `leads`: nobody is ahead, so this host has to notice the ends of soaks and deadlines.
 void AskMachine::rest(Present present, const Sight& sight, const std::string& watched, bool leads) {
   untroubled();
-  tell_waiting(sight);
+  tell_waiting(present, sight);
   watch(0, keys_.plan, sight.view.revision);
   watch(1, watched, sight.view.revision);
   if (stale_) return look(present);
@@ -302,10 +305,8 @@ void AskMachine::on_renew(Present present, const Result<Renewal>& answer) {
   if (ended_ || lease_ == 0) return;
   renew_at_ = present.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
   if (answer || !current) return;
-  if (answer.error().code == Errc::not_found) {
-    out_of_touch_ = true;
-    drop_lease(present);
-  }
+  out_of_touch_ = true;
+  if (answer.error().code == Errc::not_found) drop_lease(present);
   // The read tells the user if the store is away.
   stale_ = true;
   if (asked_ == Asked::nothing) look(present);

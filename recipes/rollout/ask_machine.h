@@ -76,7 +76,7 @@ class AskMachine {
   void admit(Present present, const View& view);
   void rest(Present present, const Sight& sight, const std::string& watched, bool leads);
   void watch(std::size_t slot, const std::string& key, std::int64_t revision);
-  void tell_waiting(const Sight& sight);
+  void tell_waiting(Present present, const Sight& sight);
   void trouble(Present present, const Error& error);
   void untroubled();
   void drop_lease(Present present);

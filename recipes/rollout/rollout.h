@@ -80,6 +80,7 @@ struct RolloutOrder {
   enum class Kind : std::uint8_t {
     // Makes the rollout, or begins another version, which starts without results and failures;
     // permits, holds and a pause stay. The same plan again changes nothing, but lifts an abort.
+    // Windows and blackouts are those of the new plan, like all its terms.
     start,
     set,      // replaces the plan; its version and its canaries must stay
     pause,    // admits nobody until `resume`
