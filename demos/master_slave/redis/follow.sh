@@ -21,10 +21,16 @@ leader_has_our_data() {
 
 if [ "${ours#*:keys=}" != "$ours" ] && ! leader_has_our_data; then
   dump=$(redis config get dir | tail -n 1)/$(redis config get dbfilename | tail -n 1)
-  # Without the time limit of redis(): this takes long.
-  redis-cli -e -p "${REDIS_PORT:-6379}" save >/dev/null
-  copy=$(mktemp "$dump.saved-XXXXXX")
-  { cp "$dump" "$copy" && sync "$copy"; } || { rm "$copy" && exit 1; }
+  # By this name a repeated hook finds its copy.
+  copy=$dump.saved-$(field "$ours" master_replid)-$(field "$ours" master_repl_offset)
+  if [ ! -e "$copy" ]; then
+    : >"$dump.saving"
+    # Without the time limit of redis(): this takes long.
+    redis-cli -e -p "${REDIS_PORT:-6379}" save >/dev/null
+    cp "$dump" "$dump.saving"
+    sync "$dump.saving"
+    mv "$dump.saving" "$copy"
+  fi
   echo "had data that $CONCLAVE_LEADER lacks; they are in $copy"
 fi
 redis replicaof "$host" "$port" >/dev/null
