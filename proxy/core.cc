@@ -21,7 +21,6 @@ using client::Fate;
 // While the store elects a leader or restarts, calls wait for this long. Then they are refused with
 // a status that says that nothing was done, so that their clients may go to another server.
 constexpr Duration kSendingPatience = 5s;
-constexpr Duration kConnectingTime = 500ms;
 // A call that was sent ends when its client gives up. This limit is for calls whose client has
 // vanished.
 constexpr Duration kAnswerPatience = 10min;
@@ -230,31 +229,28 @@ client::Caller::CallId Core::send(const ApiCall& call, Bearer& bearer, Answered 
   ++calls_;
   const bool is_write = kIsSentOnce<ApiCall> || call.writes(*call.request);
   const Instant now = lines_.executor.now();
-  // In a longer outage a call hardly waits: its client, whose patience is usually no greater,
-  // would never learn that nothing was done.
-  const bool is_long_away = !has_store_ && now - lost_at_ >= kSendingPatience;
   const auto last = std::make_shared<CallStatus>();
-  return bearer.caller.call(
-      {.method = ApiCall::kPath,
-       .message = call.request->SerializeAsString(),
-       .kind = is_write ? CallKind::write : CallKind::read,
-       .deadline = now + kAnswerPatience,
-       .send_until = now + (is_long_away ? kConnectingTime : kSendingPatience),
-       .last_status = last},
-      [this, token = bearer.token, last,
-       answered = std::move(answered)](const Result<std::string>& reply) {
-        if (!reply && client::judge(*last).fate == Fate::token_rejected) {
-          memory_.logins.forget(token);
-        }
-        answered(reply, *last);
-      });
+  return bearer.caller.call({.method = ApiCall::kPath,
+                             .message = call.request->SerializeAsString(),
+                             .kind = is_write ? CallKind::write : CallKind::read,
+                             .deadline = now + kAnswerPatience,
+                             .send_until = now + kSendingPatience,
+                             .last_status = last},
+                            [this, token = bearer.token, last,
+                             answered = std::move(answered)](const Result<std::string>& reply) {
+                              if (!reply && client::judge(*last).fate == Fate::token_rejected) {
+                                memory_.logins.forget(token);
+                              }
+                              answered(reply, *last);
+                            });
 }
 
 template <class ApiCall>
 void Core::pass_on(const ApiCall& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
-  // A probe makes several calls in turn, and its sender would not wait for them all.
-  if (asks_for_health && !has_store_) return done(Refusal::no_leader);
+  // Without waiting: a client that gives up first would never learn that nothing was done, and a
+  // probe makes several calls in turn.
+  if (!has_store_) return done(Refusal::no_leader);
   const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
   const CallId id = keep(call.response, bearer, std::move(done));
   pending_.at(id).sent =

@@ -98,7 +98,6 @@ TEST_F(CoreTest, WithoutAStoreClientsHearSoon) {
   EXPECT_EQ(put.outcome->text(), "etcdserver: no leader") << "nothing was done";
   put.outcome.reset();
   submit(put);
-  executor_.advance(1s);
   EXPECT_TRUE(put.outcome) << "in a long outage, before its client gives up";
 }
 
