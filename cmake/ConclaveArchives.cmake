@@ -61,12 +61,6 @@ function(conclave_link_archives program target)
     # The shared libraries still follow, but nothing needs them any more.
     target_link_options(${program} PRIVATE LINKER:--as-needed)
     target_link_libraries(${program} PRIVATE -Wl,--start-group ${archives} -Wl,--end-group)
-    # Now no shared library needs the C++ runtime, whose symbols take the loader another millisecond.
-    include(CheckLinkerFlag)
-    check_linker_flag(CXX "-static-libstdc++;-static-libgcc" CONCLAVE_HAS_STATIC_RUNTIME)
-    if(CONCLAVE_HAS_STATIC_RUNTIME)
-      target_link_options(${program} PRIVATE -static-libstdc++ -static-libgcc LINKER:--gc-sections)
-    endif()
   endif()
   target_link_libraries(${program} PRIVATE ${target})
 endfunction()
