@@ -103,7 +103,7 @@ int run_endpoint_health(const Invocation& invocation) {
       invocation.arguments,
       [&](Client& client, const std::string& endpoint) {
         const Instant begin = BootClock::now();
-        auto healthy = read_linearizably(client, invocation.arguments, endpoint);
+        auto healthy = read_linearizably(client, endpoint, call_options(invocation.arguments));
         const Duration took = BootClock::now() - begin;
         if (healthy) healthy = check_no_alarm(client, invocation.arguments, endpoint);
         all.push_back(

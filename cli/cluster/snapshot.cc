@@ -1,8 +1,11 @@
 #include <csignal>
 #include <cstdio>
+#include <optional>
+#include <stop_token>
 #include <utility>
 
 #include "conclave/cli/cluster/snapshot_file.h"
+#include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
@@ -11,12 +14,12 @@ namespace {
 // Chooses the endpoint to save from. A single one is taken even without a quorum: it may be all
 // that is left of the cluster. Of several, the first that answers a linearizable read is taken: its
 // state contains every write acknowledged before.
-Result<std::string> source(Client& client, const Arguments& arguments) {
+Result<std::string> source(Client& client, const Arguments& arguments, const CallOptions& options) {
   const std::vector<std::string> endpoints = endpoints_of(arguments);
   if (endpoints.size() == 1) return endpoints.front();
   Error last{Errc::unavailable, "no endpoint is given"};
   for (const std::string& endpoint : endpoints) {
-    const auto read = read_linearizably(client, arguments, endpoint);
+    const auto read = read_linearizably(client, endpoint, options);
     if (read) return endpoint;
     last = read.error();
   }
@@ -25,7 +28,7 @@ Result<std::string> source(Client& client, const Arguments& arguments) {
   return last;
 }
 
-Result<void> receive(RawStream& stream, const Arguments& arguments, SnapshotFile& file) {
+Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile& file) {
   etcdserverpb::SnapshotResponse message;
   const auto broken_off = [&](Error error) {
     error.message = "the snapshot broke off after " + std::to_string(file.size()) + " of " +
@@ -34,7 +37,7 @@ Result<void> receive(RawStream& stream, const Arguments& arguments, SnapshotFile
     return error;
   };
   for (;;) {
-    const auto bytes = stream.next({}, arguments.duration("command-timeout"));
+    const auto bytes = stream.next(options.stop, options.timeout);
     if (!bytes) {
       Error error = of_store(bytes.error());
       // The timeout applies to each chunk, not to the whole call. If it expires, the server has
@@ -62,7 +65,7 @@ struct Saved {
   bool fills_standard_output = false;
 };
 
-Result<Saved> save(const Arguments& arguments) {
+Result<Saved> save(const Arguments& arguments, std::stop_token stop) {
   auto client = connect(arguments);
   if (!client) return client.error();
   const std::string& path = arguments.operands.at(0);
@@ -70,15 +73,16 @@ Result<Saved> save(const Arguments& arguments) {
   (void)std::signal(SIGXFSZ, SIG_IGN);
   auto file = SnapshotFile::create(path);
   if (!file) return file.error();
-  file->remove_at_signal();
-  const auto endpoint = source(*client, arguments);
+  CallOptions options = call_options(arguments);
+  options.stop = std::move(stop);
+  const auto endpoint = source(*client, arguments, options);
   if (!endpoint) return endpoint.error();
-  auto stream = RawClient(*client).open_at(*endpoint, "/etcdserverpb.Maintenance/Snapshot",
-                                           call_options(arguments));
+  auto stream =
+      RawClient(*client).open_at(*endpoint, "/etcdserverpb.Maintenance/Snapshot", options);
   if (!stream) return stream.error();
   stream->send(etcdserverpb::SnapshotRequest().SerializeAsString());
   stream->finish_sending();
-  if (auto received = receive(*stream, arguments, *file); !received) return received.error();
+  if (auto received = receive(*stream, options, *file); !received) return received.error();
   const bool fills_standard_output = file->is_standard_output();
   if (auto committed = file->commit(); !committed) return committed.error();
   return Saved{
@@ -93,7 +97,11 @@ int run_snapshot_save(const Invocation& invocation) {
   if (!printer) return fail(printer.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (const auto shown = (*printer)->snapshot_saved({}); !shown) return fail(shown.error());
-  const auto saved = save(invocation.arguments);
+  // A signal makes the work fail, so that it removes its file, and then ends the process.
+  const Signals signals(false);
+  StopOnSignal stop(signals);
+  const auto saved = save(invocation.arguments, stop.token());
+  if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());
   const auto text = (*printer)->snapshot_saved(saved->snapshot);
   if (!saved->fills_standard_output) return print(text);

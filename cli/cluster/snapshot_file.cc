@@ -1,8 +1,6 @@
 #include "conclave/cli/cluster/snapshot_file.h"
 
 #include <cerrno>
-#include <climits>
-#include <csignal>
 #include <cstdio>
 #include <filesystem>
 #include <system_error>
@@ -28,19 +26,6 @@ bool is_at(int fd, const char* path) {
   struct stat there {};
   return ::fstat(fd, &opened) == 0 && ::stat(path, &there) == 0 && opened.st_ino == there.st_ino &&
          opened.st_dev == there.st_dev;
-}
-
-// What the signal handler removes. It needs no allocation, and outlives the SnapshotFile.
-struct {
-  int fd = -1;
-  char path[PATH_MAX] = {};
-} unfinished;
-
-void remove_and_die(int signal) {
-  // After the commit, that name may belong to another process.
-  if (is_at(unfinished.fd, unfinished.path)) ::unlink(unfinished.path);
-  (void)std::signal(signal, SIG_DFL);
-  (void)std::raise(signal);
 }
 
 }  // namespace
@@ -85,18 +70,6 @@ Result<SnapshotFile> SnapshotFile::create(const std::string& named, Existing exi
   SnapshotFile created(path, part, std::move(file));
   created.existing_ = existing;
   return created;
-}
-
-void SnapshotFile::remove_at_signal() const {
-  if (part_ == path_) return;
-  unfinished.fd = file_.get();
-  unfinished.path[part_.copy(unfinished.path, PATH_MAX - 1)] = '\0';
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGQUIT}) {
-    struct sigaction action {};
-    if (::sigaction(signal, nullptr, &action) != 0 || action.sa_handler == SIG_IGN) continue;
-    action.sa_handler = remove_and_die;
-    ::sigaction(signal, &action, nullptr);
-  }
 }
 
 Result<void> SnapshotFile::append(std::string_view bytes) {

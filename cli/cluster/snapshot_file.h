@@ -32,10 +32,6 @@ class SnapshotFile {
   // Removes PATH.part, unless commit() has succeeded.
   ~SnapshotFile();
 
-  // From now on a signal that ends the process removes PATH.part first. For one file of a process
-  // that does not read its signals itself.
-  void remove_at_signal() const;
-
   Result<void> append(std::string_view bytes);
   // Appends the hash of all bytes so far, as a snapshot of etcd's ends. Call it in place of
   // sha256().

@@ -154,12 +154,12 @@ Result<Client> connect(const Arguments& arguments) {
   return Client::connect(std::move(*options));
 }
 
-Result<void> read_linearizably(Client& client, const Arguments& arguments,
-                               const std::string& endpoint) {
+Result<void> read_linearizably(Client& client, const std::string& endpoint,
+                               const CallOptions& options) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
-  const auto reply = call_at<etcdserverpb::RangeResponse>(
-      client, arguments, endpoint, "/etcdserverpb.KV/Range", request, CallKind::read);
+  const auto reply = RawClient(client).call_at(
+      endpoint, "/etcdserverpb.KV/Range", request.SerializeAsString(), CallKind::read, options);
   if (!reply && reply.error().code != Errc::permission_denied) return reply.error();
   return {};
 }

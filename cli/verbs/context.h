@@ -52,8 +52,8 @@ Result<std::vector<std::string>> asked_endpoints(Client& client, const Arguments
 // Makes a linearizable read at this endpoint: it succeeds only if the member reaches a quorum and
 // has applied every write acknowledged before. A refusal for lack of permission counts as success,
 // since the member needs the quorum for that too.
-Result<void> read_linearizably(Client& client, const Arguments& arguments,
-                               const std::string& endpoint);
+Result<void> read_linearizably(Client& client, const std::string& endpoint,
+                               const CallOptions& options);
 Result<std::unique_ptr<Printer>> printer_of(const Arguments& arguments);
 // Fills the header of a reply that is composed for printing.
 void fill(etcdserverpb::ResponseHeader& out, const ResponseHeader& header);
