@@ -358,14 +358,12 @@ void read_accounts(FlagReader& values, Config& config) {
 
 // A proxy that is its own store passes one request on for ever, until memory is full. This knows
 // only the cases that need no resolver.
-bool reaches(const std::string& endpoint, const Url& listener) {
-  const Result<Url> url =
-      parse_url(endpoint.find("://") == std::string::npos ? "http://" + endpoint : endpoint);
-  if (!url || url->port != listener.port) return false;
+bool reaches(const client::Endpoint& store, const Url& listener) {
+  if (!store.socket_path.empty() || store.port != listener.port) return false;
   const auto address_of = [](const std::string& host) {
     return host == "localhost" || is_wildcard_host(host) ? "127.0.0.1" : host;
   };
-  return address_of(url->host) == address_of(listener.host);
+  return address_of(store.host) == address_of(listener.host);
 }
 
 void read_proxy(FlagReader& values, Config& config) {
@@ -378,7 +376,7 @@ void read_proxy(FlagReader& values, Config& config) {
     const auto parsed = client::parse_endpoint(endpoint);
     if (!parsed) values.fail_flag("proxy", parsed.error().message);
     for (const Url& listener : config.front.listen_urls) {
-      if (!reaches(endpoint, listener)) continue;
+      if (!parsed || !reaches(*parsed, listener)) continue;
       values.fail_flag("proxy", "the proxy itself listens there; see --listen-client-urls");
     }
   }
@@ -432,6 +430,7 @@ Result<CommandLine> parse_command_line(const std::vector<std::string>& arguments
   read_log(values, config);
   if (values.error()) return *values.error();
   config.notices = std::move(given->notices);
+  config.misspellings = std::move(given->misspellings);
   std::ranges::move(values.take_notices(), std::back_inserter(config.notices));
   return CommandLine{std::move(config), ""};
 }

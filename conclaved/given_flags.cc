@@ -131,7 +131,9 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
     if (is_known(name)) {
       if (Result<void> taken = gatherer.take(name, text, variable); !taken) return taken;
     } else if (prefix == kEtcdPrefix || nearest_flag(name)) {
-      gatherer.note("ignored: " + unknown(variable, name, "--"));
+      const std::string notice = "ignored: " + unknown(variable, name, "--");
+      gatherer.note(notice);
+      if (nearest_flag(name)) gatherer.flags().misspellings.push_back(notice);
     }
   }
   return {};

@@ -20,7 +20,8 @@ struct GivenFlag {
 // The flags that an operator has set, from all sources, not yet interpreted.
 struct GivenFlags {
   std::map<std::string, GivenFlag, std::less<>> values;  // by the flags' names in flag_list.h
-  std::vector<std::string> notices;  // for the log: which settings were ignored, and why
+  std::vector<std::string> notices;       // for the log: which settings were ignored, and why
+  std::vector<std::string> misspellings;  // those of the notices that are about a typing error
   bool asks_for_help = false;
   bool asks_for_version = false;
 };

@@ -39,9 +39,7 @@ int complain(const Error& error, ExitStatus status) {
 
 // A start that fails logs no notices, but a misspelt variable may be the reason for it.
 int cannot_start(Error error, const Config& config) {
-  for (const std::string& notice : config.notices) {
-    if (notice.find("did you mean") != std::string::npos) error.message += " (" + notice + ")";
-  }
+  for (const std::string& notice : config.misspellings) error.message += " (" + notice + ")";
   return complain(error, kCannotServe);
 }
 
