@@ -25,15 +25,20 @@ constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
 
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr std::string_view kAuthenticationOff = "authentication is not enabled";
-
-// Returns the store's own text unchanged, and a transport's text together with the endpoint.
 constexpr char kSilence[] = "the store has not answered in time";
 
+// Whether the call's deadline has passed, as the transport reports it and not the store.
+bool is_silence(const CallStatus& status) {
+  return status.code == static_cast<int>(api::StatusCode::deadline_exceeded) &&
+         !status.message.starts_with("etcdserver: ");
+}
+
+// Returns the store's own text unchanged, and a transport's text together with the endpoint.
 std::string describe(const CallStatus& status, const std::string& endpoint,
                      const std::string& method) {
   if (status.message.starts_with("etcdserver: ")) return status.message;
   // gRPC's text for this does not say what the call has waited for.
-  if (status.code == static_cast<int>(api::StatusCode::deadline_exceeded)) {
+  if (is_silence(status)) {
     return endpoint + ": " + (status.message.empty() ? "" : status.message + ": ") + kSilence;
   }
   if (!status.message.empty()) return endpoint + ": " + status.message;
@@ -192,9 +197,7 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
       }
       if (call.request.kind == CallKind::write) {
         endpoints_->failed(attempt.endpoint);
-        if (error.message.ends_with(kSilence)) {
-          error.message += ", and may still carry the request out";
-        }
+        if (is_silence(status)) error.message += ", and may still carry the request out";
         return finish(id, Error{Errc::unknown_outcome, std::move(error.message)});
       }
       break;
