@@ -5,7 +5,6 @@
 
 #include <unistd.h>
 
-#include "conclave/base/text/utf8.h"
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/account_text.h"
@@ -75,11 +74,6 @@ Result<std::string> new_password(const Arguments& arguments, const std::string& 
   return Error{Errc::invalid_argument, "the passwords differ"};
 }
 
-// The protocol carries a password as text.
-Error not_text() {
-  return {Errc::invalid_argument, "the password is not text in UTF-8"};
-}
-
 std::string lines(const auto& names) {
   std::string text;
   for (const std::string& name : names) text += name + "\n";
@@ -100,7 +94,7 @@ int run_user_add(const Invocation& invocation) {
     if (!password) return fail(password.error());
     request.set_password(*password);
   }
-  if (!is_utf8(request.password())) return fail(not_text());
+  if (const auto good = check_new_password(request.password()); !good) return fail(good.error());
   return change<AuthUserAddResponse>(arguments, "UserAdd", request,
                                      "User " + given.name + " created\n");
 }
@@ -110,7 +104,7 @@ int run_user_passwd(const Invocation& invocation) {
   auto request = named<AuthUserChangePasswordRequest>(arguments);
   const auto password = new_password(arguments, request.name());
   if (!password) return fail(password.error());
-  if (!is_utf8(*password)) return fail(not_text());
+  if (const auto good = check_new_password(*password); !good) return fail(good.error());
   request.set_password(*password);
   return change<AuthUserChangePasswordResponse>(arguments, "UserChangePassword", request,
                                                 "Password updated\n");

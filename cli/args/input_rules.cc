@@ -5,6 +5,7 @@
 #include <initializer_list>
 
 #include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/format/text.h"
 
@@ -186,6 +187,19 @@ Result<std::string> as_meant(InputKind kind, std::string_view text, const std::s
       return in_seconds(without_padding(text));
   }
   return std::string(text);
+}
+
+Result<void> check_encoding(const Verb& verb, std::size_t index, std::string_view operand) {
+  if (!verb.name.starts_with("user ") && !verb.name.starts_with("role ")) return {};
+  const InputKind kind = kind_of_operand(verb, index);
+  if (kind != InputKind::name && kind != InputKind::login) return {};
+  if (is_utf8(kind == InputKind::login ? operand.substr(0, operand.find(':')) : operand)) return {};
+  return Error{Errc::invalid_argument, subject_of_operand(verb, index) + " must be UTF-8"};
+}
+
+Result<void> check_new_password(std::string_view password) {
+  if (is_utf8(password)) return {};
+  return Error{Errc::invalid_argument, "the password is not text in UTF-8"};
 }
 
 std::string password_in(std::string_view bytes) {

@@ -40,6 +40,11 @@ bool only_shows_or_removes(const Flag& flag);
 // has a password.
 Result<std::string> as_meant(InputKind kind, std::string_view text, const std::string& subject);
 
+// The API carries the names of users and roles, and passwords, as UTF-8: the store could not read a
+// request with other bytes. So this also holds where any name passes. Errors: invalid_argument.
+Result<void> check_encoding(const Verb& verb, std::size_t index, std::string_view operand);
+Result<void> check_new_password(std::string_view password);
+
 // The first line of a password file, in any form of saved_text(). Empty: there is none.
 std::string password_in(std::string_view bytes);
 

@@ -8,7 +8,6 @@
 #include <boost/program_options.hpp>
 
 #include "conclave/base/text/text.h"
-#include "conclave/base/text/utf8.h"
 #include "conclave/cli/args/flag_words.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
@@ -310,12 +309,8 @@ class Parser {
     for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
       const InputKind kind = kind_of_operand(*verb, i);
       const std::string& word = arguments_.operands[i];
-      // The API has no other names for users and roles; the server could not read the request.
-      if ((verb->name.starts_with("user ") || verb->name.starts_with("role ")) &&
-          ((kind == InputKind::name && !is_utf8(word)) ||
-           (kind == InputKind::login && !is_utf8(word.substr(0, word.find(':')))))) {
-        return wrong(subject_of_operand(*verb, i) + " must be UTF-8");
-      }
+      if (const auto good = check_encoding(*verb, i, word); !good)
+        return wrong(good.error().message);
       if (kind == InputKind::name && any_name) continue;
       auto text = as_meant(kind, word, subject_of_operand(*verb, i));
       if (!text) return wrong(text.error().message);

@@ -308,6 +308,9 @@ TEST_F(CommandTest, FailuresHaveTheirStatuses) {
   EXPECT_THAT(long_ttl.output, HasSubstr("--ttl is at most"));
   EXPECT_EQ(run({"txn"}).status, 123);
   EXPECT_EQ(run({"lock", "--help"}).status, 0);
+  Process onto_full_disk({"/bin/sh", "-c", "exec \"$0\" --help >/dev/full", CONCLAVE_COMMAND},
+                         file("help"));
+  EXPECT_EQ(status_of(onto_full_disk), 1);
 }
 
 }  // namespace

@@ -63,6 +63,8 @@ TEST_F(InputRulesTest, NamesOfUsersAndRolesAreUtf8) {
   EXPECT_THAT(complaint({"user", "add", "ren\xe9:secret"}), HasSubstr("the name must be UTF-8"));
   EXPECT_THAT(complaint({"role", "get", "caf\xe9"}), HasSubstr("the role must be UTF-8"));
   EXPECT_EQ(complaint({"role", "grant-permission", "caf\xc3\xa9", "read", "\xff"}), "none");
+  EXPECT_FALSE(check_new_password("caf\xe9"));
+  EXPECT_TRUE(check_new_password("caf\xc3\xa9"));
 }
 
 TEST_F(InputRulesTest, NoVerbTakesANameWithWhatNobodySees) {
