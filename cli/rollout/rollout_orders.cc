@@ -59,42 +59,43 @@ Result<RolloutOrder> order_of(const Arguments& arguments) {
   return order;
 }
 
-// Changes only the terms that are named, also while another operator changes others.
-Result<void> set_named_terms(const Arguments& arguments, const Rollout& rollout) {
-  Result<void> done;
-  for (int tries = 0; tries < kMostTriesToSet; ++tries) {
-    const Result<RolloutState> state = rollout.status();
-    if (!state) return state.error();
-    const RolloutPlan plan = with_plan_flags(arguments, state->plan).value();
-    if (Result<void> good = check_soak(arguments, plan); !good) return good;
-    done = rollout.order({.kind = OrderedKind::set, .plan = plan, .if_revision = state->revision});
-    if (done || done.error().code != Errc::mismatch) break;
-  }
-  return done;
-}
-
-// Windows and blackouts say when the fleet may be touched, whatever the version. A line that does
+// A `set` changes only the terms that are named. A `start` replaces them all but the windows and
+// blackouts: those say when the fleet may be touched, whatever the version, and a line that does
 // not name them must not let hosts begin at noon.
-Result<void> start_in_stored_windows(const Arguments& arguments, const Rollout& rollout,
-                                     RolloutOrder start) {
-  Result<void> done;
-  for (int tries = 0; tries < kMostTriesToSet; ++tries) {
-    const Result<RolloutState> state = rollout.status();
-    if (!state) return state.error().code == Errc::not_found ? rollout.order(start) : state.error();
-    if (!arguments.has("window")) start.plan.windows = state->plan.windows;
-    if (!arguments.has("blackout")) start.plan.blackouts = state->plan.blackouts;
-    start.if_revision = state->revision;
-    done = rollout.order(start);
-    if (done || done.error().code != Errc::mismatch) break;
+Result<RolloutPlan> plan_after(const Arguments& arguments, const RolloutOrder& order,
+                               const RolloutPlan& stored) {
+  if (order.kind == OrderedKind::set) {
+    RolloutPlan plan = with_plan_flags(arguments, stored).value();
+    if (const Result<void> good = check_soak(arguments, plan); !good) return good.error();
+    return plan;
   }
-  return done;
+  RolloutPlan plan = order.plan;
+  if (!arguments.has("window")) plan.windows = stored.windows;
+  if (!arguments.has("blackout")) plan.blackouts = stored.blackouts;
+  return plan;
 }
 
+// An order that builds on the stored plan is made anew if another operator changes that meanwhile.
 Result<void> give_order(const Arguments& arguments, const Rollout& rollout,
                         const RolloutOrder& order) {
-  if (order.kind == OrderedKind::set) return set_named_terms(arguments, rollout);
-  if (order.kind == OrderedKind::start) return start_in_stored_windows(arguments, rollout, order);
-  return rollout.order(order);
+  if (order.kind > OrderedKind::set) return rollout.order(order);
+  Result<void> done;
+  for (int tries = 0; tries < kMostTriesToSet; ++tries) {
+    const Result<RolloutTerms> stored = rollout.terms();
+    if (!stored) {
+      const bool is_first =
+          order.kind == OrderedKind::start && stored.error().code == Errc::not_found;
+      return is_first ? rollout.order(order) : stored.error();
+    }
+    const Result<RolloutPlan> plan = plan_after(arguments, order, stored->plan);
+    if (!plan) return plan.error();
+    RolloutOrder next = order;
+    next.plan = *plan;
+    next.if_revision = stored->revision;
+    done = rollout.order(next);
+    if (done || done.error().code != Errc::mismatch) break;
+  }
+  return done;
 }
 
 }  // namespace

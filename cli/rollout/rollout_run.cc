@@ -182,8 +182,8 @@ class RolloutHostDriver {
   // The windows may have been changed since an earlier process has got the permit.
   bool is_window_open(bool is_taken_up) const {
     if (is_taken_up) {
-      if (const Result<RolloutState> state = rollout_.status()) {
-        const auto windows = rollout::Windows::parse(state->plan.windows, state->plan.blackouts);
+      if (const Result<RolloutTerms> terms = rollout_.terms()) {
+        const auto windows = rollout::Windows::parse(terms->plan.windows, terms->plan.blackouts);
         return windows && windows->at(store_.executor().wall_clock_ms()).open;
       }
     }

@@ -155,6 +155,19 @@ Result<bool> Rollout::release(const std::string& id) const {
 }
 
 // Overdue hosts are counted first, so that the order applies to what a status has shown.
+Result<RolloutTerms> Rollout::terms() const {
+  RolloutTerms terms;
+  const Result<void> read = edit(
+      *store_, name_, "",
+      [&terms](const rollout::Keys& keys, const rollout::View& view, std::int64_t) -> Result<Edit> {
+        if (!view.plan) return rollout::no_such_rollout(keys);
+        terms = {view.plan->terms, std::max(view.plan_revision, view.failures_revision)};
+        return Edit{};
+      });
+  if (!read) return read.error();
+  return terms;
+}
+
 Result<void> Rollout::order(const RolloutOrder& order) const {
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;

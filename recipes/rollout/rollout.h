@@ -75,6 +75,12 @@ struct RolloutResult {
   friend bool operator==(const RolloutResult&, const RolloutResult&) = default;
 };
 
+// The plan as the store has it.
+struct RolloutTerms {
+  RolloutPlan plan{};
+  std::int64_t revision = 0;  // as RolloutState::revision
+};
+
 // An operator's action.
 struct RolloutOrder {
   enum class Kind : std::uint8_t {
@@ -170,6 +176,8 @@ class Rollout {
   // The names of all rollouts. It costs two reads for each.
   static Result<std::vector<std::string>> names(Store& store);
   Result<RolloutState> status() const;
+  // Unlike status(), it does not read the hosts that wait or are done.
+  Result<RolloutTerms> terms() const;
   // After an error nothing has changed, except that after unknown_outcome it may have. Errors:
   // invalid_argument: see RolloutPlan::check(); refused: it does not fit the state; mismatch.
   Result<void> order(const RolloutOrder& order) const;
