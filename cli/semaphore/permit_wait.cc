@@ -12,13 +12,12 @@
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/turn_queue.h"
 #include "conclave/semaphore/admission.h"
+#include "conclave/semaphore/hold_back.h"
 #include "conclave/semaphore/semaphore_calls.h"
 
 namespace conclave::cli {
 namespace {
 
-// After an outage, the time that pinned holders get to put their permits back before others ask.
-constexpr auto kHoldersFirst = std::chrono::seconds(5);
 // The time for the store to show a pinned permit, even if --timeout is over.
 constexpr auto kShortestTakeUp = std::chrono::seconds(5);
 
@@ -164,7 +163,8 @@ Result<std::unique_ptr<CommandPermit>> PermitWaiting::wait_pinned(const Attempt&
     run->endpoints = joined(endpoints_of(*arguments_), ",");
     if (run->holder.key.empty()) {
       if (terms.after_outage && !terms.only_if_free) {
-        if (Result<void> paused = terms.pause(kHoldersFirst); !paused) return paused.error();
+        if (Result<void> paused = terms.pause(semaphore::kHoldersFirst); !paused)
+          return paused.error();
       }
       options_.pin = run->holder.pin;
       // The permit is durable, so it outlives this handle.

@@ -7,6 +7,7 @@
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/hold_back.h"
 
 namespace conclave::rollout {
 namespace {
@@ -16,8 +17,6 @@ constexpr Duration kLeaderLooksEvery = std::chrono::seconds(10);
 constexpr std::uint64_t kOthersLookEverySeconds = 600;
 // The wall clock may be set while the host waits for a time.
 constexpr std::int64_t kClockCheckEveryMs = 5000;
-// After an outage, the time that pinned holders get to put their permits back.
-constexpr Duration kHoldersFirst = std::chrono::seconds(5);
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 
 // Older tickets sort later, so the key ahead is the next one.
@@ -90,8 +89,9 @@ void AskMachine::on_txn(Present present, std::uint64_t request, const Result<Txn
 void AskMachine::take_look(Present present, const TxnResult& answer) {
   Result<View> view = View::read(keys_, request_.id, answer);
   if (!view) return end(present, view.error());
-  if (std::exchange(out_of_touch_, false) && waits_ && !request_.machine.empty()) {
-    holders_first_until_ = present.now + kHoldersFirst;
+  if (std::exchange(out_of_touch_, false) && waits_ && !request_.machine.empty() &&
+      !CONCLAVE_PLANTED(waiter_goes_first)) {
+    holders_first_until_ = present.now + semaphore::kHoldersFirst;
   }
   const auto place = [&answer](std::size_t from_end, const std::string& key) {
     Place found;
@@ -223,7 +223,9 @@ void AskMachine::admit(Present present, const View& view) {
 void AskMachine::tell_waiting(Present present, const Sight& sight) {
   RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
   if (present.now < holders_first_until_) {
-    refusal.text = "after an outage, hosts at work have 5 s to put their permits back";
+    refusal.text = "after an outage, hosts at work have " +
+                   std::to_string(semaphore::kHoldersFirst.count()) +
+                   " s to put their permits back";
   }
   if (!sight.obstacles.empty()) refusal = sight.obstacles.front();
   if (refusal_ == refusal) return;

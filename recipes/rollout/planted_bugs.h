@@ -23,6 +23,7 @@ struct PlantedBugs {
   bool old_result_counts = false;         // a success with the last version counts for this one
   bool forgotten_success = false;         // a host does not tell a restored store that it is done
   bool forgotten_permit = false;          // nor that it is at work
+  bool waiter_goes_first = false;         // a waiter does not leave it the time for that
   bool any_machine_resumes = false;       // a second machine with the same id gets the permit
   bool held_host_blocks = false;          // a host that is held keeps its place in the queue
 };

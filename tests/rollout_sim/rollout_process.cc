@@ -40,8 +40,11 @@ void RolloutProcess::ask() {
   const bool waits = setting_.calm || world_.chance(3, 4);
   const std::weak_ptr host =
       drive(rollout::AskMachine(checker_.keys().name, disk_.request, waits, world_.random().next()),
-            [this](const Result<RolloutAdmission>& answer) {
-              if (answer && answer->permit) return take(*answer->permit);
+            [this, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {
+              if (answer && answer->permit) {
+                if (!answer->permit->resumed) check_hold_back(asked_at);
+                return take(*answer->permit);
+              }
               if (answer) {
                 ++checker_.counts["refused: " + std::string(name_of(answer->refusal.reason))];
               } else if (!machine::is_transient(answer.error().code) &&
@@ -55,6 +58,18 @@ void RolloutProcess::ask() {
                    [host, waits] {
                      if (const auto asking = host.lock()) asking->give_up(waits);
                    });
+}
+
+// A host that asks only after the outage cannot know of it.
+void RolloutProcess::check_hold_back(Instant asked_at) {
+  if (asked_at + 1s > setting_.outage_began) return;
+  const auto& stored = checker_.known().holders;
+  for (const auto& [id, token] : setting_.kept) {
+    const auto found = stored.find(id);
+    if (checker_.was_freed(token) || (found != stored.end() && found->second.token == token))
+      continue;
+    checker_.fail(disk_.request.id + " was admitted before " + id + " had its permit back");
+  }
 }
 
 void RolloutProcess::take(const RolloutPermit& permit) {
@@ -81,11 +96,12 @@ void RolloutProcess::confirm() {
 }
 
 void RolloutProcess::work() {
-  const Duration longest = !setting_.calm && world_.chance(1, 8) ? 40s : 6s;
+  const Duration longest = setting_.restores || (!setting_.calm && world_.chance(1, 8)) ? 40s : 6s;
   const Executor::TimerId end =
       executor_.run_at(executor_.now() + world_.between(0ms, longest), [this] { end_work(); });
   // Work that cannot be interrupted goes on when the permit is taken away.
-  if (world_.chance(1, 4)) return;
+  if (!setting_.restores && world_.chance(1, 4)) return;
+  setting_.kept[disk_.request.id] = disk_.pin.value().holder.token;
   drive(rollout::KeepMachine(checker_.keys().name, disk_.pin.value(), std::nullopt, true),
         [this, end](const Result<RolloutAdmission>& answer) {
           executor_.cancel(end);
@@ -106,6 +122,7 @@ void RolloutProcess::end_work() {
 }
 
 void RolloutProcess::finish(bool then_asks) {
+  setting_.kept.erase(disk_.request.id);
   // A store without the plan cannot be told, and another host may put the plan back at any time.
   restores_when_told_ = checker_.known().plan ? checker_.restores() : -1;
   drive(rollout::KeepMachine(checker_.keys().name, disk_.pin.value(), disk_.result, false),

@@ -2,8 +2,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "conclave/rollout/facts.h"
 
@@ -15,7 +17,10 @@ namespace conclave::sim {
 struct RolloutSetting {
   ModelServer& server;
   RolloutChecker& checker;
-  bool calm = false;  // work succeeds in time, and waits are not given up
+  bool calm = false;                          // work succeeds in time, and waits are not given up
+  bool restores = false;                      // work is long, and keeps its permit
+  Instant outage_began = Instant::min();      // the latest before a restore
+  std::map<std::string, std::string> kept{};  // the tokens of the hosts that keep a permit, by id
   int sessions_lost = 0;
 };
 
@@ -42,6 +47,7 @@ class RolloutProcess final : public RecipeProcess {
   template <class Machine>
   std::shared_ptr<rollout::MachineHost<Machine>> drive(Machine machine, Then then);
   void ask();
+  void check_hold_back(Instant asked_at);
   void take(const RolloutPermit& permit);
   void confirm();
   void work();

@@ -13,11 +13,11 @@ namespace conclave::sim {
 namespace {
 
 // Returns the sums of the counts.
-std::map<std::string, int> run_rollout_seeds(std::uint64_t usually, bool calm) {
+std::map<std::string, int> run_rollout_seeds(std::uint64_t usually, RolloutDay day) {
   const auto [first, last] = seeds(usually);
   std::map<std::string, int> sum;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const RolloutOutcome outcome = run_rollout_simulation(seed, calm);
+    const RolloutOutcome outcome = run_rollout_simulation(seed, day);
     for (const auto& [what, count] : outcome.counts) sum[what] += count;
     if (outcome.violations.empty()) continue;
     ADD_FAILURE() << "seed " << seed << ": " << outcome.violations.front()
@@ -27,11 +27,15 @@ std::map<std::string, int> run_rollout_seeds(std::uint64_t usually, bool calm) {
 }
 
 TEST(RolloutSimulation, HoldsWithoutFaultsOrHelp) {
-  EXPECT_GT(run_rollout_seeds(40, true)["admitted"], 0);
+  EXPECT_GT(run_rollout_seeds(40, RolloutDay::calm)["admitted"], 0);
+}
+
+TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
+  EXPECT_GT(run_rollout_seeds(100, RolloutDay::restores)["admitted"], 0);
 }
 
 TEST(RolloutSimulation, HoldsUnderFaults) {
-  std::map<std::string, int> sum = run_rollout_seeds(200, false);
+  std::map<std::string, int> sum = run_rollout_seeds(200, RolloutDay::faults);
   if (const auto [first, last] = seeds(200); last - first < 99) return;
   // A run in which nothing happens proves nothing.
   for (const char* what : {"waves opened",
@@ -77,19 +81,23 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {"old_result_counts", &PlantedBugs::old_result_counts},
       {"forgotten_success", &PlantedBugs::forgotten_success},
       {"forgotten_permit", &PlantedBugs::forgotten_permit},
+      {"waiter_goes_first", &PlantedBugs::waiter_goes_first},
       {"any_machine_resumes", &PlantedBugs::any_machine_resumes},
       {"held_host_blocks", &PlantedBugs::held_host_blocks}};
   ASSERT_EQ(bugs.size(), sizeof(PlantedBugs) / sizeof(bool));
   for (const auto& [name, bug] : bugs) {
     rollout::planted_bugs.*bug = true;
+    const RolloutDay day =
+        bug == &PlantedBugs::waiter_goes_first ? RolloutDay::restores : RolloutDay::faults;
     RolloutOutcome outcome;
     std::uint64_t seed = 0;
-    while (seed < 1000 && outcome.violations.empty()) outcome = run_rollout_simulation(++seed);
+    while (seed < 1000 && outcome.violations.empty()) outcome = run_rollout_simulation(++seed, day);
     rollout::planted_bugs = {};
     EXPECT_FALSE(outcome.violations.empty()) << name;
     if (outcome.violations.empty()) continue;
     RecordProperty(name, "seed " + std::to_string(seed) + " " + outcome.violations.front());
-    EXPECT_TRUE(run_rollout_simulation(seed).violations.empty()) << name << " is not the cause";
+    EXPECT_TRUE(run_rollout_simulation(seed, day).violations.empty())
+        << name << " is not the cause";
   }
 }
 

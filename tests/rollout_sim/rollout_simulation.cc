@@ -20,14 +20,14 @@ using Order = RolloutOrder::Kind;
 
 class RolloutSimulation {
  public:
-  RolloutSimulation(std::uint64_t seed, bool calm)
+  RolloutSimulation(std::uint64_t seed, RolloutDay day)
       : world_(seed),
         server_(world_),
         checker_(server_, draw_calendar(world_.random())),
-        setting_{server_, checker_, calm},
-        weather_(calm ? Weather{} : draw_weather(world_)),
+        setting_{server_, checker_, day != RolloutDay::faults, day == RolloutDay::restores},
+        weather_(setting_.calm ? Weather{} : draw_weather(world_)),
         fleet_(3 + below(5)),
-        forgets_(!calm && world_.chance(1, 3)) {
+        forgets_(setting_.restores || (!setting_.calm && world_.chance(1, 3))) {
     world_.step(Instant(checker_.calendar().start));
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string zone = i % 3 == 2 ? "" : "zone-" + std::to_string(i % 3);
@@ -35,7 +35,7 @@ class RolloutSimulation {
       const bool pinned = forgets_ || world_.chance(4, 5);
       disks_.push_back({{.id = host(i), .zone = zone, .machine = pinned ? "machine" : ""}});
     }
-    if (!calm && !forgets_ && world_.chance(1, 4)) {
+    if (!setting_.calm && !forgets_ && world_.chance(1, 4)) {
       disks_.front().shares_id = true;
       disks_.push_back(disks_.front());
       disks_.back().request.machine = "clone";
@@ -45,7 +45,10 @@ class RolloutSimulation {
   }
 
   RolloutOutcome run() {
-    if (setting_.calm) {
+    if (setting_.restores) {
+      for (int i = 0; i < 4; ++i) restore_after_outage();
+      heal();
+    } else if (setting_.calm) {
       check_no_leases_outside_windows();
     } else {
       repeat(8s, &RolloutSimulation::fault);
@@ -133,6 +136,19 @@ class RolloutSimulation {
     }
     checker_.restored({});
     wipe_store(server_, world_.chance(1, 2));
+  }
+
+  void restore_after_outage() {
+    if (unfinished().empty()) start_version(false);
+    help();
+    backup_ = {server_.store(), checker_.known()};
+    advance(world_.between(1s, 30s));
+    setting_.outage_began = world_.now();
+    const Duration length = world_.between(500ms, world_.chance(1, 2) ? 3s : 30s);
+    server_.go_away(length);
+    advance(length - 1ms);
+    forget();
+    advance(15s);
   }
 
   void draw_limits(RolloutPlan& plan) {
@@ -273,8 +289,8 @@ class RolloutSimulation {
 
 }  // namespace
 
-RolloutOutcome run_rollout_simulation(std::uint64_t seed, bool calm) {
-  return RolloutSimulation(seed, calm).run();
+RolloutOutcome run_rollout_simulation(std::uint64_t seed, RolloutDay day) {
+  return RolloutSimulation(seed, day).run();
 }
 
 }  // namespace conclave::sim

@@ -12,8 +12,12 @@ struct RolloutOutcome {
   std::map<std::string, int> counts;  // of what has happened
 };
 
-// Three minutes of faults and of an operator's whims; then the fleet must get done. `calm`: there
-// are neither, and the fleet must get done by itself.
-RolloutOutcome run_rollout_simulation(std::uint64_t seed, bool calm = false);
+enum class RolloutDay : std::uint8_t {
+  faults,    // three minutes of faults and of an operator's whims; then the fleet must get done
+  calm,      // there are neither, and the fleet must get done by itself
+  restores,  // the only faults: hosts at work must have their permits back before waiters go in
+};
+
+RolloutOutcome run_rollout_simulation(std::uint64_t seed, RolloutDay day);
 
 }  // namespace conclave::sim
