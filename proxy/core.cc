@@ -209,6 +209,9 @@ void Core::submit(const api::AnyCall& call, Done done) {
             return read(each, std::move(done));
           }
         }
+        // Without waiting: a client that gives up first would never learn that nothing was done,
+        // and a probe makes several calls in turn.
+        if (!has_store_) return done(Refusal::no_leader);
         if constexpr (std::same_as<ApiCall, api::AuthenticateCall>) {
           log_in(each, std::move(done));
         } else if constexpr (AnyOf<ApiCall, api::LockCall, api::CampaignCall>) {
@@ -248,9 +251,6 @@ client::Caller::CallId Core::send(const ApiCall& call, Bearer& bearer, Answered 
 template <class ApiCall>
 void Core::pass_on(const ApiCall& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
-  // Without waiting: a client that gives up first would never learn that nothing was done, and a
-  // probe makes several calls in turn.
-  if (!has_store_) return done(Refusal::no_leader);
   const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
   const CallId id = keep(call.response, bearer, std::move(done));
   pending_.at(id).sent =
@@ -312,6 +312,10 @@ void Core::read(const api::RangeCall& call, Done done) {
   const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
   const auto found = memory_.reads.find(token, *call.request, lines_.executor.now(), waiter);
   if (found.response != nullptr) return waiter({}, *found.response);
+  if (!has_store_) {
+    if (!found.waits) memory_.reads.end(found.read, Refusal::no_leader, {}, 0);
+    return finish(id, Refusal::no_leader);
+  }
   if (found.waits) return;
   send(call, *bearer,
        [this, waiter, read = found.read](const Result<std::string>& reply, const CallStatus& last) {
@@ -458,18 +462,6 @@ void Core::tick() {
   } else if (now - lost_at_ > kWithoutStoreMax) {
     set_has_store(false);
   }
-}
-
-void Core::set_has_store(bool has_store) {
-  if (std::exchange(has_store_, has_store) != has_store && on_store_) on_store_(has_store);
-}
-
-void Core::look_for_store() {
-  lost_at_ = lines_.executor.now();
-  looking_ = dialer_.wait([this] {
-    looking_ = 0;
-    set_has_store(true);
-  });
 }
 
 void Core::write_metrics(MetricsText& text) const {

@@ -110,6 +110,7 @@ class Core {
   void tick();
   void look_for_store();
   void set_has_store(bool has_store);
+  void refuse_waiting_calls();
 
   Random random_;
   std::unique_ptr<client::Endpoints> endpoints_;

@@ -24,6 +24,8 @@ class WaitingCall {
   WaitingCall(const Lines& lines, const std::string& token, std::string method, std::string request,
               Done done);
 
+  bool was_sent() const { return stream_ != nullptr; }
+
  private:
   void open(const std::string& token);
   void closed(const CallStatus& status);

@@ -6,47 +6,13 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/support/fake_channel.h"
-#include "tests/support/fake_executor.h"
+#include "tests/unit/proxy/core_fixture.h"
 
 namespace conclave::proxy {
 namespace {
 
 using namespace std::chrono_literals;
 using namespace etcdserverpb;  // NOLINT: the messages that the test is about
-
-class CoreTest : public ::testing::Test, public WatchStreams::Clients {
- protected:
-  void SetUp() override {
-    auto core = Core::open(executor_, network_,
-                           {.endpoints = {"a:1", "b:1"}, .seed = 1, .read_age_max = 1s}, *this);
-    ASSERT_TRUE(core);
-    core_ = *std::move(core);
-  }
-  void deliver(StreamId, api::WatchBatch) override {}
-  void end(StreamId, api::Refusal) override {}
-
-  template <class Call>
-  struct Asked {
-    typename Call::Request request;
-    typename Call::Response response;
-    api::Credentials credentials;
-    std::optional<api::Outcome> outcome;
-  };
-  template <class Call>
-  void submit(Asked<Call>& asked) {
-    core_->submit(Call{{&asked.request, &asked.response, &asked.credentials}},
-                  [&asked](const api::Outcome& outcome) {
-                    ASSERT_FALSE(asked.outcome) << "answered twice";
-                    asked.outcome = outcome;
-                  });
-    executor_.run();
-  }
-
-  test::FakeExecutor executor_;
-  test::FakeNetwork network_{executor_};
-  std::unique_ptr<Core> core_;
-};
 
 TEST_F(CoreTest, PassesRequestTokenAndAnswerOn) {
   Asked<api::PutCall> put;
@@ -86,30 +52,6 @@ TEST_F(CoreTest, AWriteThatWasNeverSentGoesToTheNextMember) {
   again.answer(PutResponse());
   executor_.run();
   EXPECT_TRUE(put.outcome && !put.outcome->is_refused());
-}
-
-TEST_F(CoreTest, WithoutAStoreClientsHearSoon) {
-  network_.disconnect("a:1");
-  network_.disconnect("b:1");
-  Asked<api::PutCall> put;
-  submit(put);
-  executor_.advance(6s);
-  ASSERT_TRUE(put.outcome && put.outcome->is_refused());
-  EXPECT_EQ(put.outcome->text(), "etcdserver: no leader") << "nothing was done";
-  put.outcome.reset();
-  submit(put);
-  EXPECT_TRUE(put.outcome) << "in a long outage, before its client gives up";
-}
-
-TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
-  network_.disconnect("a:1");
-  network_.disconnect("b:1");
-  executor_.advance(6s);
-  Asked<api::RangeCall> probe;
-  probe.credentials.is_member = true;
-  submit(probe);
-  ASSERT_TRUE(probe.outcome && probe.outcome->is_refused());
-  EXPECT_EQ(probe.outcome->text(), "etcdserver: no leader");
 }
 
 TEST_F(CoreTest, ASlowWriteIsWaitedFor) {

@@ -1,0 +1,79 @@
+// What clients of a proxy hear while its store is away.
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "tests/unit/proxy/core_fixture.h"
+
+namespace conclave::proxy {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_F(CoreTest, WithoutAStoreClientsHearSoon) {
+  network_.disconnect("a:1");
+  network_.disconnect("b:1");
+  Asked<api::PutCall> put;
+  submit(put);
+  executor_.advance(6s);
+  ASSERT_TRUE(put.outcome && put.outcome->is_refused());
+  EXPECT_EQ(put.outcome->text(), "etcdserver: no leader") << "nothing was done";
+  put.outcome.reset();
+  submit(put);
+  EXPECT_TRUE(put.outcome) << "in a long outage, before its client gives up";
+}
+
+TEST_F(CoreTest, EveryKindOfCallIsRefusedBeforeItsClientGivesUp) {
+  network_.disconnect("a:1");
+  network_.disconnect("b:1");
+  executor_.advance(2s);
+  const auto expect_refusals = [this](Duration within) {
+    std::tuple<Asked<api::PutCall>, Asked<api::AuthenticateCall>, Asked<api::LockCall>,
+               Asked<api::LeaseKeepAliveCall>, Asked<api::SnapshotRightCall>, Asked<api::RangeCall>>
+        calls;
+    std::get<Asked<api::RangeCall>>(calls).request.set_serializable(true);
+    std::apply([this](auto&... each) { (submit(each), ...); }, calls);
+    executor_.advance(within);
+    const auto texts = std::apply(
+        [](const auto&... each) {
+          return std::vector{std::string(each.outcome ? each.outcome->text() : "no answer")...};
+        },
+        calls);
+    EXPECT_EQ(texts, std::vector<std::string>(texts.size(), "etcdserver: no leader"));
+    std::apply([this](auto&... each) { (core_->abandon(&each.response), ...); }, calls);
+  };
+  expect_refusals(3s);
+  expect_refusals(0s);
+  network_.answer_dial("a:1");
+  executor_.run();
+  while (network_.has_call()) EXPECT_NE(network_.take_call().method, api::PutCall::kPath);
+  for (const auto& stream : network_.streams()) EXPECT_NE(stream->method, api::LockCall::kPath);
+}
+
+TEST_F(CoreTest, AWriteUnderWayIsNotRefusedWhenTheStoreIsLost) {
+  Asked<api::PutCall> put;
+  Asked<api::LockCall> lock;
+  submit(put);
+  submit(lock);
+  network_.disconnect("a:1");
+  network_.disconnect("b:1");
+  executor_.advance(10s);
+  EXPECT_FALSE(put.outcome);
+  EXPECT_FALSE(lock.outcome);
+}
+
+TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
+  network_.disconnect("a:1");
+  network_.disconnect("b:1");
+  executor_.advance(6s);
+  Asked<api::RangeCall> probe;
+  probe.credentials.is_member = true;
+  submit(probe);
+  ASSERT_TRUE(probe.outcome && probe.outcome->is_refused());
+  EXPECT_EQ(probe.outcome->text(), "etcdserver: no leader");
+}
+
+}  // namespace
+}  // namespace conclave::proxy
