@@ -12,8 +12,10 @@ namespace {
 std::string host_name_of(const InstancePointer& known) {
   const std::string& address = known->instance.address;
   const auto is_numeric = [](char c) { return (c >= '0' && c <= ':') || c == '.'; };
-  if (address.starts_with('[') || std::ranges::all_of(address, is_numeric)) return {};
-  return address.substr(0, address.rfind(':'));
+  const std::string_view host = std::string_view(address).substr(0, address.rfind(':'));
+  // Resolvers take "10.0.0.7." for a name.
+  const bool is_number = std::ranges::all_of(host, is_numeric) && !host.ends_with('.');
+  return is_number || host.starts_with('[') ? std::string() : std::string(host);
 }
 
 std::shared_ptr<const DirectoryView> with_services(const DirectoryView& view,

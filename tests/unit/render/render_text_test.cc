@@ -107,6 +107,8 @@ TEST(RenderText, NamesWithoutAnAddressAreLeftOut) {
   const RenderInput input{.view =
                               view_of({{"a", {"h:1", "10.0.0.1:1", "[::1]:1"}}, {"b", {"g:1"}}})};
   EXPECT_EQ(named_hosts(input), (std::set<std::string>{"g", "h"}));
+  EXPECT_EQ(named_hosts({.view = view_of({{"a", {"10.0.0.7.:1"}}})}),
+            std::set<std::string>{"10.0.0.7."});
   const AdjustedView rest = without_hosts(input.view, {"h"});
   EXPECT_EQ(addresses_in(rest.view), "a: 10.0.0.1:1 [::1]:1;b: g:1;");
   EXPECT_EQ(rest.notes, std::vector<std::string>{"a/h:1 is left out: h has no address"});
