@@ -129,13 +129,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
   Record next = record_of(filled);
   Result<void> good;
   if (old && step_for(filled.text, old, record) == Step::save_and_replace) {
-    const Result<std::string> copy = place_.save(*old);
-    if (copy) {
-      notes_.insert(options_.path + " had a text that render has no record of; a copy is in " +
-                    *copy);
-    } else {
-      good = copy.error();
-    }
+    good = save(*old);
   } else if (old) {
     next.digests.insert(digest_of(*old));
   }
@@ -149,7 +143,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
     return good;
   }
   if (good = place_.check_installed(); !good) {
-    put_back(old, record);
+    put_back(filled.text, old, record);
     return good;
   }
   for (const auto& [name, hole] : filled.lacked) {
@@ -165,8 +159,21 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
   return {};
 }
 
-void Renderer::put_back(const std::optional<std::string>& old, const Record& record) {
-  Result<void> good = old ? place_.prepare(*old, false) : place_.remove();
+Result<void> Renderer::save(const std::string& text) {
+  const Result<std::string> copy = place_.save(text);
+  if (!copy) return copy.error();
+  notes_.insert(options_.path + " had a text that render has no record of; a copy is in " + *copy);
+  return {};
+}
+
+void Renderer::put_back(const std::string& refused, const std::optional<std::string>& old,
+                        const Record& record) {
+  Result<void> good;
+  // Somebody may have written to the file while --check-installed ran.
+  const Result<std::optional<std::string>> present = place_.read();
+  const std::string text = present ? present->value_or("") : "";
+  if (!text.empty() && text != refused && text != old) good = save(text);
+  if (good) good = old ? place_.prepare(*old, false) : place_.remove();
   if (good && old) good = place_.install();
   if (good) {
     static_cast<void>(place_.write_record(record.encode()));

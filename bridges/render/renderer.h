@@ -83,7 +83,9 @@ class Renderer {
   Result<void> write(const Filled& filled, const std::optional<std::string>& old);
   Result<void> replace(const Filled& filled, const std::optional<std::string>& old,
                        const Record& record);
-  void put_back(const std::optional<std::string>& old, const Record& record);
+  Result<void> save(const std::string& text);
+  void put_back(const std::string& refused, const std::optional<std::string>& old,
+                const Record& record);
   Result<void> load();
 
   Template template_;

@@ -85,6 +85,7 @@ class RenderRun final : public render::Place, public render::Resolver {
   }
   Result<void> check_installed() override {
     if (!checks_installed_ || is_accepted(file_.value_or(""))) return {};
+    if (unlucky(4)) edit_by_hand();
     return Error{Errc::refused, "--check-installed"};
   }
   Result<void> exec() override {
