@@ -8,6 +8,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/pem.h"
@@ -122,6 +123,9 @@ std::string TlsFiles::suspicion(std::string_view failure) const {
   }
   if (X509_cmp_current_time(X509_get0_notBefore(certificate.get())) > 0) {
     return "the certificate " + options_.cert_file + " is not valid yet";
+  }
+  if ((X509_get_extended_key_usage(certificate.get()) & (XKU_ANYEKU | XKU_SSL_CLIENT)) == 0) {
+    return "the certificate " + options_.cert_file + " is not for clients: it lacks clientAuth";
   }
   return {};
 }

@@ -11,6 +11,7 @@
 
 #include "tests/support/certificate.h"
 #include "tests/support/fresh_directory.h"
+#include "tests/support/issued_certificate.h"
 
 namespace conclave::client {
 namespace {
@@ -53,6 +54,17 @@ TEST_F(TlsFilesTest, AnUnusableFileIsNamed) {
   std::string with_cr = good;
   std::ranges::replace(with_cr, '\n', '\r');
   EXPECT_EQ(refusal(save("\uFEFF" + with_cr, key + good, good + key)), "none");
+}
+
+TEST_F(TlsFilesTest, ACertificateThatIsOnlyForServersIsSuspected) {
+  const auto suspicion = [this](const test::ToIssue& wanted) {
+    const test::Issued made = test::issue(wanted);
+    return TlsFiles::read(save(made.pem(), made.pem(), made.key_pem())).value().suspicion("");
+  };
+  EXPECT_THAT(suspicion({.extensions = {{"extendedKeyUsage", "serverAuth"}}}),
+              testing::HasSubstr("/cert is not for clients"));
+  EXPECT_EQ(suspicion({.extensions = {{"extendedKeyUsage", "serverAuth,clientAuth"}}}), "");
+  EXPECT_EQ(suspicion({}), "");
 }
 
 TEST_F(TlsFilesTest, ARenewalCountsOnceItIsWhole) {
