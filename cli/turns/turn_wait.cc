@@ -73,6 +73,7 @@ bool TurnWait::over() const {
 
 Result<Session> TurnWait::open(Client& client) {
   bool told_away = false;
+  std::optional<Error> full;  // the last answer, if it was that
   for (;;) {
     SessionOptions options = session_options(ttl_, command_timeout_);
     if (deadline_ && !only_once()) {
@@ -86,8 +87,14 @@ Result<Session> TurnWait::open(Client& client) {
       return session;
     }
     const Error& error = session.error();
-    if (waits_for_room(error)) continue;
+    if (waits_for_room(error)) {
+      full = error;
+      continue;
+    }
     if (!is_away(error.code)) return of_store(error);
+    // The deadline may have left the last request too little time for an answer.
+    if (full && over()) return *full;
+    full.reset();
     if (only_once() || over()) return Error{Errc::unavailable, error.message};
     if (!told_away && !quiet_) remark("the store is away (" + error.message + "); waiting for it");
     told_away = after_outage_ = true;
@@ -131,7 +138,7 @@ bool TurnWait::waits_for_room(const Error& error) {
   if (!std::exchange(told_full_, true) && !quiet_) {
     remark("the store is full (" + error.message + "); waiting for room");
   }
-  return terms().pause(std::chrono::seconds(1)).has_value();
+  return terms().pause(std::chrono::seconds(1)).has_value() && !over();
 }
 
 bool TurnWait::starts_over(const Error& error) {

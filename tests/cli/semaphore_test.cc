@@ -70,6 +70,16 @@ TEST_F(SemaphoreTest, AFailureIsRecordedOnceAFullStoreHasRoom) {
         return put.output.find("space exceeded") != std::string::npos;
       },
       std::chrono::seconds(90)));
+  // The time of one of these ends just as it asks again. A loaded machine may get no answer at all.
+  std::vector<Process*> late;
+  for (const char* time : {"1s", "1.1s", "1.2s", "1.3s", "1.4s", "1.5s"}) {
+    late.push_back(&conclave(there(words(name_, {"--timeout", time}, {"true"}))));
+  }
+  for (Process* waiter : late) {
+    const int status = status_of(*waiter);
+    if (waiter->output().find("the store is full") == std::string::npos) continue;
+    EXPECT_EQ(status, 1) << waiter->output();
+  }
   std::ofstream(file("go")) << "";
   // etcd 3.4 takes the record although it is full.
   ASSERT_TRUE(wait_until([&] {
