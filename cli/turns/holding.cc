@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "conclave/cli/exit_status.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
@@ -89,6 +90,7 @@ Result<GuardOptions> guard_options(const Arguments& arguments) {
 
 void remark(const std::string& text) {
   try_to_tell("conclave: " + text);
+  if (const std::string more = explanation_of(text); !more.empty()) remark(more);
 }
 
 CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Duration ttl,

@@ -54,12 +54,14 @@ Error of_store(Error error) {
   return error;
 }
 
-void say(const std::string& text) {
+std::string explanation_of(const std::string& line) {
   static std::atomic<bool> is_explained = false;
+  return unread().may_explain(line) && !is_explained.exchange(true) ? unread().sentence : "";
+}
+
+void say(const std::string& text) {
   std::fprintf(stderr, "conclave: %s\n", with_need_of_login(text).c_str());
-  if (!unread().sentence.empty() && unread().may_explain(text) && !is_explained.exchange(true)) {
-    say(unread().sentence);
-  }
+  if (const std::string more = explanation_of(text); !more.empty()) say(more);
 }
 
 Result<std::string> all_of_standard_input() {

@@ -32,6 +32,8 @@ int fail(const Error& error);
 Error of_store(Error error);
 // Writes a line to stderr that begins with the name of this program.
 void say(const std::string& text);
+// What to add to such a line about the variables that are not read; empty after the first time.
+std::string explanation_of(const std::string& line);
 // All of standard input. Errc::io if it cannot be read, for example because it is closed.
 Result<std::string> all_of_standard_input();
 // Writes to standard output and flushes it. Returns the exit status; a closed pipe is a failure.

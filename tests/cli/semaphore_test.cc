@@ -51,6 +51,15 @@ class SemaphoreTest : public CommandTest {
   }
 };
 
+TEST_F(SemaphoreTest, AWaitForTheStoreNamesAnIgnoredVariable) {
+  Process& waiter = processes_.emplace_back(
+      Words{"/usr/bin/env", "ETCDCTL_ENDPOINTS=elsewhere:1", CONCLAVE_COMMAND, "semaphore", "s",
+            "--endpoints=127.0.0.1:" + std::to_string(test::free_port()), "--command-timeout=100ms",
+            "--", "true"},
+      file("waiter"));
+  EXPECT_TRUE(says(waiter, "ETCDCTL_ENDPOINTS is set but ignored"));
+}
+
 TEST_F(SemaphoreTest, AFailureIsRecordedOnceAFullStoreHasRoom) {
   const test::StoreServer small("3000000");
   const auto there = [&](Words all) {
