@@ -16,6 +16,8 @@ struct PlantedBugs {
   bool keep_dead_names = false;
   // A file that is up to date counts as loaded.
   bool forget_reload = false;
+  // A refused file stays if the process has died during the check.
+  bool forget_fallback = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -55,6 +55,7 @@ Round Renderer::round(RenderInput input) {
 
 Result<void> Renderer::update(RenderInput input) {
   input.values = options_.values;
+  if (Result<void> good = finish_check(); !good) return good;
   Result<std::optional<std::string>> old = place_.read();
   if (!old) return old.error();
   if (!input.view) {
@@ -133,6 +134,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
   } else if (old) {
     next.digests.insert(digest_of(*old));
   }
+  if (good) good = place_.write_fallback(old.value_or(""));
   if (good) good = place_.write_record(next.encode());
   if (!good) {
     place_.discard();
@@ -143,9 +145,12 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
     return good;
   }
   if (good = place_.check_installed(); !good) {
-    put_back(filled.text, old, record);
+    if (const Result<void> back = put_back(filled.text, old, record); !back) {
+      notes_.insert(back.error().message);
+    }
     return good;
   }
+  place_.remove_fallback();
   for (const auto& [name, hole] : filled.lacked) {
     if (record.lacked.contains(name)) continue;
     notes_.insert("value." + name + " in line " + std::to_string(hole.template_line) +
@@ -166,8 +171,29 @@ Result<void> Renderer::save(const std::string& text) {
   return {};
 }
 
-void Renderer::put_back(const std::string& refused, const std::optional<std::string>& old,
-                        const Record& record) {
+// A process that was killed, or found the disk full, may have left a file in place that the gateway
+// would not start with.
+Result<void> Renderer::finish_check() {
+  const std::optional<std::string> fallback = place_.read_fallback();
+  if (!fallback || CONCLAVE_PLANTED(forget_fallback)) return {};
+  const Result<std::optional<std::string>> present = place_.read();
+  if (!present) return present.error();
+  const std::string text = present->value_or(*fallback);
+  const Record record = Record::decode(place_.read_record());
+  const bool is_unchecked = text != *fallback && record.digests.contains(digest_of(text));
+  const Result<void> good = is_unchecked ? place_.check_installed() : Result<void>();
+  if (good) {
+    place_.remove_fallback();
+    return {};
+  }
+  if (good.error().code == Errc::cancelled) return good;
+  if (Result<void> back = put_back(text, fallback, record); !back) return back;
+  notes_.insert(options_.path + " has its earlier text again: " + good.error().message);
+  return {};
+}
+
+Result<void> Renderer::put_back(const std::string& refused, const std::optional<std::string>& old,
+                                const Record& record) {
   Result<void> good;
   // Somebody may have written to the file while --check-installed ran.
   const Result<std::optional<std::string>> present = place_.read();
@@ -175,12 +201,14 @@ void Renderer::put_back(const std::string& refused, const std::optional<std::str
   if (!text.empty() && text != refused && text != old) good = save(text);
   if (good) good = old ? place_.prepare(*old, false) : place_.remove();
   if (good && old) good = place_.install();
-  if (good) {
-    static_cast<void>(place_.write_record(record.encode()));
-    return;
+  if (!good) {
+    is_loaded_ = false;
+    return Error{good.error().code,
+                 "the old " + options_.path + " cannot be put back: " + good.error().message};
   }
-  is_loaded_ = false;
-  notes_.insert("the old " + options_.path + " cannot be put back: " + good.error().message);
+  static_cast<void>(place_.write_record(record.encode()));
+  place_.remove_fallback();
+  return {};
 }
 
 Result<void> Renderer::load() {

@@ -29,6 +29,12 @@ class Place {
   // Keeps a copy of `text` that nothing overwrites, and returns its path.
   virtual Result<std::string> save(const std::string& text) = 0;
 
+  // The text to go back to, for as long as --check-installed has not accepted its successor.
+  // Without that flag, none needs to be kept.
+  virtual std::optional<std::string> read_fallback() = 0;
+  virtual Result<void> write_fallback(const std::string& text) = 0;
+  virtual void remove_fallback() = 0;
+
   // Makes a new file, without touching the present one; with `checks`, --check has to accept it.
   virtual Result<void> prepare(const std::string& text, bool checks) = 0;
   // One of these two follows each prepare() that succeeds.
@@ -84,8 +90,9 @@ class Renderer {
   Result<void> replace(const Filled& filled, const std::optional<std::string>& old,
                        const Record& record);
   Result<void> save(const std::string& text);
-  void put_back(const std::string& refused, const std::optional<std::string>& old,
-                const Record& record);
+  Result<void> finish_check();
+  Result<void> put_back(const std::string& refused, const std::optional<std::string>& old,
+                        const Record& record);
   Result<void> load();
 
   Template template_;

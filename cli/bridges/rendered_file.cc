@@ -113,6 +113,7 @@ Result<std::filesystem::path> spare_folder_for(const std::filesystem::path& moun
 }
 
 constexpr char kRecordEnding[] = ".conclave";
+constexpr char kFallbackEnding[] = ".fallback";
 
 }  // namespace
 
@@ -227,6 +228,21 @@ Result<std::string> RenderedFile::save(const std::string& text) {
     }
     if (const auto there = read_file(copy); there && *there == text) return copy.string();
   }
+}
+
+std::optional<std::string> RenderedFile::read_fallback() {
+  if (place_.in_place) return std::nullopt;
+  Result<std::string> text = read_file(beside(kFallbackEnding));
+  return text ? std::optional(*std::move(text)) : std::nullopt;
+}
+
+Result<void> RenderedFile::write_fallback(const std::string& text) {
+  return check_installed_ ? put_beside(beside(kFallbackEnding), text) : Result<void>();
+}
+
+void RenderedFile::remove_fallback() {
+  std::error_code ignored;
+  if (!place_.in_place) std::filesystem::remove(beside(kFallbackEnding), ignored);
 }
 
 Result<void> RenderedFile::prepare(const std::string& text, bool checks) {

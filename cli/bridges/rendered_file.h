@@ -22,7 +22,7 @@ namespace conclave::cli {
 // link, all this holds for the file that the link leads to. A mount point cannot be renamed over,
 // so it is overwritten. A FIFO or a device is written to directly.
 //
-// The record and the copies are hidden files beside it, so that no `include *` takes them. If a
+// The record, the fallback and the copies are hidden files beside it, so that no `include *` takes them. If a
 // mount point lies in a folder that cannot be written to, they are in one below $TMPDIR.
 class RenderedFile final : public render::Place {
  public:
@@ -43,6 +43,9 @@ class RenderedFile final : public render::Place {
   std::string read_record() override;
   Result<void> write_record(const std::string& text) override;
   Result<std::string> save(const std::string& text) override;
+  std::optional<std::string> read_fallback() override;
+  Result<void> write_fallback(const std::string& text) override;
+  void remove_fallback() override;
   Result<void> prepare(const std::string& text, bool checks) override;
   Result<void> install() override;
   void discard() override;

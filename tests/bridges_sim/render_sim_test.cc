@@ -67,6 +67,13 @@ class RenderRun final : public render::Place, public render::Resolver {
     if (Result<void> saved = attempt([&] { saved_.insert(text); }); !saved) return saved.error();
     return std::string("copy");
   }
+  std::optional<std::string> read_fallback() override { return fallback_; }
+  Result<void> write_fallback(const std::string& text) override {
+    return checks_installed_ ? attempt([&] { fallback_ = text; }) : Result<void>();
+  }
+  void remove_fallback() override {
+    if (!is_killed_) fallback_.reset();
+  }
   Result<void> prepare(const std::string& text, bool checks) override {
     if (checks && unlucky(20)) edit_by_hand();
     if (checks && !checks_installed_ && !is_accepted(text)) return Error{Errc::refused, "--check"};
@@ -77,6 +84,7 @@ class RenderRun final : public render::Place, public render::Resolver {
     return attempt([&] {
       judge();
       file_ = prepared_;
+      is_unchecked_ = checks_installed_ && !is_putting_back_;
     });
   }
   void discard() override {}
@@ -84,7 +92,11 @@ class RenderRun final : public render::Place, public render::Resolver {
     return attempt([&] { file_.reset(); });
   }
   Result<void> check_installed() override {
-    if (!checks_installed_ || is_accepted(file_.value_or(""))) return {};
+    is_killed_ = is_killed_ || (checks_installed_ && unlucky(10));
+    if (!checks_installed_ || is_accepted(file_.value_or(""))) {
+      is_unchecked_ = is_unchecked_ && is_killed_;
+      return {};
+    }
     if (unlucky(4)) edit_by_hand();
     return Error{Errc::refused, "--check-installed"};
   }
@@ -101,7 +113,10 @@ class RenderRun final : public render::Place, public render::Resolver {
  private:
   bool unlucky(std::uint64_t one_in) { return !is_calm_ && random_.chance(1, one_in); }
   std::string new_value() { return std::to_string(++values_); }
-  void edit_by_hand() { file_ = "by hand " + new_value() + "\n"; }
+  void edit_by_hand() {
+    file_ = "by hand " + new_value() + "\n";
+    is_unchecked_ = false;
+  }
   bool is_accepted(const std::string& text) const {
     return std::ranges::none_of(dead_, [&text](const std::string& host) {
       return text.find(" " + host + ":") != std::string::npos;
@@ -111,7 +126,10 @@ class RenderRun final : public render::Place, public render::Resolver {
   // The disk may be full. After SIGKILL nothing has any effect.
   Result<void> attempt(const std::function<void()>& effect) {
     is_killed_ = is_killed_ || unlucky(40);
-    if (is_killed_ || unlucky(25)) return Error{Errc::io, "no space"};
+    if (is_killed_ || unlucky(25)) {
+      had_no_space_ = true;
+      return Error{Errc::io, "no space"};
+    }
     effect();
     return {};
   }
@@ -159,6 +177,7 @@ class RenderRun final : public render::Place, public render::Resolver {
       renderer_ = std::make_unique<render::Renderer>(
           parsed(), *this, *this, render::RendererOptions{.path = "FILE", .min = 1});
     }
+    had_no_space_ = false;
     const render::Round round = renderer_->round(has_keys_ ? render::RenderInput{.keys = &seen_}
                                                            : render::RenderInput{.view = view()});
     for (const std::string& line : round.lines) said += line + "\n";
@@ -166,6 +185,8 @@ class RenderRun final : public render::Place, public render::Resolver {
       renderer_.reset();
     } else if (round.outcome && loaded_ != file_) {
       violations.emplace_back("a round has succeeded, and the gateway has another file");
+    } else if (is_unchecked_ && !had_no_space_ && !is_accepted(file_.value_or(""))) {
+      violations.emplace_back("a file stays that --check-installed has never accepted");
     }
   }
 
@@ -205,6 +226,9 @@ class RenderRun final : public render::Place, public render::Resolver {
   bool is_killed_ = false;
   std::optional<std::string> file_;
   std::string record_;
+  std::optional<std::string> fallback_;
+  bool is_unchecked_ = false;  // the file is new, and --check-installed has not accepted it
+  bool had_no_space_ = false;  // in this round
   std::string prepared_;
   bool is_putting_back_ = false;
   std::set<std::string> saved_;
@@ -213,10 +237,10 @@ class RenderRun final : public render::Place, public render::Resolver {
 
 TEST(RenderSimulation, HoldsUnderFaults) {
   const auto [first, last] = seeds(300);
-  std::map<std::string, int> seen{{"a copy is in", 0},        {"has a value there", 0},
-                                  {"keeps its last", 0},      {"has no address", 0},
-                                  {"--check-installed", 0},   {"keys begin with", 0},
-                                  {"is up to date again", 0}, {"is new, but", 0}};
+  std::map<std::string, int> seen{
+      {"a copy is in", 0},        {"has a value there", 0}, {"keeps its last", 0},
+      {"has no address", 0},      {"--check-installed", 0}, {"keys begin with", 0},
+      {"is up to date again", 0}, {"is new, but", 0},       {"its earlier text again", 0}};
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     RenderRun run(seed);
     run.run();
@@ -233,10 +257,11 @@ TEST(RenderSimulation, FindsEachPlantedBug) {
   for (const render::PlantedBugs bugs : {render::PlantedBugs{.trust_any_record = true},
                                          {.write_holes = true},
                                          {.keep_dead_names = true},
-                                         {.forget_reload = true}}) {
+                                         {.forget_reload = true},
+                                         {.forget_fallback = true}}) {
     render::planted_bugs = bugs;
     std::string found;
-    for (std::uint64_t seed = 1; seed <= 300 && found.empty(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= 2000 && found.empty(); ++seed) {
       RenderRun run(seed);
       run.run();
       if (!run.violations.empty()) found = std::to_string(seed) + ": " + run.violations.front();

@@ -120,6 +120,21 @@ TEST_F(RenderCommandTest, AFileThatFailsInItsPlaceIsTakenBack) {
   EXPECT_EQ(contents("out"), "a=2");
 }
 
+TEST_F(RenderCommandTest, AFileWhoseCheckWasKilledIsTakenBackAtTheNextStart) {
+  const Words checked = words({"--once", "--check-installed", "grep -q 1 " + file("out")});
+  ASSERT_EQ(run(checked).status, 0);
+  put("2");
+  test::Process& killed =
+      conclave(words({"--check-installed", "echo checking >&2; exec sleep 60"}));
+  ASSERT_TRUE(says(killed, "checking"));
+  killed.kill(SIGKILL);
+  killed.wait();
+  ASSERT_EQ(contents("out"), "a=2");
+  EXPECT_EQ(run(checked).status, 1);
+  EXPECT_EQ(contents("out"), "a=1");
+  EXPECT_FALSE(std::filesystem::exists(file(".out.fallback")));
+}
+
 TEST_F(RenderCommandTest, TheSameUsersMayReadTheFile) {
   // The kernel's form of u::rw,u:33:r,g::-,m::r,o::-.
   std::string list;
