@@ -58,7 +58,8 @@ std::optional<int> take(const WatchNotice& notice, const Printer& printer, Watch
   if (notice.kind == WatchNotice::Kind::compacted) {
     return fail({Errc::compacted, "the watch has ended: " + notice.error.message +
                                       "; ask from revision " +
-                                      std::to_string(notice.compact_revision) + " on"});
+                                      std::to_string(notice.compact_revision) +
+                                      " on, and read the keys again for what was missed"});
   }
   if (notice.events.empty()) return std::nullopt;
   const WatchResponse reply = reply_of(notice);
