@@ -203,7 +203,7 @@ constexpr VerbRow kClusterRows[] = {
       .summary = "save the store to a file",
       .details = kSnapshotDetails,
       .example = "  conclave snapshot save backup-$(date +%F).db\n"
-                 "  conclave snapshot save - | gzip > backup.db.gz"},
+                 "  conclave snapshot save - | gzip > backup-$(date +%s).db.gz"},
      run_snapshot_save},
     {{.name = "snapshot status",
       .operands = "FILE",

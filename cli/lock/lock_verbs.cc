@@ -70,7 +70,7 @@ constexpr VerbRow kLockRows[] = {
       .example = "  conclave lock deploy --label rollout -- ./deploy.sh\n"
                  "  conclave lock backup --timeout 0 --quiet -E 0 -- ./backup.sh\n"
                  "  conclave lock schema --shared -- ./report.sh\n"
-                 "  conclave lock db --also cache -- ./migrate.sh\n"
+                 "  conclave lock orders --also cache -- ./migrate.sh\n"
                  "  conclave lock deploy --detach --ttl 30m\n"
                  "  conclave lock --list deploy\n"
                  "  conclave lock --break 41 deploy",

@@ -118,7 +118,7 @@ constexpr VerbRow kRegistryRows[] = {
       .details = kDiscoverDetails,
       .example = "  conclave discover web\n"
                  "  conclave discover web -w addr --tag canary --zone rack-1\n"
-                 "  conclave discover web --watch -w json --copy /var/lib/gateway/web",
+                 "  conclave discover web --watch -w json --copy /var/lib/conclave-web",
       .flags = kDiscoverFlags},
      run_discover},
     {{.name = "services",
