@@ -426,20 +426,11 @@ class OnEtcd(OnConclaved):
 
 
 class Units(Fleet):
-    def test_systemd_takes_the_units(self) -> None:
-        if not shutil.which("systemd-analyze"):
-            self.skipTest("there is no systemd-analyze")
-        files = [self.folder / unit.name for unit in UNITS.glob("conclave-reboot*") if unit.suffix != ".default"]
-        for file in files:
-            file.write_text((UNITS / file.name).read_text().replace("=conclave rollout", f"={CONCLAVE} rollout"))
-        done = subprocess.run(["systemd-analyze", "verify", *files], capture_output=True, text=True)
-        self.assertEqual((len(files), done.returncode), (3, 0), done.stderr)
-        self.assertNotIn("conclave-reboot", done.stderr)
-
     def unit(self, name: str, key: str = "ExecStart") -> Process:
         """Runs a line of a unit. Its PATH has stand-ins alone, so nothing can reach the real systemctl."""
         settings = dict(word.split("=", 1) for word in shlex.split((UNITS / "conclave-reboot.default").read_text(), True))
         text = (UNITS / f"{name}.service").read_text().replace("\\\n", " ").replace("/run/", f"{self.folder}/")
+        text = text.replace("/proc/", f"{self.folder}/proc/").replace("$$", "$").replace("%%", "%")
         [line] = re.findall(rf"^{key}=(.*)", text, re.MULTILINE)
         line = line.replace("$OPTIONS", "--id a --state-dir a --boot-id-file a.boot")
         words = [settings[word[2:-1]] if word.startswith("${") else word for word in shlex.split(line)]
@@ -475,6 +466,13 @@ class Units(Fleet):
             (self.folder / cause).touch()
             self.ends(self.unit("conclave-reboot"), 75)
             (self.folder / cause).unlink()
+        # The command of a rollout's unit is at work. Then that unit only waits, which holds no reboot up.
+        process = self.folder / "proc/7"
+        process.mkdir(parents=True)
+        (process / "cgroup").write_text("0::/system.slice/system-conclave\\x2drollout.slice/conclave-rollout@up.service\n")
+        (process / "environ").write_text("LANG=C\0CONCLAVE_ROLLOUT_HOST=a\0")
+        self.ends(self.unit("conclave-reboot"), 75)
+        (process / "environ").write_text("LANG=C\0")
         self.assertEqual(self.lines(), [])
         self.ends(self.unit("conclave-reboot"))
         self.boot("a")

@@ -40,6 +40,15 @@ class Files(Rig):
         self.assertNotIn(str(self.folder), said)
         self.run_tool("systemd-analyze", "security", "--offline=yes", "--threshold=20", self.folder / "conclaved.service")
 
+    def test_a_unit_is_stopped_with_the_one_that_it_serves(self) -> None:
+        for unit, whole in (("conclave-reboot", "conclave-reboot.timer"), ("examples/db-master", "redis-server.service"),
+                            ("examples/web-register", "nginx.service")):
+            self.assertIn(f"\nPartOf={whole}\n", (PACKAGING / f"systemd/{unit}.service").read_text())
+
+    def test_systemctl_cat_has_the_instructions_of_a_timer(self) -> None:
+        for timer in (PACKAGING / "systemd").glob("*.timer"):
+            self.assertIn("systemctl enable --now " + timer.name.replace("@", "@NAME"), timer.read_text())
+
     def test_the_packaged_manual_is_whole(self) -> None:
         if not shutil.which("dpkg-query"):
             self.skipTest("the licences come from Debian's packages")

@@ -33,7 +33,7 @@ systemctl enable --now conclave-{console,catalog,dns,xds,fleetlock}
 cp /usr/share/doc/conclave/examples/*.service /etc/systemd/system
 sed -i 's|%H:80 --check [^ ]* --drain 10s|127.0.0.1:2379 --check http://127.0.0.1:2379/health|' \
   /etc/systemd/system/web-register.service
-sed -i "s|'redis-cli ping'|true|" /etc/systemd/system/db-master.service
+sed -i "s|'redis-cli [^']*'|true|" /etc/systemd/system/db-master.service
 for hook in promote follow demote; do
   printf '#!/bin/sh\nsleep 0.5; touch /opt/%s\n' $hook | install /dev/stdin /usr/local/sbin/$hook.sh
 done
