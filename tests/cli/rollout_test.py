@@ -444,7 +444,7 @@ class Units(Fleet):
         (stand_ins / "grep").symlink_to(str(shutil.which("grep")))
         (stand_ins / "systemctl").write_text("""#!/bin/sh
             case $1 in
-              is-active) echo inactive; [ ! -e updating ] || echo activating ;;
+              is-active) [ "$2" = apt-daily-upgrade -a ! -e updating ] && echo inactive || echo activating ;;
               *) echo "$1" >> ran; [ "$1" = reboot ] || [ -e healthy ] ;;
             esac""")
         (stand_ins / "dnf").write_text("#!/bin/sh\n[ ! -e kernel ] || echo 'Reboot is required to use it.'\nexit 1")

@@ -45,6 +45,10 @@ class Files(Rig):
                             ("examples/web-register", "nginx.service")):
             self.assertIn(f"\nPartOf={whole}\n", (PACKAGING / f"systemd/{unit}.service").read_text())
 
+    def test_systemd_leaves_the_ending_of_commands_to_conclave(self) -> None:
+        for unit in ("conclave-rollout@", "examples/db-master"):
+            self.assertIn("\nKillMode=process\n", (PACKAGING / f"systemd/{unit}.service").read_text())
+
     def test_systemctl_cat_has_the_instructions_of_a_timer(self) -> None:
         for timer in (PACKAGING / "systemd").glob("*.timer"):
             self.assertIn("systemctl enable --now " + timer.name.replace("@", "@NAME"), timer.read_text())
