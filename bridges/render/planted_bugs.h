@@ -18,6 +18,8 @@ struct PlantedBugs {
   bool forget_reload = false;
   // A refused file stays if the process has died during the check.
   bool forget_fallback = false;
+  // The first --exec after one that was ended counts as the last word.
+  bool forget_late_reload = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

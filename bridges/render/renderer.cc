@@ -49,7 +49,7 @@ Round Renderer::round(RenderInput input) {
   }
   failures_ = round.outcome ? 0 : failures_ + 1;
   round.next_within = notes_.empty() ? kIdle : kRetry;
-  if (failures_ == 1) round.next_within = kFirstRetry;
+  if (failures_ == 1 || (round.outcome && !is_loaded_)) round.next_within = kFirstRetry;
   return round;
 }
 
@@ -216,8 +216,11 @@ Result<void> Renderer::load() {
   // An earlier process may have died before it knew the result.
   Result<void> good = is_new_ ? Result<void>() : place_.check_installed();
   if (good) good = place_.exec();
-  is_loaded_ = good.has_value();
-  return good;
+  is_loaded_ = good && !std::exchange(may_load_late_, false);
+  if (good || good.error().code != Errc::timed_out) return good;
+  may_load_late_ = !CONCLAVE_PLANTED(forget_late_reload);
+  // The command's status for timed_out would blame the store.
+  return Error{Errc::refused, good.error().message};
 }
 
 }  // namespace conclave::render

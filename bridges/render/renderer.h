@@ -43,6 +43,7 @@ class Place {
   virtual Result<void> remove() = 0;
 
   virtual Result<void> check_installed() = 0;
+  // Also timed_out: the line was ended, and may have asked for a reload that is still to come.
   virtual Result<void> exec() = 0;
 };
 
@@ -104,6 +105,9 @@ class Renderer {
   // Whether --exec has succeeded since the last change. False at first: an earlier process may have
   // ended after it changed the file and before it ran --exec.
   bool is_loaded_ = false;
+  // A gateway that hangs keeps the request of an --exec that was ended. When it goes on, it may
+  // load that one's older file last, as Caddy does. So the next success is not trusted.
+  bool may_load_late_ = false;
   int failures_ = 0;              // rounds in a row
   std::set<std::string> told_{};  // the last round's notes
 

@@ -35,7 +35,8 @@ Result<void> run_shell_line(GuardedCommand& line, const char* flag, const std::s
   if (stop.stop_requested()) return Error{Errc::cancelled, what + " was interrupted"};
   if (!end.started) return Error{Errc::refused, what + " cannot be run"};
   if (BootClock::now() >= deadline) {
-    return Error{Errc::refused, what + " took longer than --exec-timeout, and was ended"};
+    const Errc code = what == "--exec" ? Errc::timed_out : Errc::refused;
+    return Error{code, what + " took longer than --exec-timeout, and was ended"};
   }
   if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) return {};
   const int status =

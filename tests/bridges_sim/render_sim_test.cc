@@ -2,6 +2,7 @@
 // that stop resolving, and signals.
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <iostream>
 #include <map>
@@ -101,7 +102,12 @@ class RenderRun final : public render::Place, public render::Resolver {
     return Error{Errc::refused, "--check-installed"};
   }
   Result<void> exec() override {
-    return attempt([&] { loaded_ = file_.value_or(""); });
+    // The gateway hangs, and serves this request after the next one.
+    if (!is_killed_ && unlucky(20)) {
+      late_ = file_.value_or("");
+      return Error{Errc::timed_out, "--exec took longer"};
+    }
+    return attempt([&] { loaded_ = std::exchange(late_, {}).value_or(file_.value_or("")); });
   }
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override {
     if (afresh || is_calm_ || random_.chance(1, 2)) known_dead_ = dead_;
@@ -174,16 +180,19 @@ class RenderRun final : public render::Place, public render::Resolver {
 
   void take_round() {
     if (!renderer_) {
+      late_.reset();  // a new process cannot know of it
       renderer_ = std::make_unique<render::Renderer>(
           parsed(), *this, *this, render::RendererOptions{.path = "FILE", .min = 1});
     }
     had_no_space_ = false;
+    const bool was_late = late_.has_value();
     const render::Round round = renderer_->round(has_keys_ ? render::RenderInput{.keys = &seen_}
                                                            : render::RenderInput{.view = view()});
+    const bool repeats = was_late && round.next_within <= std::chrono::seconds(1);
     for (const std::string& line : round.lines) said += line + "\n";
     if (std::exchange(is_killed_, false)) {
       renderer_.reset();
-    } else if (round.outcome && loaded_ != file_) {
+    } else if (round.outcome && loaded_ != file_ && !repeats) {
       violations.emplace_back("a round has succeeded, and the gateway has another file");
     } else if (is_unchecked_ && !had_no_space_ && !is_accepted(file_.value_or(""))) {
       violations.emplace_back("a file stays that --check-installed has never accepted");
@@ -233,6 +242,7 @@ class RenderRun final : public render::Place, public render::Resolver {
   bool is_putting_back_ = false;
   std::set<std::string> saved_;
   std::string loaded_;
+  std::optional<std::string> late_;
 };
 
 TEST(RenderSimulation, HoldsUnderFaults) {
@@ -258,7 +268,8 @@ TEST(RenderSimulation, FindsEachPlantedBug) {
                                          {.write_holes = true},
                                          {.keep_dead_names = true},
                                          {.forget_reload = true},
-                                         {.forget_fallback = true}}) {
+                                         {.forget_fallback = true},
+                                         {.forget_late_reload = true}}) {
     render::planted_bugs = bugs;
     std::string found;
     for (std::uint64_t seed = 1; seed <= 2000 && found.empty(); ++seed) {
