@@ -13,6 +13,9 @@ constexpr char kBridgeCluster[] = "conclave-xds";
 constexpr char kSystemAuthorities[] = "/etc/ssl/certs/ca-certificates.crt";
 constexpr int kExamplePort = 10'000;
 constexpr int kExampleRetries = 20;
+// Enough to get past the turns of an instance with the highest weight.
+constexpr int kPicksForRetry = 256;
+constexpr int kTriesInZone = 3;
 
 std::string file_text(const Json& json) {
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
@@ -82,6 +85,23 @@ Json bridge_cluster(const BootstrapOptions& options) {
   return cluster;
 }
 
+// For an instance that has died, and is still announced. Envoy takes it for healthy: left to
+// itself, it would try the same one again, and never leave a zone of such instances.
+Json retry_policy() {
+  Json retries;
+  retries["retry_on"] = "connect-failure";
+  retries["num_retries"] = kExampleRetries;
+  Json& hosts = retries["retry_host_predicate"][0];
+  hosts["name"] = "envoy.retry_host_predicates.previous_hosts";
+  hosts["typed_config"] = typed("retry.host.previous_hosts.v3.PreviousHostsPredicate");
+  retries["host_selection_retry_max_attempts"] = kPicksForRetry;
+  Json& zones = retries["retry_priority"];
+  zones["name"] = "envoy.retry_priorities.previous_priorities";
+  zones["typed_config"] = typed("retry.priority.previous_priorities.v3.PreviousPrioritiesConfig");
+  zones["typed_config"]["update_frequency"] = kTriesInZone;
+  return retries;
+}
+
 Json example_listener() {
   Json manager = typed("filters.network.http_connection_manager.v3.HttpConnectionManager");
   manager["stat_prefix"] = "services";
@@ -93,10 +113,7 @@ Json example_listener() {
   host["domains"].push_back("*");
   host["routes"][0]["match"]["prefix"] = "/";
   host["routes"][0]["route"]["cluster_header"] = ":authority";
-  // For an instance that has died, and is still announced.
-  Json& retries = host["routes"][0]["route"]["retry_policy"];
-  retries["retry_on"] = "connect-failure";
-  retries["num_retries"] = kExampleRetries;
+  host["routes"][0]["route"]["retry_policy"] = retry_policy();
   // Without routes: nobody may reach the bridge through Envoy, with Envoy's certificate.
   Json& closed = manager["route_config"]["virtual_hosts"][1];
   closed["name"] = kBridgeCluster;

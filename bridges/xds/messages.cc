@@ -29,6 +29,9 @@ constexpr std::uint32_t kDiscoveryByEds = 3;
 constexpr std::uint32_t kHealthy = 1;
 
 constexpr std::uint32_t kConnectTimeoutSeconds = 2;
+// As many as the requests that Envoy lets wait for a cluster. By default it retries three at a
+// time, and fails the others that have met a dead instance.
+constexpr std::uint32_t kRetriesAtOnce = 1024;
 constexpr std::string_view kHexPrefix = "conclave-hex:";
 
 // Protobuf merges messages that follow each other, so this is a response with one resource.
@@ -77,6 +80,8 @@ wire::Cluster cluster_of(const std::string& name) {
   cluster.set_type(kDiscoveryByEds);
   use_this_stream(*cluster.mutable_eds_cluster_config()->mutable_eds_config());
   cluster.mutable_connect_timeout()->set_value(kConnectTimeoutSeconds);
+  auto& thresholds = *cluster.mutable_circuit_breakers()->add_thresholds();
+  thresholds.mutable_max_retries()->set_value(kRetriesAtOnce);
   return cluster;
 }
 

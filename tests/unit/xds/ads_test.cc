@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/xds/bootstrap.h"
+#include "conclave/xds/envoy.pb.h"
 #include "conclave/xds/unfinished_requests.h"
 
 namespace conclave::xds {
@@ -59,6 +61,21 @@ TEST_F(AdsTest, AStartBesideAWipedStoreEmptiesNobodyAtOnce) {
   EXPECT_FALSE(responds());
   ads_.on_timer(now_ + 10s);
   EXPECT_TRUE(responds());
+}
+
+TEST(EnvoyTest, ManyRequestsMayBeRetriedAtOnce) {
+  wire::DiscoveryResponse response;
+  ASSERT_TRUE(response.ParseFromString(encode_resource(Type::cluster, "web")));
+  wire::Cluster cluster;
+  ASSERT_TRUE(cluster.ParseFromString(response.resources(0).value()));
+  ASSERT_EQ(cluster.circuit_breakers().thresholds_size(), 1);
+  EXPECT_GE(cluster.circuit_breakers().thresholds(0).max_retries().value(), 1024U);
+}
+
+TEST(EnvoyTest, ARetryAvoidsTheInstancesAndTheZoneThatHaveFailed) {
+  const std::string file = envoy_bootstrap({.bridge = {"127.0.0.1", 18'000}});
+  EXPECT_NE(file.find("PreviousHostsPredicate"), file.npos);
+  EXPECT_NE(file.find("PreviousPrioritiesConfig"), file.npos);
 }
 
 class UnfinishedRequestsTest : public ::testing::Test {
