@@ -22,8 +22,9 @@ namespace conclave::cli {
 // link, all this holds for the file that the link leads to. A mount point cannot be renamed over,
 // so it is overwritten. A FIFO or a device is written to directly.
 //
-// The record, the fallback and the copies are hidden files beside it, so that no `include *` takes them. If a
-// mount point lies in a folder that cannot be written to, they are in one below $TMPDIR.
+// The record, the fallback and the copies are hidden files beside it, so that no `include *`
+// takes them. If a mount point lies in a folder that cannot be written to, they are in one below
+// $TMPDIR.
 class RenderedFile final : public render::Place {
  public:
   // Call this while the process has only one thread: it forks a process for each shell line.
