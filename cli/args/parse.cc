@@ -309,8 +309,9 @@ class Parser {
     for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
       const InputKind kind = kind_of_operand(*verb, i);
       const std::string& word = arguments_.operands[i];
-      if (const auto good = check_encoding(*verb, i, word); !good)
+      if (const auto good = check_encoding(*verb, i, word); !good) {
         return wrong(good.error().message);
+      }
       if (kind == InputKind::name && any_name) continue;
       auto text = as_meant(kind, word, subject_of_operand(*verb, i));
       if (!text) return wrong(text.error().message);

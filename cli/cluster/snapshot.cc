@@ -37,6 +37,8 @@ Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile
     return error;
   };
   for (;;) {
+    // With a slow disk the stream never has to wait, and would not look at the token.
+    if (options.stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
     const auto bytes = stream.next(options.stop, options.timeout);
     if (!bytes) {
       Error error = of_store(bytes.error());
@@ -65,8 +67,8 @@ struct Saved {
   bool fills_standard_output = false;
 };
 
-Result<Saved> save(const Arguments& arguments, std::stop_token stop) {
-  auto client = connect(arguments);
+Result<Saved> save(const Arguments& arguments, ClientOptions store, std::stop_token stop) {
+  auto client = Client::connect(std::move(store));
   if (!client) return client.error();
   const std::string& path = arguments.operands.at(0);
   // A file that grows beyond `ulimit -f` is then an error like a full disk.
@@ -97,10 +99,13 @@ int run_snapshot_save(const Invocation& invocation) {
   if (!printer) return fail(printer.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (const auto shown = (*printer)->snapshot_saved({}); !shown) return fail(shown.error());
+  // This may ask for a password, which Ctrl-C must end at once.
+  auto store = client_options(invocation.arguments);
+  if (!store) return fail(store.error());
   // A signal makes the work fail, so that it removes its file, and then ends the process.
   const Signals signals(false);
   StopOnSignal stop(signals);
-  const auto saved = save(invocation.arguments, stop.token());
+  const auto saved = save(invocation.arguments, *std::move(store), stop.token());
   if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());
   const auto text = (*printer)->snapshot_saved(saved->snapshot);
