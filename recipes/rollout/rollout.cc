@@ -154,7 +154,6 @@ Result<bool> Rollout::release(const std::string& id) const {
   return freed;
 }
 
-// Overdue hosts are counted first, so that the order applies to what a status has shown.
 Result<RolloutTerms> Rollout::terms() const {
   RolloutTerms terms;
   const Result<void> read = edit(
@@ -168,6 +167,7 @@ Result<RolloutTerms> Rollout::terms() const {
   return terms;
 }
 
+// Overdue hosts are counted first, so that the order applies to what a status has shown.
 Result<void> Rollout::order(const RolloutOrder& order) const {
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;
