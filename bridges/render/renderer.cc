@@ -181,7 +181,7 @@ Result<void> Renderer::finish_check() {
   const std::string text = present->value_or(*fallback);
   const Record record = Record::decode(place_.read_record());
   const bool is_unchecked = text != *fallback && record.digests.contains(digest_of(text));
-  const Result<void> good = is_unchecked ? place_.check_installed() : Result<void>();
+  Result<void> good = is_unchecked ? place_.check_installed() : Result<void>();
   if (good) {
     place_.remove_fallback();
     return {};

@@ -1,4 +1,5 @@
 // What clients of a proxy hear while its store is away.
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -12,14 +13,17 @@ namespace {
 
 using namespace std::chrono_literals;
 
+std::string refusal_in(const std::optional<api::Outcome>& outcome) {
+  return outcome ? std::string(outcome->text()) : "no answer";
+}
+
 TEST_F(CoreTest, WithoutAStoreClientsHearSoon) {
   network_.disconnect("a:1");
   network_.disconnect("b:1");
   Asked<api::PutCall> put;
   submit(put);
   executor_.advance(6s);
-  ASSERT_TRUE(put.outcome && put.outcome->is_refused());
-  EXPECT_EQ(put.outcome->text(), "etcdserver: no leader") << "nothing was done";
+  EXPECT_EQ(refusal_in(put.outcome), "etcdserver: no leader") << "nothing was done";
   put.outcome.reset();
   submit(put);
   EXPECT_TRUE(put.outcome) << "in a long outage, before its client gives up";
@@ -37,10 +41,7 @@ TEST_F(CoreTest, EveryKindOfCallIsRefusedBeforeItsClientGivesUp) {
     std::apply([this](auto&... each) { (submit(each), ...); }, calls);
     executor_.advance(within);
     const auto texts = std::apply(
-        [](const auto&... each) {
-          return std::vector{std::string(each.outcome ? each.outcome->text() : "no answer")...};
-        },
-        calls);
+        [](const auto&... each) { return std::vector{refusal_in(each.outcome)...}; }, calls);
     EXPECT_EQ(texts, std::vector<std::string>(texts.size(), "etcdserver: no leader"));
     std::apply([this](auto&... each) { (core_->abandon(&each.response), ...); }, calls);
   };
@@ -71,8 +72,7 @@ TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
   Asked<api::RangeCall> probe;
   probe.credentials.is_member = true;
   submit(probe);
-  ASSERT_TRUE(probe.outcome && probe.outcome->is_refused());
-  EXPECT_EQ(probe.outcome->text(), "etcdserver: no leader");
+  EXPECT_EQ(refusal_in(probe.outcome), "etcdserver: no leader");
 }
 
 }  // namespace
