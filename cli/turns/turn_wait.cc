@@ -9,6 +9,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/semaphore/hold_back.h"
 #include "conclave/session/session_core.h"
 
 namespace conclave::cli {
@@ -21,6 +22,14 @@ constexpr auto kPause = std::chrono::milliseconds(100);
 
 bool is_away(Errc code) {
   return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::timed_out;
+}
+
+// A store that has forgotten a waiter, as a wiped or restored one, may have forgotten the holder,
+// too. That one learns of it by its watch or its next renewal, and needs a moment to end COMMAND.
+// Half of what is left of --timeout stays for the wait itself.
+Duration pause_after_loss(Duration ttl, Duration left) {
+  return std::max<Duration>(kPause,
+                            std::min<Duration>({semaphore::kHoldersFirst, ttl / 2, left / 2}));
 }
 
 }  // namespace
@@ -148,7 +157,8 @@ bool TurnWait::starts_over(const Error& error) {
   if (!quiet_) {
     remark("lost the place in the queue for " + what_ + " (" + error.message + "); queueing again");
   }
-  std::this_thread::sleep_for(kPause);
+  const Duration left = deadline_ ? *deadline_ - BootClock::now() : Duration::max();
+  static_cast<void>(terms().pause(pause_after_loss(ttl_, left)));  // the next round sees a stop
   return true;
 }
 

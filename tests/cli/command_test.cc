@@ -164,8 +164,11 @@ TEST_F(CommandTest, AWaiterThatWasStoppedQueuesAgain) {
   ASSERT_TRUE(wait_until([&] { return has_contender("2nd"); }));
   waiter.kill(SIGSTOP);
   ASSERT_TRUE(wait_until([&] { return has_contender("0 waiting"); }));
+  const auto continued = std::chrono::steady_clock::now();
   waiter.kill(SIGCONT);
   EXPECT_TRUE(wait_until([&] { return has_contender("2nd"); })) << waiter.output();
+  EXPECT_GE(std::chrono::steady_clock::now() - continued, std::chrono::seconds(1))
+      << "a holder that the store has forgotten, too, gets half a TTL to end";
   EXPECT_THAT(waiter.output(), HasSubstr("queueing again"));
   ASSERT_EQ(run({"del", name_ + "/squatter"}).status, 0);
   EXPECT_EQ(status_of(waiter), 7) << waiter.output();
