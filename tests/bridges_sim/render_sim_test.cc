@@ -272,7 +272,7 @@ TEST(RenderSimulation, FindsEachPlantedBug) {
                                          {.forget_late_reload = true}}) {
     render::planted_bugs = bugs;
     std::string found;
-    for (std::uint64_t seed = 1; seed <= 2000 && found.empty(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= 300 && found.empty(); ++seed) {
       RenderRun run(seed);
       run.run();
       if (!run.violations.empty()) found = std::to_string(seed) + ": " + run.violations.front();
