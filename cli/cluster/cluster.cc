@@ -47,7 +47,7 @@ Revisions common_revision(Client& client, const Arguments& arguments, const Addr
   std::int64_t highest = 0;
   for (const std::string& endpoint : endpoints) {
     const auto reply = call_at<etcdserverpb::StatusResponse>(
-        client, arguments, endpoint, "/etcdserverpb.Maintenance/Status",
+        client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
         etcdserverpb::StatusRequest(), CallKind::read);
     if (!reply) continue;
     const std::int64_t revision = reply->header().revision();
@@ -63,8 +63,8 @@ Revisions common_revision(Client& client, const Arguments& arguments, const Addr
 Result<void> check_no_alarm(Client& client, const Arguments& arguments,
                             const std::string& endpoint) {
   const auto reply = call_at<etcdserverpb::AlarmResponse>(
-      client, arguments, endpoint, "/etcdserverpb.Maintenance/Alarm", etcdserverpb::AlarmRequest(),
-      CallKind::read);
+      client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Alarm",
+      etcdserverpb::AlarmRequest(), CallKind::read);
   if (!reply) return Error{reply.error().code, "no list of alarms: " + reply.error().message};
   if (reply->alarms().empty()) return {};
   std::string names;
@@ -88,8 +88,8 @@ int run_endpoint_status(const Invocation& invocation) {
       invocation.arguments,
       [&](Client& client, const std::string& endpoint) {
         auto reply = call_at<etcdserverpb::StatusResponse>(
-            client, invocation.arguments, endpoint, "/etcdserverpb.Maintenance/Status",
-            etcdserverpb::StatusRequest(), CallKind::read);
+            client, call_options(invocation.arguments), endpoint,
+            "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest(), CallKind::read);
         if (!reply) return no_answer("status", endpoint, reply.error());
         all.push_back({endpoint, *reply});
         return 0;
@@ -129,9 +129,9 @@ int run_endpoint_hashkv(const Invocation& invocation) {
         request.set_revision(asked > 0 ? asked : revisions.common);
       },
       [&](Client& client, const std::string& endpoint) {
-        auto reply = call_at<etcdserverpb::HashKVResponse>(client, invocation.arguments, endpoint,
-                                                           "/etcdserverpb.Maintenance/HashKV",
-                                                           request, CallKind::read);
+        auto reply = call_at<etcdserverpb::HashKVResponse>(
+            client, call_options(invocation.arguments), endpoint,
+            "/etcdserverpb.Maintenance/HashKV", request, CallKind::read);
         if (!reply) return no_answer("hash", endpoint, reply.error());
         all.push_back({endpoint, *reply});
         return 0;
@@ -152,8 +152,8 @@ int run_defrag(const Invocation& invocation) {
   int last_failure = 0;
   for (const std::string& endpoint : *endpoints) {
     auto reply = call_at<etcdserverpb::DefragmentResponse>(
-        *client, invocation.arguments, endpoint, "/etcdserverpb.Maintenance/Defragment",
-        etcdserverpb::DefragmentRequest(), CallKind::write);
+        *client, call_options(invocation.arguments), endpoint,
+        "/etcdserverpb.Maintenance/Defragment", etcdserverpb::DefragmentRequest(), CallKind::write);
     if (!reply) {
       std::fprintf(stderr, "Failed to defragment endpoint %s (%s)\n", endpoint.c_str(),
                    reply.error().message.c_str());

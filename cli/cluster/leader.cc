@@ -20,7 +20,7 @@ Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
   std::uint64_t elsewhere = 0;
   for (const std::string& endpoint : *endpoints) {
     auto reply = call_at<etcdserverpb::StatusResponse>(
-        client, arguments, endpoint, "/etcdserverpb.Maintenance/Status",
+        client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
         etcdserverpb::StatusRequest(), CallKind::read);
     if (!reply) {
       silence = reply.error();
@@ -52,9 +52,9 @@ int run_move_leader(const Invocation& invocation) {
   if (!leader) return fail(leader.error());
   etcdserverpb::MoveLeaderRequest request;
   request.set_targetid(*target);
-  auto reply = call_at<etcdserverpb::MoveLeaderResponse>(*client, arguments, leader->endpoint,
-                                                         "/etcdserverpb.Maintenance/MoveLeader",
-                                                         request, CallKind::write);
+  auto reply = call_at<etcdserverpb::MoveLeaderResponse>(
+      *client, call_options(arguments), leader->endpoint, "/etcdserverpb.Maintenance/MoveLeader",
+      request, CallKind::write);
   if (!reply) {
     Error error = of_store(reply.error());
     if (error.message.ends_with("bad leader transferee")) {

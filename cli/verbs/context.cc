@@ -160,8 +160,8 @@ Result<void> read_linearizably(Client& client, const std::string& endpoint,
                                const CallOptions& options) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
-  const auto reply = RawClient(client).call_at(
-      endpoint, "/etcdserverpb.KV/Range", request.SerializeAsString(), CallKind::read, options);
+  const auto reply = call_at<etcdserverpb::RangeResponse>(
+      client, options, endpoint, "/etcdserverpb.KV/Range", request, CallKind::read);
   if (!reply && reply.error().code != Errc::permission_denied) return reply.error();
   return {};
 }

@@ -73,10 +73,10 @@ Result<Reply> call(Client& client, const Arguments& arguments, const char* metho
   return reply;
 }
 template <class Reply, class Request>
-Result<Reply> call_at(Client& client, const Arguments& arguments, const std::string& endpoint,
+Result<Reply> call_at(Client& client, const CallOptions& options, const std::string& endpoint,
                       const char* method, const Request& request, CallKind kind) {
-  auto bytes = RawClient(client).call_at(endpoint, method, request.SerializeAsString(), kind,
-                                         call_options(arguments));
+  auto bytes =
+      RawClient(client).call_at(endpoint, method, request.SerializeAsString(), kind, options);
   if (!bytes) return bytes.error();
   Reply reply;
   if (!reply.ParseFromString(*bytes)) return Error{Errc::refused, "the reply cannot be read"};
