@@ -9,12 +9,6 @@
 #include <unistd.h>
 
 namespace conclave::cli {
-namespace {
-
-// Longer than it takes to leave a queue or to end a command.
-constexpr int kStopTimeout_ms = 7000;
-
-}  // namespace
 
 Signals::Signals(bool with_command) {
   sigset_t blocked;
@@ -52,8 +46,9 @@ void StopEvent::Raise::operator()() const noexcept {
   [[maybe_unused]] const ssize_t size = ::write(fd, &one, sizeof(one));
 }
 
-StopOnSignal::StopOnSignal(const Signals& signals)
-    : ended_(::eventfd(0, EFD_CLOEXEC)), thread_([this, &signals] { listen(signals); }) {}
+StopOnSignal::StopOnSignal(const Signals& signals, std::chrono::milliseconds patience)
+    : ended_(::eventfd(0, EFD_CLOEXEC)),
+      thread_([this, &signals, patience] { listen(signals, patience); }) {}
 
 StopOnSignal::~StopOnSignal() {
   finish();
@@ -70,7 +65,7 @@ std::optional<int> StopOnSignal::finish() {
   return signal;
 }
 
-void StopOnSignal::listen(const Signals& signals) {
+void StopOnSignal::listen(const Signals& signals, std::chrono::milliseconds patience) {
   for (;;) {
     pollfd sources[2] = {{signals.fd(), POLLIN, 0}, {ended_.get(), POLLIN, 0}};
     if (::poll(sources, 2, -1) < 0) continue;
@@ -80,7 +75,7 @@ void StopOnSignal::listen(const Signals& signals) {
       signal_.store(*signal);
       stop_.request_stop();
       pollfd ended{ended_.get(), POLLIN, 0};
-      if (::poll(&ended, 1, kStopTimeout_ms) == 0) die_by(*signal);
+      if (::poll(&ended, 1, static_cast<int>(patience.count())) == 0) die_by(*signal);
       return;
     }
   }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <csignal>
 #include <optional>
 #include <stop_token>
@@ -33,11 +34,14 @@ class Signals {
 void ignore_broken_pipes();
 
 // While it lives, turns the first signal that asks for an end into a stop request, for blocking
-// calls that take a stop_token. If this object still lives 7 s later, for example because the
-// process blocks in a write to a full pipe, the signal ends the process.
+// calls that take a stop_token. If this object still lives after `patience`, for example because
+// the process blocks in a write to a full pipe, the signal ends the process.
 class StopOnSignal {
  public:
-  explicit StopOnSignal(const Signals& signals);
+  // Longer than it takes to leave a queue or to end a command.
+  static constexpr std::chrono::milliseconds kPatience{7000};
+
+  explicit StopOnSignal(const Signals& signals, std::chrono::milliseconds patience = kPatience);
   StopOnSignal(const StopOnSignal&) = delete;
   StopOnSignal& operator=(const StopOnSignal&) = delete;
   ~StopOnSignal();
@@ -48,7 +52,7 @@ class StopOnSignal {
   std::optional<int> finish();
 
  private:
-  void listen(const Signals& signals);
+  void listen(const Signals& signals, std::chrono::milliseconds patience);
 
   std::stop_source stop_;
   std::atomic<int> signal_ = 0;

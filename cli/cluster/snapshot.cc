@@ -104,7 +104,7 @@ int run_snapshot_save(const Invocation& invocation) {
   if (!store) return fail(store.error());
   // A signal makes the work fail, so that it removes its file, and then ends the process.
   const Signals signals(false);
-  StopOnSignal stop(signals);
+  StopOnSignal stop(signals, SnapshotFile::patience_for(invocation.arguments.operands.at(0)));
   const auto saved = save(invocation.arguments, *std::move(store), stop.token());
   if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());

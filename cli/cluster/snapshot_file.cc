@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/cli/signals.h"
 
 namespace conclave::cli {
 namespace {
@@ -35,6 +36,12 @@ SnapshotFile::SnapshotFile(std::string path, std::string part, UniqueFd file)
 
 SnapshotFile::~SnapshotFile() {
   if (file_.valid() && part_ != path_) ::unlink(part_.c_str());
+}
+
+std::chrono::milliseconds SnapshotFile::patience_for(const std::string& path) {
+  const Result<FilePlace> place = find_place(path);
+  const bool is_in_place = path == "-" || (place && place->in_place);
+  return is_in_place ? std::chrono::milliseconds(0) : StopOnSignal::kPatience;
 }
 
 Result<SnapshotFile> SnapshotFile::create(const std::string& named, Existing existing) {

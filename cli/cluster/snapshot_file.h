@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -23,6 +24,10 @@ class SnapshotFile {
  public:
   // What becomes of a file that is at the path. To keep it is an error.
   enum class Existing : std::uint8_t { replace, keep };
+
+  // The time that a writer gets to end after a signal. None if it writes in place: there is nothing
+  // to remove, and the reader may block it for ever.
+  static std::chrono::milliseconds patience_for(const std::string& path);
 
   // If the path is a FIFO, blocks until it has a reader.
   static Result<SnapshotFile> create(const std::string& path,

@@ -1,3 +1,4 @@
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <functional>
@@ -110,13 +111,14 @@ using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& fi
 
 // Runs the work with a progress bar, and returns its summary as text. A signal makes the work fail,
 // so that it removes what it has made, and then ends the process.
-Result<std::string> work_on_snapshot(const Arguments& arguments, const SnapshotWork& work) {
+Result<std::string> work_on_snapshot(const Arguments& arguments, const SnapshotWork& work,
+                                     std::chrono::milliseconds patience = StopOnSignal::kPatience) {
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (auto shown = show(arguments, {}); !shown) return shown;
   // A file that grows beyond `ulimit -f` is then an error like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
   const Signals signals(false);
-  StopOnSignal stop(signals);
+  StopOnSignal stop(signals, patience);
   ProgressBar bar;
   const std::string& file = arguments.operands.at(0);
   const Result<SnapshotSummary> summary =
@@ -165,7 +167,8 @@ int run_snapshot_export(const Invocation& invocation) {
     if (Result<void> committed = out->commit(); !committed) return committed.error();
     return summary;
   };
-  const Result<std::string> text = work_on_snapshot(invocation.arguments, write_file);
+  const Result<std::string> text =
+      work_on_snapshot(invocation.arguments, write_file, SnapshotFile::patience_for(path));
   if (!text || !fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;

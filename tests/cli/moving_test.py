@@ -266,6 +266,17 @@ class Files(Servers):
         self.assertEqual(save.wait(), -signal.SIGTERM)
         self.assertEqual([file.read_text() for file in self.folder.glob("old*")], ["precious"])
 
+    def test_a_save_into_a_full_pipe_ends_at_a_signal(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.do("put", "k", "v" * 100000)
+        os.mkfifo(self.folder / "pipe")
+        save = self.conclave("snapshot", "save", "pipe")
+        with open(self.folder / "pipe", "rb", buffering=0) as pipe:
+            self.assertTrue(pipe.read(1))
+            save.terminate()
+            # Work that has something to remove would get 7 s.
+            self.assertEqual(save.wait(6), -signal.SIGTERM)
+
     def test_a_pasted_example_ends_at_a_failed_save(self) -> None:
         # What follows would stop the store, and put an earlier run's file into service.
         stubs = "".join(f"{name}() {{ echo {name}; false; }}\n"
