@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -154,6 +155,8 @@ struct View {
 
   const Holder* own() const;
   std::int64_t round() const { return plan ? plan->round : 0; }
+  // What an order may be made to depend on: the last change of the plan or the failures.
+  std::int64_t order_revision() const { return std::max(plan_revision, failures_revision); }
 
   // The reads for a view; the answers to further ones may follow theirs. With a `token` it has the
   // receipt, and no holder but the host itself.

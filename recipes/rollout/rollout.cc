@@ -160,7 +160,7 @@ Result<RolloutTerms> Rollout::terms() const {
       *store_, name_, "",
       [&terms](const rollout::Keys& keys, const rollout::View& view, std::int64_t) -> Result<Edit> {
         if (!view.plan) return rollout::no_such_rollout(keys);
-        terms = {view.plan->terms, std::max(view.plan_revision, view.failures_revision)};
+        terms = {view.plan->terms, view.order_revision()};
         return Edit{};
       });
   if (!read) return read.error();
@@ -177,7 +177,7 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
       *store_, name_, order.host,
       [&](const rollout::Keys& keys, const rollout::View& view,
           std::int64_t now_ms) -> Result<Edit> {
-        const std::int64_t revision = std::max(view.plan_revision, view.failures_revision);
+        const std::int64_t revision = view.order_revision();
         if (view.plan && order.if_revision != 0 && revision != order.if_revision &&
             (revision > counted || view.plan_revision > order.if_revision)) {
           return Error{Errc::mismatch, name_ + " has changed meanwhile: look at it again"};

@@ -196,7 +196,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::View view,
   view.failures = counting.failures();
   RolloutState state{.name = keys.name,
                      .plan = plan.terms,
-                     .revision = std::max(view.plan_revision, view.failures_revision),
+                     .revision = view.order_revision(),
                      .started_ms = plan.round,
                      .paused = plan.paused,
                      .failures = view.failures.count,

@@ -66,8 +66,9 @@ void RolloutProcess::check_hold_back(Instant asked_at) {
   const auto& stored = checker_.known().holders;
   for (const auto& [id, token] : setting_.kept) {
     const auto found = stored.find(id);
-    if (checker_.was_freed(token) || (found != stored.end() && found->second.token == token))
+    if (checker_.was_freed(token) || (found != stored.end() && found->second.token == token)) {
       continue;
+    }
     checker_.fail(disk_.request.id + " was admitted before " + id + " had its permit back");
   }
 }
