@@ -163,8 +163,8 @@ Result<std::unique_ptr<CommandPermit>> PermitWaiting::wait_pinned(const Attempt&
     run->endpoints = joined(endpoints_of(*arguments_), ",");
     if (run->holder.key.empty()) {
       if (terms.after_outage && !terms.only_if_free) {
-        if (Result<void> paused = terms.pause(semaphore::kHoldersFirst); !paused)
-          return paused.error();
+        const Duration rest = terms.opened_at + semaphore::kHoldersFirst - BootClock::now();
+        if (Result<void> paused = terms.pause(rest); !paused) return paused.error();
       }
       options_.pin = run->holder.pin;
       // The permit is durable, so it outlives this handle.

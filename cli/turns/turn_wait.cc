@@ -9,7 +9,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/semaphore/hold_back.h"
+#include "conclave/runner/hold_back.h"
 #include "conclave/session/session_core.h"
 
 namespace conclave::cli {
@@ -22,14 +22,6 @@ constexpr auto kPause = std::chrono::milliseconds(100);
 
 bool is_away(Errc code) {
   return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::timed_out;
-}
-
-// A store that has forgotten a waiter, as a wiped or restored one, may have forgotten the holder,
-// too. That one learns of it by its watch or its next renewal, and needs a moment to end COMMAND.
-// Half of what is left of --timeout stays for the wait itself.
-Duration pause_after_loss(Duration ttl, Duration left) {
-  return std::max<Duration>(kPause,
-                            std::min<Duration>({semaphore::kHoldersFirst, ttl / 2, left / 2}));
 }
 
 }  // namespace
@@ -93,6 +85,8 @@ Result<Session> TurnWait::open(Client& client) {
     if (session) {
       if (told_away && !quiet_) remark("the store is back; queueing for " + what_);
       session->core()->relax_while_waiting();
+      opened_at_ = BootClock::now();
+      if (std::exchange(lost_place_, false)) hold_back();
       return session;
     }
     const Error& error = session.error();
@@ -111,6 +105,12 @@ Result<Session> TurnWait::open(Client& client) {
   }
 }
 
+void TurnWait::hold_back() const {
+  const Duration left = deadline_ ? *deadline_ - opened_at_ : Duration::max();
+  // The wait that follows sees a stop, too.
+  static_cast<void>(terms().pause(runner::hold_back_after_loss(ttl_, left)));
+}
+
 // Waits for the renewal that gives a new holder its whole validity, or for the session's end.
 void TurnWait::catch_up(const Session& session) const {
   Duration pause = std::chrono::microseconds(250);
@@ -123,6 +123,7 @@ void TurnWait::catch_up(const Session& session) const {
 WaitTerms TurnWait::terms() const {
   WaitTerms terms{.only_if_free = only_once(), .stop = stop_, .deadline = deadline_};
   terms.after_outage = after_outage_;
+  terms.opened_at = opened_at_;
   if (quiet_) return terms;
   struct Said {
     std::string place;
@@ -153,12 +154,11 @@ bool TurnWait::waits_for_room(const Error& error) {
 bool TurnWait::starts_over(const Error& error) {
   if (waits_for_room(error)) return true;
   if (error.code != Errc::session_lost || only_once() || over()) return false;
-  after_outage_ = true;
+  after_outage_ = lost_place_ = true;
   if (!quiet_) {
     remark("lost the place in the queue for " + what_ + " (" + error.message + "); queueing again");
   }
-  const Duration left = deadline_ ? *deadline_ - BootClock::now() : Duration::max();
-  static_cast<void>(terms().pause(pause_after_loss(ttl_, left)));  // the next round sees a stop
+  std::this_thread::sleep_for(kPause);
   return true;
 }
 

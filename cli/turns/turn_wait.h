@@ -31,6 +31,7 @@ struct WaitTerms {
   // minute ago. Empty with --quiet.
   std::function<void(const std::string& place, const std::string& text)> tell{};
   bool after_outage = false;  // the store was away, or the place in the queue was lost
+  Instant opened_at{};        // of the session
 
   // Waits that long, or until the wait is over. Errors: cancelled; would_block or timed_out.
   Result<void> pause(Duration length) const;
@@ -87,6 +88,7 @@ class TurnWait {
   bool over() const;
   Result<Session> open(Client& client);
   WaitTerms terms() const;
+  void hold_back() const;
   void catch_up(const Session& session) const;
   bool starts_over(const Error& error);
   bool waits_for_room(const Error& error);
@@ -98,7 +100,9 @@ class TurnWait {
   std::stop_token stop_;
   bool quiet_;
   bool after_outage_ = false;
+  bool lost_place_ = false;
   bool told_full_ = false;
+  Instant opened_at_{};
   Instant began_;
   std::optional<Instant> deadline_;
 };

@@ -90,7 +90,7 @@ target_compile_definitions(shards_bugs_test PRIVATE CONCLAVE_PLANTED_BUGS)
 # One program for both: with every switch off, these sources do what the shipped ones do.
 set(runner ${CMAKE_SOURCE_DIR}/runner)
 conclave_test(runner_sim_test
-  SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc
+  SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc wiped_lock_test.cc
           ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc
           ${runner}/pin_machine.cc ${runner}/pinned_run.cc ${runner}/run_end.cc
   LINKS recipe_process conclave_semaphore

@@ -30,10 +30,10 @@ RecipeProcess::RecipeProcess(ModelServer& server, Weather weather, bool calm, in
                 calm ? 0 : static_cast<std::int64_t>(world_.random().below(40'001)) - 20'000),
       client_(server, executor_, weather),
       sessions_lost_(sessions_lost) {
-  config_.ttl = world_.between(2s, 6s);
-  config_.margin = session::default_margin(config_.ttl);
-  config_.open_timeout = 5s;
-  config_.close_timeout = 2s;
+  session_config_.ttl = world_.between(2s, 6s);
+  session_config_.margin = session::default_margin(session_config_.ttl);
+  session_config_.open_timeout = 5s;
+  session_config_.close_timeout = 2s;
 }
 
 void RecipeProcess::strike() {
@@ -56,7 +56,8 @@ bool RecipeProcess::has_session() {
     session_->close({Errc::session_lost, "lost"}, [](const Result<void>&) {});
   }
   opening_ = true;
-  session_ = std::make_shared<session::SessionCore>(client_, config_, world_.random().next());
+  session_ =
+      std::make_shared<session::SessionCore>(client_, session_config_, world_.random().next());
   session_->open([this](const Result<void>& opened) {
     opening_ = false;
     if (!opened) session_.reset();

@@ -39,10 +39,10 @@ class RecipeProcess {
   SimExecutor executor_;
   ModelClient client_;
   std::shared_ptr<session::SessionCore> session_;
+  session::SessionConfig session_config_;  // of the next session
 
  private:
   int& sessions_lost_;
-  session::SessionConfig config_;
   bool opening_ = false;
 };
 
