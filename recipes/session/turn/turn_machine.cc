@@ -276,7 +276,7 @@ void TurnMachine::decide(Moment moment, Reads pages) {
   phase_ = Phase::waiting;
   for (std::size_t i = 0; i < seats_.size(); ++i) {
     const KeyValue* ahead = find_ahead(seats_[i], page_of(pages[i]));
-    if (ahead != nullptr) return wait_behind(seats_[i], *ahead, page_of(pages[i]));
+    if (ahead != nullptr) return wait_behind(moment.now, seats_[i], *ahead, page_of(pages[i]));
   }
   bool more = false;
   for (std::size_t i = 0; i < seats_.size(); ++i) {

@@ -126,7 +126,7 @@ class TurnMachine final : public ClaimMachine {
   void end(Error error);
 
   // In turn_watching.cc.
-  void wait_behind(Seat& seat, const KeyValue& ahead, const GetResult& page);
+  void wait_behind(Instant now, Seat& seat, const KeyValue& ahead, const GetResult& page);
   void follow(const Seat& seat, const GetResult& page);
   void stop_following();
   void on_followed(Moment moment, const WatchNotice& notice);

@@ -13,6 +13,9 @@ namespace {
 
 // So many waiters at most watch the whole queue, and hear of each release.
 constexpr std::size_t kFirstInLine = 4;
+// Each read walks the whole queue, and a brisk contender reads once more than a settled one. Behind
+// so many, its wait outlasts kBriskWait anyway.
+constexpr std::int64_t kLongQueue = 2000;
 
 Watch watch_of_key(std::string key, std::int64_t after) {
   return {.key = std::move(key), .start_revision = after + 1, .seen_revision = after};
@@ -29,7 +32,8 @@ bool is_deletion(const Event& event) {
 
 }  // namespace
 
-void TurnMachine::wait_behind(Seat& seat, const KeyValue& ahead, const GetResult& page) {
+void TurnMachine::wait_behind(Instant now, Seat& seat, const KeyValue& ahead,
+                              const GetResult& page) {
   if (config_.only_if_free) {
     remove_own_keys();
     return end({Errc::would_block, seat.name + " is taken"});
@@ -41,6 +45,8 @@ void TurnMachine::wait_behind(Seat& seat, const KeyValue& ahead, const GetResult
   const bool moved = std::exchange(predecessor_, ahead.key) != ahead.key;
   if (settled_) {
     watch_predecessor();
+  } else if (page.more && page.count > kLongQueue) {
+    settle(now);
   } else if (!following_) {
     follow(seat, page);
   }

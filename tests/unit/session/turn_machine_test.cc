@@ -1,5 +1,7 @@
 #include "conclave/session/turn/turn_machine.h"
 
+#include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -101,6 +103,21 @@ TEST_F(TurnMachineTest, WatchesPredecessorAndOwnKeyFromTheRevisionAfter) {
     }
   }
   EXPECT_EQ(watched, (std::vector<std::string>{machine_->key(), "n/9"}));
+}
+
+TEST_F(TurnMachineTest, BehindThousandsItSettlesAtOnce) {
+  for (const std::int64_t queued : {100, 5000}) {
+    TurnConfig config;
+    config.brisk = true;
+    start(config);
+    TxnResult entry = entered({{.key = "n/9", .create_revision = 5, .lease = 9}}, true);
+    std::get<GetResult>(entry.results.front()).count = queued;
+    answer(entry);
+    const auto is_watch = [](const auto& each) { return std::holds_alternative<StartWatch>(each); };
+    EXPECT_EQ(std::ranges::count_if(actions_, is_watch), queued == 100 ? 0 : 2);
+    EXPECT_EQ(last<Follow>().has_value(), queued == 100);
+    EXPECT_TRUE(last<Waiting>());
+  }
 }
 
 TEST_F(TurnMachineTest, KeysOfDeeperNamesAreNotAhead) {
