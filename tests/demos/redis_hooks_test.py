@@ -1,6 +1,7 @@
 """The hooks for Redis lose no data, whoever has come to lead."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -25,10 +26,10 @@ class Follow(Rig):
         self.until("a Redis", lambda: self.ask(port, "ping") == "PONG")
         return port
 
-    def follow(self, port: int, leader: int) -> list[pathlib.Path]:
+    def follow(self, port: int, leader: int, host: str = "127.0.0.1") -> list[pathlib.Path]:
         """Returns the copies that the follower has made so far."""
         environment = {**os.environ, "PATH": f"{PEERS}:{os.environ['PATH']}", "REDIS_PORT": str(port),
-                       "CONCLAVE_LEADER": f"127.0.0.1:{leader}"}
+                       "CONCLAVE_LEADER": f"{host}:{leader}"}
         self.until("the hook", lambda: subprocess.run([HOOKS / "follow.sh"], env=environment, stdout=self.log,
                                                       stderr=self.log, check=False).returncode == 0)
         self.until("a link", lambda: "master_link_status:up" in self.ask(port, "info", "replication"))
@@ -39,6 +40,20 @@ class Follow(Rig):
         self.ask(full, "set", "k", "precious")
         [copy] = self.follow(full, empty)
         self.assertEqual(self.ask(self.redis(copy), "get", "k"), "precious")
+
+    def test_a_master_saves_anew_and_for_the_readers_of_its_dump_only(self) -> None:
+        self.addCleanup(os.umask, os.umask(0o077))
+        full, empty = self.redis(), self.redis()
+        os.umask(0o022)
+        self.ask(full, "set", "k", "early")
+        # As if a hook had been ended after its copy.
+        history = re.findall(r"master_replid:(\w+)", self.ask(full, "info", "replication"))[0]
+        (self.folder / str(full) / f"dump.rdb.saved-{history}-0").touch()
+        self.ask(full, "set", "k", "late")
+        # An IPv6 address stands in brackets.
+        [copy] = self.follow(full, empty, "[127.0.0.1]")
+        self.assertEqual(copy.stat().st_mode & 0o777, 0o600)
+        self.assertEqual(self.ask(self.redis(copy), "get", "k"), "late")
 
     def test_only_a_replica_that_is_ahead_of_its_new_leader_makes_a_copy(self) -> None:
         master, successor, even, ahead = (self.redis() for _ in range(4))

@@ -6,7 +6,9 @@ set -eu
 . "${0%/*}/common.sh"
 
 host=${CONCLAVE_LEADER%:*} port=${CONCLAVE_LEADER##*:}
-ours=$(redis info replication keyspace)
+host=${host#\[}
+host=${host%\]}
+ours=$(redis info)
 theirs=$(redis -h "$host" -p "$port" info replication)
 field() { printf '%s\n' "$1" | sed -n "s/^$2:\([-0-9a-f]*\).*/\1/p"; }
 
@@ -21,13 +23,17 @@ leader_has_our_data() {
 
 if [ "${ours#*:keys=}" != "$ours" ] && ! leader_has_our_data; then
   dump=$(redis config get dir | tail -n 1)/$(redis config get dbfilename | tail -n 1)
-  # By this name a repeated hook finds its copy.
+  # By this name a repeated hook finds its copy. But a master without replicas counts no writes.
   copy=$dump.saved-$(field "$ours" master_replid)-$(field "$ours" master_repl_offset)
-  if [ ! -e "$copy" ]; then
-    : >"$dump.saving"
+  if [ ! -e "$copy" ] || [ "${ours#*role:master}" != "$ours" ]; then
+    trap 'rm -f "$dump.saving"' EXIT
+    # What a killed hook has left may be a link to the dump.
+    rm -f "$dump.saving"
+    (umask 077 && : >"$dump.saving")
     # Without the time limit of redis(): this takes long.
     redis-cli -e -p "${REDIS_PORT:-6379}" save >/dev/null
-    cp "$dump" "$dump.saving"
+    # Redis never writes into a dump, so a link is a copy that takes neither time nor room.
+    ln -f "$dump" "$dump.saving" 2>/dev/null || (umask 077 && cp "$dump" "$dump.saving")
     sync "$dump.saving"
     mv "$dump.saving" "$copy"
   fi
