@@ -1,10 +1,19 @@
 #include "conclave/shards/shards_core.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/machine/wait_until.h"
 
 namespace conclave::shards {
+namespace {
+
+// What tells one ownership from another, whether it is wanted or not.
+std::pair<std::int64_t, std::int64_t> ownership(const OwnedShard& shard) {
+  return {shard.number, shard.fence.revision};
+}
+
+}  // namespace
 
 ShardsCore::ShardsCore(std::shared_ptr<session::SessionCore> session, ShardsConfig config)
     : Driver(session->store()), session_(std::move(session)), machine_(std::move(config)) {}
@@ -29,18 +38,16 @@ void ShardsCore::give_back(const OwnedShard& shard) {
 // user would begin again on a shard that is on its way to the store.
 void ShardsCore::hide(const OwnedShard& shard) {
   const std::lock_guard lock(mutex_);
-  hidden_.push_back(shard);
-  drop_hidden();
+  hidden_.insert(std::ranges::upper_bound(hidden_, ownership(shard), {}, ownership), shard);
+  std::erase_if(shards_, [&](const OwnedShard& one) { return ownership(one) == ownership(shard); });
   changed_.notify_all();
 }
 
-// Under mutex_.
+// Under mutex_. Thousands may be hidden, and the session's renewals wait for this thread.
 void ShardsCore::drop_hidden() {
-  for (const OwnedShard& hidden : hidden_) {
-    std::erase_if(shards_, [&](const OwnedShard& shard) {
-      return shard.number == hidden.number && shard.fence == hidden.fence;
-    });
-  }
+  std::erase_if(shards_, [this](const OwnedShard& shard) {
+    return std::ranges::binary_search(hidden_, ownership(shard), {}, ownership);
+  });
 }
 
 void ShardsCore::leave() {

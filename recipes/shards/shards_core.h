@@ -53,7 +53,7 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   mutable std::condition_variable_any changed_;
   // Under mutex_.
   std::vector<OwnedShard> shards_;
-  std::vector<OwnedShard> hidden_;
+  std::vector<OwnedShard> hidden_;  // sorted by number and fence
   std::optional<Error> ended_;
 };
 

@@ -1,4 +1,5 @@
 #include <chrono>
+#include <ctime>
 #include <future>
 #include <memory>
 #include <optional>
@@ -106,6 +107,23 @@ TEST_F(ShardsStoresTest, AShardThatWasGivenBackIsGoneAtOnce) {
     const std::vector<OwnedShard> now = member.shards();
     return now.size() == 12 && now.front().fence > before.front().fence;
   }));
+}
+
+TEST_F(ShardsStoresTest, GivingBackThousandsOfShardsIsCheap) {
+  Session session = Session::open(*client_, {.ttl = 60s}).value();
+  ShardMember member =
+      ShardMember::join(session, name_, {.shards = 4096, .name = "a", .join_delay = 0ms}).value();
+  ASSERT_TRUE(test::wait_until([&] { return member.shards().size() == 4096; }));
+
+  // All of them wait for the client's thread.
+  std::promise<void> go_on;
+  Store& store = *client_;
+  store.executor().post([busy = go_on.get_future().share()] { busy.wait(); });
+  const std::clock_t before = std::clock();
+  for (const OwnedShard& shard : member.shards()) member.give_back(shard);
+  EXPECT_LT(std::clock() - before, 3 * CLOCKS_PER_SEC);
+  EXPECT_TRUE(member.shards().empty());
+  go_on.set_value();
 }
 
 TEST_F(ShardsStoresTest, WrongOptionsAreRefused) {
