@@ -60,6 +60,28 @@ TEST_F(SemaphoreTest, AWaitForTheStoreNamesAnIgnoredVariable) {
   EXPECT_TRUE(says(waiter, "ETCDCTL_ENDPOINTS is set but ignored"));
 }
 
+TEST_F(SemaphoreTest, AWaitThatAFullStoreOutlastsSaysSoIfTheLastRequestGetsNoAnswer) {
+  test::StoreServer full("1");
+  const std::string there = "--endpoints=" + full.endpoint();
+  ASSERT_TRUE(wait_until([&] {
+    return run({there, "put", "junk", ""}).output.find("space exceeded") != std::string::npos;
+  })) << full.log();
+  // On a loaded machine a waiter's time may be over before it has any answer.
+  Process* waiter = nullptr;
+  const auto was_refused = [&] {
+    return waiter->output().find("the store is full") != std::string::npos;
+  };
+  ASSERT_TRUE(wait_until([&] {
+    waiter = &semaphore({there, "--timeout", "1.9s"}, {"true"});
+    return wait_until([&] { return was_refused() || waiter->poll(); }) && was_refused();
+  }));
+  // It asks again a second later.
+  full.kill(SIGSTOP);
+  EXPECT_EQ(status_of(*waiter), 1) << waiter->output();
+  EXPECT_THAT(waiter->output(), HasSubstr("no permit of " + name_ + ": etcdserver: mvcc: "));
+  full.kill(SIGCONT);
+}
+
 TEST_F(SemaphoreTest, AFailureIsRecordedOnceAFullStoreHasRoom) {
   const test::StoreServer small("3000000");
   const auto there = [&](Words all) {
