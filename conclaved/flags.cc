@@ -14,6 +14,7 @@
 #include "conclave/conclaved/flag_reader.h"
 #include "conclave/conclaved/flag_values.h"
 #include "conclave/conclaved/jwt.h"
+#include "conclave/conclaved/own_store.h"
 #include "conclave/tls/cipher_suites.h"
 
 namespace conclave::server {
@@ -356,16 +357,6 @@ void read_accounts(FlagReader& values, Config& config) {
   node.signed_tokens = *std::move(tokens);
 }
 
-// A proxy that is its own store passes one request on for ever, until memory is full. This knows
-// only the cases that need no resolver.
-bool reaches(const client::Endpoint& store, const Url& listener) {
-  if (!store.socket_path.empty() || store.port != listener.port) return false;
-  const auto address_of = [](const std::string& host) {
-    return host == "localhost" || is_wildcard_host(host) ? "127.0.0.1" : host;
-  };
-  return address_of(store.host) == address_of(listener.host);
-}
-
 void read_proxy(FlagReader& values, Config& config) {
   // etcd 2 had the value "off".
   const std::string& endpoints = values.text("proxy");
@@ -377,7 +368,7 @@ void read_proxy(FlagReader& values, Config& config) {
     if (!parsed) values.fail_flag("proxy", parsed.error().message);
     for (const Url& listener : config.front.listen_urls) {
       if (!parsed || !reaches(*parsed, listener)) continue;
-      values.fail_flag("proxy", "the proxy itself listens there; see --listen-client-urls");
+      values.fail_flag("proxy", kProxyListensThere);
     }
   }
   proxy.read_age_max = values.duration("proxy-max-age");

@@ -9,6 +9,8 @@
 #include <string_view>
 
 #include <absl/synchronization/mutex.h>
+#include <ifaddrs.h>
+#include <netdb.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -20,6 +22,7 @@
 #include "conclave/conclaved/auto_tls.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
+#include "conclave/conclaved/own_store.h"
 #include "conclave/conclaved/service_manager.h"
 #include "conclave/front/front.h"
 #include "conclave/node/node.h"
@@ -204,11 +207,44 @@ std::string wait_for_signal(int signal_fd, const Config& config, Log& log) {
   }
 }
 
+std::vector<std::string> own_addresses() {
+  std::vector<std::string> found;
+  ifaddrs* all = nullptr;
+  if (::getifaddrs(&all) != 0) return found;
+  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
+    const int family = one->ifa_addr != nullptr ? one->ifa_addr->sa_family : AF_UNSPEC;
+    if (family != AF_INET && family != AF_INET6) continue;
+    const socklen_t size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+    char text[NI_MAXHOST];
+    if (::getnameinfo(one->ifa_addr, size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0) {
+      found.emplace_back(text);
+    }
+  }
+  ::freeifaddrs(all);
+  return found;
+}
+
+// The flags alone do not say which addresses a wildcard stands for.
+Result<void> check_not_own_store(const std::vector<std::string>& endpoints,
+                                 const std::vector<Url>& listeners) {
+  const std::vector<std::string> own = own_addresses();
+  for (const std::string& endpoint : endpoints) {
+    const auto store = client::parse_endpoint(endpoint);
+    for (const Url& listener : listeners) {
+      if (!store || !reaches(*store, listener, own)) continue;
+      return Error{Errc::invalid_argument, "--proxy=" + endpoint + ": " + kProxyListensThere};
+    }
+  }
+  return {};
+}
+
 // Serves from the store of another cluster: there is no node, and no data.
 int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
   front::FrontOptions front_options = config.front;
   front_options.tls.on_refused = [&log](const std::string& text) { log.warn(text); };
+  const Result<void> apart = check_not_own_store(config.proxy->endpoints, config.front.listen_urls);
+  if (!apart) return complain(apart.error(), kWrongFlags);
   Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
   if (!proxy) return cannot_start(proxy.error(), config);
   Result<std::unique_ptr<front::Front>> front = front::Front::listen(front_options, **proxy);

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/conclaved/own_store.h"
+
 namespace conclave::server {
 namespace {
 
@@ -405,6 +407,15 @@ TEST(Flags, AProxyIsNotItsOwnStore) {
   EXPECT_NE(refusal({"--proxy=a:1,http://10.0.0.9:2379", listen}), "accepted");
   EXPECT_NE(refusal({"--proxy=127.0.0.1:7", listen}), "accepted");
   EXPECT_EQ(refusal({"--proxy=127.0.0.1:2379,10.0.0.1:7", listen}), "accepted");
+  EXPECT_NE(refusal({"--proxy=127.0.1.1:7", listen}), "accepted");
+  EXPECT_NE(refusal({"--proxy=LOCALHOST:7", listen}), "accepted");
+  EXPECT_EQ(refusal({"--proxy=[::1]:7,127.example:7", listen}), "accepted");
+  EXPECT_NE(refusal({"--proxy=[::1]:7", "--listen-client-urls=http://[::]:7"}), "accepted");
+  EXPECT_NE(refusal({"--proxy=localhost:7", "--listen-client-urls=http://[::1]:7"}), "accepted");
+  const std::vector<std::string> own{"10.0.0.1"};
+  EXPECT_TRUE(reaches({.host = "10.0.0.1", .port = 7}, {"http", "0.0.0.0", 7}, own));
+  EXPECT_FALSE(reaches({.host = "10.0.0.2", .port = 7}, {"http", "0.0.0.0", 7}, own));
+  EXPECT_FALSE(reaches({.host = "10.0.0.1", .port = 7}, {"http", "127.0.0.1", 7}, own));
 }
 
 TEST(Flags, AWrongVariableIsNamed) {
