@@ -48,6 +48,10 @@ constexpr std::array kKnownTexts{
     KnownText{"key not found", {Fate::refused, Errc::not_found}},
     KnownText{"member not found", {Fate::refused, Errc::not_found}},
     KnownText{"request is too large", {Fate::refused, Errc::invalid_argument}},
+    // As for a password that is not UTF-8; conclaved's and etcd's words.
+    KnownText{"cannot be decoded: it is malformed", {Fate::refused, Errc::invalid_argument}},
+    KnownText{"request: string field contains invalid UTF-8",
+              {Fate::refused, Errc::invalid_argument}},
     KnownText{"unhealthy cluster", {Fate::refused, Errc::unavailable}},
     KnownText{"corrupt cluster", {Fate::refused, Errc::corrupt}},
     KnownText{"watcher range is empty", {Fate::refused, Errc::invalid_argument}},

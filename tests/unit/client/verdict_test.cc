@@ -67,6 +67,15 @@ TEST(Verdict, NotSentIsNotCarriedOutWhateverTheCode) {
   EXPECT_EQ(judge({4, "Deadline Exceeded", true}).fate, Fate::unknown);
 }
 
+TEST(Verdict, ARequestThatTheStoreCannotReadIsNoOutage) {
+  for (const char* text :
+       {"the request cannot be decoded: it is malformed",
+        "grpc: error unmarshalling request: string field contains invalid UTF-8"}) {
+    EXPECT_EQ(judge({13, text, true}).fate, Fate::refused);
+    EXPECT_EQ(judge({13, text, true}).code, Errc::invalid_argument);
+  }
+}
+
 TEST(Verdict, InnerErrorsUnderTheCodeUnknown) {
   EXPECT_EQ(judge({2, "etcdserver: requested lease not found"}).code, Errc::not_found);
   EXPECT_EQ(judge({2, "etcdserver: something new"}).fate, Fate::refused);
