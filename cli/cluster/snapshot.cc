@@ -1,4 +1,5 @@
 #include <csignal>
+#include <cstdint>
 #include <cstdio>
 #include <optional>
 #include <stop_token>
@@ -31,8 +32,10 @@ Result<std::string> source(Client& client, const Arguments& arguments, const Cal
 Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile& file) {
   etcdserverpb::SnapshotResponse message;
   const auto broken_off = [&](Error error) {
-    error.message = "the snapshot broke off after " + std::to_string(file.size()) + " of " +
-                    std::to_string(file.size() + message.remaining_bytes()) +
+    // Not every server says how much remains.
+    const std::uint64_t rest = message.remaining_bytes();
+    error.message = "the snapshot broke off after " + std::to_string(file.size()) +
+                    (rest == 0 ? "" : " of " + std::to_string(file.size() + rest)) +
                     " bytes: " + error.message;
     return error;
   };

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -93,6 +94,12 @@ Result<void> SnapshotFile::write_out(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
     if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && errno == EAGAIN) {
+      // Standard output may have been inherited without blocking.
+      pollfd room{file_.get(), POLLOUT, 0};
+      (void)::poll(&room, 1, -1);
+      continue;
+    }
     if (written < 0) return failed("write", part_);
     bytes.remove_prefix(static_cast<std::size_t>(written));
   }

@@ -277,6 +277,32 @@ class Files(Servers):
             # Work that has something to remove would get 7 s.
             self.assertEqual(save.wait(6), -signal.SIGTERM)
 
+    def test_a_save_that_breaks_off_claims_no_size(self) -> None:
+        (server,) = self.start_store(BIN / "conclaved").values()
+        (self.folder / "value").write_text("v" * 1000000)
+        for key in range(40):
+            with open(self.folder / "value", "rb") as value:
+                subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "put", str(key)], stdin=value,
+                               stdout=self.log, check=True)
+        with subprocess.Popen([CONCLAVE, "--endpoints", self.endpoints, "snapshot", "save", "-"],
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as save:
+            self.assertTrue(save.stdout and save.stdout.read(1))
+            server.kill()
+            self.assertRegex(save.communicate()[1].decode(), r"broke off after \d+ bytes: ")
+        self.assertNotEqual(save.returncode, 0)
+
+    def test_a_save_waits_for_a_pipe_that_does_not_block(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.do("put", "k", "v" * 100000)
+        reading, writing = os.pipe()
+        os.set_blocking(writing, False)
+        fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, 4096)
+        with (subprocess.Popen([CONCLAVE, "--endpoints", self.endpoints, "snapshot", "save", "-"], stdout=writing,
+                               stderr=self.log) as save, open(reading, "rb") as pipe):
+            os.close(writing)
+            self.assertIn(b"v" * 100000, pipe.read())
+        self.assertEqual(save.returncode, 0)
+
     def test_a_pasted_example_ends_at_a_failed_save(self) -> None:
         # What follows would stop the store, and put an earlier run's file into service.
         stubs = "".join(f"{name}() {{ echo {name}; false; }}\n"
