@@ -5,6 +5,7 @@
 #include <initializer_list>
 
 #include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/format/text.h"
@@ -99,6 +100,13 @@ Result<std::string> checked_login(std::string_view text, const std::string& subj
   return std::string(without_line_end(text));
 }
 
+// Release 0.1 takes a version, and a name in metadata, with blanks around it.
+std::string_view without_blanks(std::string_view text) {
+  while (text.starts_with(' ')) text.remove_prefix(1);
+  while (text.ends_with(' ')) text.remove_suffix(1);
+  return text;
+}
+
 // Anything else stays, for the verb to refuse.
 std::string in_seconds(std::string_view text) {
   const auto time = parse_duration(text);
@@ -111,7 +119,8 @@ std::string in_seconds(std::string_view text) {
 InputKind kind_of_flag(const Flag& flag) {
   const std::string_view name = flag.name;
   if (flag.kind != FlagKind::text) return InputKind::word;
-  if (is_among(name, {"id", "zone", "name", "go-naming", "release", "forget", "register"})) {
+  if (is_among(name, {"id", "zone", "name", "go-naming", "release", "forget", "register",
+                      "datacenter"})) {
     return InputKind::name;
   }
   if (name.ends_with("user")) return InputKind::login;
@@ -150,6 +159,23 @@ std::string subject_of_operand(const Verb& verb, std::size_t index) {
     subject += static_cast<char>(std::tolower(letter));
   }
   return subject;
+}
+
+std::vector<std::string_view> names_in(const Flag& flag, std::string_view text) {
+  if (kind_of_flag(flag) == InputKind::name) return {text};
+  if (flag.name == "version") return {without_blanks(text)};
+  std::vector<std::string_view> names;
+  if (!is_among(flag.name,
+                {"service", "tag", "meta", "groups", "expect-services", "expect-elections"})) {
+    return names;
+  }
+  for (std::size_t from = 0; from < text.size();) {
+    const std::size_t end = std::min(text.find(flag.name == "tag" ? '\0' : ',', from), text.size());
+    const std::string_view item = trimmed(text.substr(from, end - from));
+    names.push_back(flag.name == "meta" ? without_blanks(item.substr(0, item.find('='))) : item);
+    from = end + 1;
+  }
+  return names;
 }
 
 bool only_shows_or_removes(const Verb& verb) {

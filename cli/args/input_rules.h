@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/spec.h"
@@ -30,6 +31,10 @@ InputKind kind_of_flag(const Flag& flag);
 InputKind kind_of_operand(const Verb& verb, std::size_t index);
 // For messages: "the name", "the service".
 std::string subject_of_operand(const Verb& verb, std::size_t index);
+
+// What in a flag's value must pass as InputKind::name. `text` has NUL between repeated tags. The
+// items of a list are used without the blanks and line ends around them, so those do not count.
+std::vector<std::string_view> names_in(const Flag& flag, std::string_view text);
 
 // Whether this verb, or this flag, only shows or removes what is stored. Then any name passes, so
 // that what was stored under a wrong one can be cleared away.

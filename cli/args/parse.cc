@@ -317,11 +317,13 @@ class Parser {
       if (!text) return wrong(text.error().message);
       arguments_.operands[i] = *std::move(text);
     }
+    if (any_name) return {};
     for (const Flag& flag : flags_) {
-      if (kind_of_flag(flag) != InputKind::name || any_name) continue;
       const Arguments::Value& value = arguments_.value(flag.name);
-      const auto text = as_meant(InputKind::name, value.text, value.origin);
-      if (!text) return wrong(text.error().message);
+      for (const std::string_view name : names_in(flag, value.text)) {
+        const auto text = as_meant(InputKind::name, name, value.origin);
+        if (!text) return wrong(text.error().message);
+      }
     }
     return {};
   }

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/spec.h"
 #include "conclave/registry/instance.h"
@@ -31,10 +33,7 @@ inline std::vector<std::string> tags_of(const Arguments& arguments) {
   const std::string all = arguments.text("tag");
   for (std::size_t begin = 0; arguments.has("tag") && begin <= all.size();) {
     const std::size_t end = std::min(all.find('\0', begin), all.size());
-    std::string tag = all.substr(begin, end - begin);
-    // From a file with Windows line ends.
-    if (tag.ends_with('\r')) tag.pop_back();
-    tags.push_back(std::move(tag));
+    tags.emplace_back(trimmed(std::string_view(all).substr(begin, end - begin)));
     begin = end + 1;
   }
   return tags;

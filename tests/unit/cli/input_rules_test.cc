@@ -10,6 +10,7 @@
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/verbs/verb_table.h"
 
@@ -93,6 +94,33 @@ TEST_F(InputRulesTest, NoVerbTakesANameWithWhatNobodySees) {
   for (const char* name : {"my lock", "a/b", "gr\u00f6\u00dfe", "\u65e5\u672c"}) {
     EXPECT_THAT(parse({"lock", name})->operands, ElementsAre(name));
   }
+}
+
+TEST_F(InputRulesTest, TheNamesInAListHaveTheSameRules) {
+  for (const std::string name : {"a\r\nb", "a\tb", "a\x1b", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
+    for (const Line& words : {Line{"render", "t", "f", "--service", "web," + name},
+                              {"render", "t", "f", "--tag", "blue", "--tag", name},
+                              {"render", "t", "f", "--meta", "team=a," + name + "=b"},
+                              {"discover", "web", "--tag", name},
+                              {"discover", "web", "--meta", name + "=b"},
+                              {"discover", "web", "--version", name},
+                              {"register", "web", "h:1", "--tag", name},
+                              {"register", "web", "h:1", "--meta", name + "=b"},
+                              {"fleetlock", "--groups", name},
+                              {"catalog", "--datacenter", name},
+                              {"console", "--expect-services", name}}) {
+      EXPECT_THAT(complaint(words), HasSubstr(words[words.size() - 2] + " must not "))
+          << words[0] << go_quoted(name);
+    }
+  }
+  // These work in release 0.1.
+  EXPECT_THAT(parse({"render", "t", "f", "--service", "web, db\r"}).value().list("service"),
+              ElementsAre("web", "db"));
+  EXPECT_EQ(complaint({"register", "web", "h:1", "--meta", "a = b\nc, d=e\r", "--version", "1.2 "}),
+            "none");
+  EXPECT_THAT(
+      tags_of(parse({"discover", "web", "--tag", "Host(`a`, `b`)\r", "--tag", "c\n"}).value()),
+      ElementsAre("Host(`a`, `b`)", "c"));
 }
 
 TEST_F(InputRulesTest, WhatIsStoredUnderAWrongNameCanBeClearedAway) {
