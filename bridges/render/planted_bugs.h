@@ -20,6 +20,10 @@ struct PlantedBugs {
   bool forget_fallback = false;
   // The first --exec after one that was ended counts as the last word.
   bool forget_late_reload = false;
+  // The same, if an earlier process has run the one that was ended.
+  bool forget_mark = false;
+  // A reload that has failed is not repeated while no new file can be made.
+  bool reload_only_news = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -27,7 +27,9 @@ Renderer::Renderer(Template text, Place& place, Resolver& resolver, RendererOpti
       place_(place),
       resolver_(resolver),
       options_(std::move(options)),
-      last_instances_(options_.min) {}
+      last_instances_(options_.min),
+      reload_{.may_be_late = place.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)},
+      has_begun_reload_(reload_.may_be_late) {}
 
 Round Renderer::round(RenderInput input) {
   notes_.clear();
@@ -35,7 +37,11 @@ Round Renderer::round(RenderInput input) {
   is_new_ = false;
   Round round{.outcome = update(std::move(input))};
   const bool is_written = round.outcome.has_value();
-  if (is_written) round.outcome = load();
+  if (is_written) {
+    round.outcome = load();
+  } else if (round.outcome.error().code != Errc::cancelled && !options_.once) {
+    load_earlier_file();
+  }
   if (!round.outcome && !options_.once) {
     notes_.insert(options_.path + (is_written ? " is new, but " : " stays as it is: ") +
                   round.outcome.error().message);
@@ -49,7 +55,8 @@ Round Renderer::round(RenderInput input) {
   }
   failures_ = round.outcome ? 0 : failures_ + 1;
   round.next_within = notes_.empty() ? kIdle : kRetry;
-  if (failures_ == 1 || (round.outcome && !is_loaded_)) round.next_within = kFirstRetry;
+  round.repeats_reload = round.outcome && !reload_.is_done;
+  if (failures_ == 1 || round.repeats_reload) round.next_within = kFirstRetry;
   return round;
 }
 
@@ -160,7 +167,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
     if (!has_items && !record.lists.contains(name)) notes_.insert("there is no " + name + " yet");
   }
   is_new_ = true;
-  is_loaded_ = false;
+  reload_.is_done = false;
   return {};
 }
 
@@ -202,7 +209,7 @@ Result<void> Renderer::put_back(const std::string& refused, const std::optional<
   if (good) good = old ? place_.prepare(*old, false) : place_.remove();
   if (good && old) good = place_.install();
   if (!good) {
-    is_loaded_ = false;
+    reload_.is_done = false;
     return Error{good.error().code,
                  "the old " + options_.path + " cannot be put back: " + good.error().message};
   }
@@ -212,15 +219,30 @@ Result<void> Renderer::put_back(const std::string& refused, const std::optional<
 }
 
 Result<void> Renderer::load() {
-  if (is_loaded_ || (CONCLAVE_PLANTED(forget_reload) && !is_new_)) return {};
+  if (reload_.is_done || (CONCLAVE_PLANTED(forget_reload) && !is_new_)) return {};
+  has_begun_reload_ = true;
   // An earlier process may have died before it knew the result.
   Result<void> good = is_new_ ? Result<void>() : place_.check_installed();
-  if (good) good = place_.exec();
-  is_loaded_ = good && !std::exchange(may_load_late_, false);
+  if (!good) return good;
+  place_.mark_reload(true);
+  good = place_.exec();
+  reload_ = after_exec(reload_, good);
+  place_.mark_reload(reload_.may_be_late);
   if (good || good.error().code != Errc::timed_out) return good;
-  may_load_late_ = !CONCLAVE_PLANTED(forget_late_reload);
   // The command's status for timed_out would blame the store.
   return Error{Errc::refused, good.error().message};
+}
+
+// That no new file can be made, perhaps for days, must not keep the last one from the gateway.
+void Renderer::load_earlier_file() {
+  if (reload_.is_done || !has_begun_reload_ || CONCLAVE_PLANTED(reload_only_news)) return;
+  const Result<std::optional<std::string>> present = place_.read();
+  const Digest digest = digest_of(present ? present->value_or("") : "");
+  // A text of somebody else's may be half finished.
+  if (!Record::decode(place_.read_record()).digests.contains(digest)) return;
+  if (const Result<void> good = load(); !good) {
+    notes_.insert(options_.path + " is not loaded: " + good.error().message);
+  }
 }
 
 }  // namespace conclave::render

@@ -45,6 +45,10 @@ class Place {
   virtual Result<void> check_installed() = 0;
   // Also timed_out: the line was ended, and may have asked for a reload that is still to come.
   virtual Result<void> exec() = 0;
+  // Tells the next process that a reload may still come: while --exec runs, and for as long as
+  // Reload::may_be_late. If the mark cannot be made, --exec runs all the same.
+  virtual void mark_reload(bool is_open) = 0;
+  virtual bool has_reload_mark() = 0;
 };
 
 class Resolver {
@@ -69,6 +73,7 @@ struct Round {
   Result<void> outcome{};            // an error: the file is not up to date, or not loaded
   std::vector<std::string> lines{};  // for the operator; with `once`, without the outcome
   Duration next_within{};            // the next round is due then, even if nothing changes
+  bool repeats_reload = false;       // the next round is needed, even with `once`
 };
 
 // Keeps a file up to date, by the rules of rules.h. It touches the world only through its ports.
@@ -95,6 +100,7 @@ class Renderer {
   Result<void> put_back(const std::string& refused, const std::optional<std::string>& old,
                         const Record& record);
   Result<void> load();
+  void load_earlier_file();
 
   Template template_;
   Template::Pieces pieces_;
@@ -102,12 +108,10 @@ class Renderer {
   Resolver& resolver_;
   const RendererOptions options_;
   LastInstances last_instances_;
-  // Whether --exec has succeeded since the last change. False at first: an earlier process may have
-  // ended after it changed the file and before it ran --exec.
-  bool is_loaded_ = false;
-  // A gateway that hangs keeps the request of an --exec that was ended. When it goes on, it may
-  // load that one's older file last, as Caddy does. So the next success is not trusted.
-  bool may_load_late_ = false;
+  // Not done at first: an earlier process may have ended after it changed the file and before it
+  // ran --exec.
+  Reload reload_;
+  bool has_begun_reload_;         // this process, or one that has left its mark
   int failures_ = 0;              // rounds in a row
   std::set<std::string> told_{};  // the last round's notes
 

@@ -147,4 +147,12 @@ Step step_for(const std::string& text, const std::optional<std::string>& old,
   return Step::save_and_replace;
 }
 
+Reload after_exec(Reload before, const Result<void>& outcome) {
+  if (outcome) return {.is_done = !before.may_be_late};
+  const Errc code = outcome.error().code;
+  const bool was_ended = code == Errc::timed_out || code == Errc::cancelled;
+  return {.may_be_late =
+              before.may_be_late || (was_ended && !CONCLAVE_PLANTED(forget_late_reload))};
+}
+
 }  // namespace conclave::render

@@ -76,4 +76,21 @@ enum class Step : std::uint8_t { keep, replace, save_and_replace };
 //   has any other text                                    save_and_replace
 Step step_for(const std::string& text, const std::optional<std::string>& old, const Record& record);
 
+// A gateway that hangs keeps the request of an --exec that was ended. When it goes on, it may load
+// that one's older file last, as Caddy does. So the next success is not trusted.
+struct Reload {
+  bool is_done = false;      // the gateway has the file
+  bool may_be_late = false;  // a request of an earlier --exec may be waiting
+
+  bool operator==(const Reload&) const = default;
+};
+
+//   --exec                              is_done                may_be_late
+//   has succeeded                       unless may_be_late     false
+//   was ended: timed_out, cancelled     false                  true
+//   has failed by itself                false                  as before
+//
+// An --exec whose process has died counts as ended: see Place::mark_reload().
+Reload after_exec(Reload before, const Result<void>& outcome);
+
 }  // namespace conclave::render

@@ -119,7 +119,7 @@ class Hangups {
   UniqueFd signals_;
 };
 
-// Without `hangups`, there is only one round.
+// Without `hangups`, there is only one round, and one more if the reload must be repeated.
 int keep_rendering(const Arguments& arguments, render::Renderer& renderer, RenderSource& source,
                    TemplateData data, const render::Values& values,
                    const std::optional<Hangups>& hangups, const std::stop_token& stop) {
@@ -128,8 +128,12 @@ int keep_rendering(const Arguments& arguments, render::Renderer& renderer, Rende
     const render::Round round = renderer.round(source.input());
     for (const std::string& line : round.lines) say(line);
     if (stop.stop_requested()) break;
-    if (!hangups) return round.outcome ? 0 : fail(round.outcome.error());
+    if (!hangups && !round.repeats_reload) return round.outcome ? 0 : fail(round.outcome.error());
     const Instant deadline = BootClock::now() + round.next_within;
+    if (!hangups) {
+      source.wait(stop, deadline);
+      continue;
+    }
     const auto wait = [&](const std::stop_token& wake) { source.wait(wake, deadline); };
     if (!hangups->during(stop, wait)) continue;
     if (is_built_in) continue;

@@ -27,16 +27,17 @@ Error cannot_write(const std::string& path) {
   return {Errc::io, "cannot write " + path + ": " + std::generic_category().message(errno)};
 }
 
+// `too_long`: the error for a line that is ended after `timeout`.
 Result<void> run_shell_line(GuardedCommand& line, const char* flag, const std::string& file,
-                            std::chrono::milliseconds timeout, const std::stop_token& stop) {
+                            Errc too_long, std::chrono::milliseconds timeout,
+                            const std::stop_token& stop) {
   const Instant deadline = timeout.count() > 0 ? BootClock::now() + timeout : Instant::max();
   const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop, deadline);
   const std::string what(flag);
   if (stop.stop_requested()) return Error{Errc::cancelled, what + " was interrupted"};
   if (!end.started) return Error{Errc::refused, what + " cannot be run"};
   if (BootClock::now() >= deadline) {
-    const Errc code = what == "--exec" ? Errc::timed_out : Errc::refused;
-    return Error{code, what + " took longer than --exec-timeout, and was ended"};
+    return Error{too_long, what + " took longer than --exec-timeout, and was ended"};
   }
   if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) return {};
   const int status =
@@ -114,7 +115,9 @@ Result<std::filesystem::path> spare_folder_for(const std::filesystem::path& moun
 }
 
 constexpr char kRecordEnding[] = ".conclave";
-constexpr char kFallbackEnding[] = ".fallback";
+// These two are deleted, so they have names that no file of the user's has.
+constexpr char kFallbackEnding[] = ".conclave-fallback";
+constexpr char kReloadEnding[] = ".conclave-reload";
 
 }  // namespace
 
@@ -251,7 +254,7 @@ Result<void> RenderedFile::prepare(const std::string& text, bool checks) {
   if (place_.in_place) return {};
   fresh_ = successor_path(spare_.empty() ? place_.path : spare_ / place_.path.filename());
   Result<void> good = write_alike(fresh_, text);
-  if (good && checks) good = run(check_, "--check", fresh_);
+  if (good && checks) good = run(check_, "--check", fresh_, Errc::refused);
   if (!good) discard();
   return good;
 }
@@ -281,16 +284,32 @@ Result<void> RenderedFile::remove() {
 }
 
 Result<void> RenderedFile::run(std::optional<GuardedCommand>& line, const char* flag,
-                               const std::string& file) {
-  return line ? run_shell_line(*line, flag, file, timeout_, stop_) : Result<void>();
+                               const std::string& file, Errc too_long) {
+  return line ? run_shell_line(*line, flag, file, too_long, timeout_, stop_) : Result<void>();
 }
 
 Result<void> RenderedFile::check_installed() {
-  return run(check_installed_, "--check-installed", path_);
+  return run(check_installed_, "--check-installed", path_, Errc::refused);
 }
 
 Result<void> RenderedFile::exec() {
-  return run(exec_, "--exec", path_);
+  return run(exec_, "--exec", path_, Errc::timed_out);
+}
+
+// An empty file: it fits on a full disk, and is not synced, since no request outlasts the machine.
+void RenderedFile::mark_reload(bool is_open) {
+  if (place_.in_place || !exec_) return;
+  const std::filesystem::path mark = beside(kReloadEnding);
+  if (is_open) {
+    const UniqueFd made(::open(mark.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  } else {
+    ::unlink(mark.c_str());
+  }
+}
+
+bool RenderedFile::has_reload_mark() {
+  std::error_code unknown;
+  return !place_.in_place && exec_ && std::filesystem::exists(beside(kReloadEnding), unknown);
 }
 
 }  // namespace conclave::cli

@@ -22,9 +22,9 @@ namespace conclave::cli {
 // link, all this holds for the file that the link leads to. A mount point cannot be renamed over,
 // so it is overwritten. A FIFO or a device is written to directly.
 //
-// The record, the fallback and the copies are hidden files beside it, so that no `include *`
-// takes them. If a mount point lies in a folder that cannot be written to, they are in one below
-// $TMPDIR.
+// The record, the fallback, the mark and the copies are hidden files beside it, so that no
+// `include *` takes them. If a mount point lies in a folder that cannot be written to, they are in
+// one below $TMPDIR.
 class RenderedFile final : public render::Place {
  public:
   // Call this while the process has only one thread: it forks a process for each shell line.
@@ -53,6 +53,8 @@ class RenderedFile final : public render::Place {
   Result<void> remove() override;
   Result<void> check_installed() override;
   Result<void> exec() override;
+  void mark_reload(bool is_open) override;
+  bool has_reload_mark() override;
 
  private:
   Result<void> check_writable();
@@ -61,7 +63,8 @@ class RenderedFile final : public render::Place {
   // Writes a file that only those can read who can read the rendered one.
   Result<void> write_alike(const std::filesystem::path& path, const std::string& text) const;
   Result<void> put_beside(const std::filesystem::path& path, const std::string& text) const;
-  Result<void> run(std::optional<GuardedCommand>& line, const char* flag, const std::string& file);
+  Result<void> run(std::optional<GuardedCommand>& line, const char* flag, const std::string& file,
+                   Errc too_long);
 
   const std::string path_;
   FileAccess access_{};

@@ -102,13 +102,20 @@ class RenderRun final : public render::Place, public render::Resolver {
     return Error{Errc::refused, "--check-installed"};
   }
   Result<void> exec() override {
-    // The gateway hangs, and serves this request after the next one.
+    if (!is_killed_) asked_for_ = file_;
+    // The gateway hangs, and serves this request after the next one. The process may not live to
+    // see the timeout.
     if (!is_killed_ && unlucky(20)) {
       late_ = file_.value_or("");
+      is_killed_ = unlucky(3);
       return Error{Errc::timed_out, "--exec took longer"};
     }
     return attempt([&] { loaded_ = std::exchange(late_, {}).value_or(file_.value_or("")); });
   }
+  void mark_reload(bool is_open) override {
+    if (!is_killed_) has_mark_ = is_open;
+  }
+  bool has_reload_mark() override { return has_mark_; }
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override {
     if (afresh || is_calm_ || random_.chance(1, 2)) known_dead_ = dead_;
     std::set<std::string> out = hosts;
@@ -180,7 +187,7 @@ class RenderRun final : public render::Place, public render::Resolver {
 
   void take_round() {
     if (!renderer_) {
-      late_.reset();  // a new process cannot know of it
+      if (!late_) asked_for_.reset();
       renderer_ = std::make_unique<render::Renderer>(
           parsed(), *this, *this, render::RendererOptions{.path = "FILE", .min = 1});
     }
@@ -196,7 +203,16 @@ class RenderRun final : public render::Place, public render::Resolver {
       violations.emplace_back("a round has succeeded, and the gateway has another file");
     } else if (is_unchecked_ && !had_no_space_ && !is_accepted(file_.value_or(""))) {
       violations.emplace_back("a file stays that --check-installed has never accepted");
+    } else if (is_owed() && !was_late && !late_ && !had_no_space_) {
+      violations.emplace_back("a reload that has failed is not repeated");
     }
+  }
+
+  // Whether the gateway lacks a file that it was asked to load, and that is known as render's.
+  bool is_owed() const {
+    const std::string text = file_.value_or("");
+    return asked_for_ == text && loaded_ != text && is_accepted(text) &&
+           render::Record::decode(record_).digests.contains(digest_of(text));
   }
 
   // The promises about the file that is about to be replaced.
@@ -243,6 +259,8 @@ class RenderRun final : public render::Place, public render::Resolver {
   std::set<std::string> saved_;
   std::string loaded_;
   std::optional<std::string> late_;
+  std::optional<std::string> asked_for_;  // the file at the last --exec
+  bool has_mark_ = false;
 };
 
 TEST(RenderSimulation, HoldsUnderFaults) {
@@ -269,7 +287,9 @@ TEST(RenderSimulation, FindsEachPlantedBug) {
                                          {.keep_dead_names = true},
                                          {.forget_reload = true},
                                          {.forget_fallback = true},
-                                         {.forget_late_reload = true}}) {
+                                         {.forget_late_reload = true},
+                                         {.forget_mark = true},
+                                         {.reload_only_news = true}}) {
     render::planted_bugs = bugs;
     std::string found;
     for (std::uint64_t seed = 1; seed <= 300 && found.empty(); ++seed) {

@@ -132,7 +132,7 @@ TEST_F(RenderCommandTest, AFileWhoseCheckWasKilledIsTakenBackAtTheNextStart) {
   ASSERT_EQ(contents("out"), "a=2");
   EXPECT_EQ(run(checked).status, 1);
   EXPECT_EQ(contents("out"), "a=1");
-  EXPECT_FALSE(std::filesystem::exists(file(".out.fallback")));
+  EXPECT_FALSE(std::filesystem::exists(file(".out.conclave-fallback")));
 }
 
 TEST_F(RenderCommandTest, TheSameUsersMayReadTheFile) {

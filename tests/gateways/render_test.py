@@ -58,6 +58,27 @@ class Render(Rig):
         self.do("del", "app/a")
         self.assertEqual((self.conclave(*self.words).wait(), self.out.read_text()), (1, "\n1"))
 
+    def test_a_reload_that_was_cut_short_is_repeated_by_the_next_process(self) -> None:
+        def reloads() -> int:
+            return self.output(*self.words, "--exec", "echo reloaded").count("reloaded")
+
+        hung = self.conclave(*self.words[:-1], "--exec", "touch hangs; exec sleep 60")
+        self.until("the reload", (self.folder / "hangs").exists)
+        hung.kill()
+        hung.wait()
+        self.assertEqual([reloads(), reloads()], [2, 1])
+        # A check asks the gateway for nothing.
+        for flag, count in ("--check-installed", 1), ("--exec", 2):
+            self.assertEqual(self.conclave(*self.words, flag, "sleep 60", "--exec-timeout", "50ms").wait(), 1)
+            self.assertEqual(reloads(), count)
+
+    def test_a_users_file_called_fallback_stays(self) -> None:
+        own = self.folder / ".out.fallback"
+        own.write_text("mine")
+        self.do(*self.words, "--check-installed", "true", "--exec", "true")
+        self.assertEqual({path.name for path in self.folder.glob(".*")}, {own.name, ".out.conclave"})
+        self.assertEqual(own.read_text(), "mine")
+
     def test_a_wiped_store_with_the_same_revisions_and_another_value_is_followed(self) -> None:
         (self.folder / "template").write_text("{{#keys}}{{name}}={{value}} {{/keys}}")
         render = self.conclave("render", "template", "out", "--prefix", "app/")

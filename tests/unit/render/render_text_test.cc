@@ -319,6 +319,16 @@ TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
   EXPECT_EQ(step_for("new", "own", {}), Step::save_and_replace);
 }
 
+TEST(RenderRules, TheFirstSuccessAfterAnEndedReloadIsNotTrusted) {
+  const Reload late{.may_be_late = true};
+  EXPECT_EQ(after_exec({}, {}), Reload{.is_done = true});
+  EXPECT_EQ(after_exec(late, {}), Reload());
+  EXPECT_EQ(after_exec({}, Error{Errc::timed_out, ""}), late);
+  EXPECT_EQ(after_exec({}, Error{Errc::cancelled, ""}), late);
+  EXPECT_EQ(after_exec({}, Error{Errc::refused, ""}), Reload());
+  EXPECT_EQ(after_exec(late, Error{Errc::refused, ""}), late);
+}
+
 TEST(RenderRules, ATypoEmptiesNoFile) {
   const Record web = Record::decode(Record{.lists = {{"web", true}}}.encode());
   EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", web));
