@@ -1,6 +1,8 @@
 #include "conclave/mirror/copier.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "conclave/machine/actions.h"
@@ -24,6 +26,11 @@ constexpr std::size_t kNamesTold = 5;
 
 Error doubt(const std::string& why) {
   return {Errc::mismatch, why};
+}
+
+bool is_disk_full(const Error& error) {
+  return error.message.ends_with(std::generic_category().message(ENOSPC)) ||
+         error.message.ends_with(std::generic_category().message(EDQUOT));
 }
 
 // Makes a key fit on one line.
@@ -54,8 +61,9 @@ Result<void> Copier::run() {
     drop_watch();
     if (process_.is_stopped()) return interrupted();
     const Error& error = done.error();
-    // A disk that is full may have room later.
-    const bool may_pass = error.code == Errc::io && has_compared_ && !options_.once;
+    // A disk that is full may have room later. Other errors at the start point to a wrong path.
+    const bool may_pass =
+        error.code == Errc::io && (has_compared_ || is_disk_full(error)) && !options_.once;
     if (error.code != Errc::mismatch && !may_pass) return done;
     if (!may_pass || state_.point.revision != revision_before) told.clear();
     if (!error.message.empty() && std::exchange(told, error.message) != error.message) {

@@ -185,6 +185,14 @@ TEST_P(MirrorCaseOfBoth, WaitsWhileTheTargetIsFull) {
   EXPECT_EQ(rig_.copy(), source_.texts());
 }
 
+// A service manager does not start a mirror again that has ended by itself.
+TEST_P(MirrorCaseOfBoth, WaitsForATargetThatIsFullAtTheStart) {
+  put_abc();
+  target_.full_until = rig_.now() + 20s;
+  EXPECT_TRUE(rig_.run(45s)) << rig_.said;
+  EXPECT_EQ(rig_.copy(), abc_);
+}
+
 TEST_F(MirrorCase, WhatOthersDidBetweenTwoRunsHoldsUpNoOtherKey) {
   put_abc();
   ASSERT_TRUE(rig_.run_once());
