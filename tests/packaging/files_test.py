@@ -49,6 +49,17 @@ class Files(Rig):
         for unit in ("conclave-rollout@", "examples/db-master"):
             self.assertIn("\nKillMode=process\n", (PACKAGING / f"systemd/{unit}.service").read_text())
 
+    def test_a_mirror_that_refuses_is_not_started_again(self) -> None:
+        self.start_store(BIN / "conclaved")
+        status = self.conclave("mirror", "a/", "--to", self.folder).wait()
+        self.assertIn("no mirror has written", self.recent())
+        unit = (PACKAGING / "systemd/conclave-mirror@.service").read_text()
+        [final] = re.findall("^RestartPreventExitStatus=(.*)", unit, re.M)
+        self.assertIn(str(status), final.split())
+
+    def test_a_render_that_an_early_reload_ends_is_started_again(self) -> None:
+        self.assertIn("\nRestartForceExitStatus=SIGHUP\n", (PACKAGING / "systemd/conclave-render@.service").read_text())
+
     def test_systemctl_cat_has_the_instructions_of_a_timer(self) -> None:
         for timer in (PACKAGING / "systemd").glob("*.timer"):
             self.assertIn("systemctl enable --now " + timer.name.replace("@", "@NAME"), timer.read_text())
