@@ -20,6 +20,10 @@ constexpr Duration kPatience = milliseconds(500);
 // only that the deadline was short.
 constexpr Duration kStallTime = milliseconds(1000);
 
+// A write that is under way at its deadline has an unknown outcome, even if it is only refused once
+// more. So after a pause it is sent only if that pause, or this time, is left for the answer.
+constexpr Duration kTimeForAnswer = milliseconds(250);
+
 // Logins are costly, and a server may be silent because it is overloaded.
 constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
 
@@ -155,7 +159,7 @@ void Caller::silent(CallId id) {
   call.silence_timer = 0;
   if (call.under_way.empty()) return;
   endpoints_->failed(call.under_way.back().endpoint);
-  if (call.request.kind == CallKind::read) attempt(id);
+  if (call.request.kind == CallKind::read && executor_->now() < sending_ends(call)) attempt(id);
 }
 
 bool Caller::is_stall(const Attempt& attempt) const {
@@ -214,9 +218,11 @@ void Caller::retry_or_fail(CallId id, Endpoints::Index failed, Error error) {
   call.last_error = error;
   // Back off only after every endpoint has failed once.
   const bool tried_all = call.attempts % endpoints_->size() == 0;
-  const Instant again =
-      executor_->now() + (tried_all ? call.backoff.next(*random_) : Duration::zero());
-  if (again >= sending_ends(call)) {
+  const Duration pause = tried_all ? call.backoff.next(*random_) : Duration::zero();
+  const Instant again = executor_->now() + pause;
+  const bool is_too_late = call.request.kind == CallKind::write &&
+                           again + std::min(pause, kTimeForAnswer) >= call.request.deadline;
+  if (is_too_late || again >= sending_ends(call)) {
     // Another endpoint may still answer.
     if (call.under_way.empty()) finish(id, std::move(error));
     return;
@@ -303,6 +309,7 @@ void Caller::authenticated(Result<std::string> reply) {
     }
   } else if (reply.error().message.ends_with(kAuthenticationOff)) {
     authentication_off_ = true;
+    token_.clear();
   } else {
     token = reply.error();
   }

@@ -211,6 +211,20 @@ TEST_F(CallerTest, MutationThatNeverLeftIsUnavailableAtTheDeadline) {
   EXPECT_EQ(put_->error().code, Errc::unavailable);
 }
 
+TEST_F(CallerTest, MutationThatIsAlwaysRefusedIsNotUnderWayAtItsDeadline) {
+  open({"a:1"});
+  for (int i = 0; i < 100; ++i) {
+    put_.reset();
+    put();
+    while (!put_) {
+      const bool was_sent = network_.has_call();
+      executor_.advance(milliseconds(was_sent ? 200 : 10));
+      if (was_sent) answer(CallStatus{14, "etcdserver: no leader"});
+    }
+    ASSERT_EQ(put_->error().code, Errc::unavailable) << put_->error().message;
+  }
+}
+
 TEST_F(CallerTest, EveryCallEndsAtItsDeadlineEvenIfTheTransportSaysNothing) {
   open({"a:1"});
   get(kSecond);
@@ -376,6 +390,17 @@ TEST_F(AuthenticationTest, IsRepeatedIfTheStoreLetsATokenWaitButNotOften) {
   put();
   let_wait("t2");
   EXPECT_FALSE(network_.has_call());
+}
+
+TEST_F(AuthenticationTest, ATokenIsDroppedIfTheStoreNoLongerAsksForOne) {
+  open({"a:1"}, {.user = "ann", .password = "secret"});
+  put();
+  expect_authentication_and_answer("t1");
+  executor_.advance(5 * kSecond);
+  answer(CallStatus{4, "Deadline Exceeded"});
+  answer(CallStatus{9, "etcdserver: authentication is not enabled"});
+  get();
+  EXPECT_EQ(network_.take_call().token, "") << "a wiped etcd would let the old one wait";
 }
 
 TEST_F(AuthenticationTest, FailsOverLikeARead) {

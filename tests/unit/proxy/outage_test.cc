@@ -65,6 +65,16 @@ TEST_F(CoreTest, AWriteUnderWayIsNotRefusedWhenTheStoreIsLost) {
   EXPECT_FALSE(lock.outcome);
 }
 
+TEST_F(CoreTest, AReadWhoseClientHasLeftIsNotSentAgain) {
+  Asked<api::RangeCall> read;
+  submit(read);
+  executor_.advance(500ms);
+  ASSERT_EQ(network_.calls(), 2U) << "one for each silent member";
+  core_->abandon(&read.response);
+  executor_.advance(60s);
+  EXPECT_EQ(network_.calls(), 2U);
+}
+
 TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
   network_.disconnect("a:1");
   network_.disconnect("b:1");
