@@ -322,7 +322,10 @@ class GrpcChannel final : public Channel {
   std::unique_ptr<Stream> open(std::string_view method, std::string_view auth_token,
                                StreamSink sink) override {
     auto call = std::make_shared<StreamCall>(*completions_, std::move(sink));
-    std::erase_if(streams_, [](const auto& weak) { return weak.expired(); });
+    if (streams_.size() >= streams_max_) {
+      std::erase_if(streams_, [](const auto& weak) { return weak.expired(); });
+      streams_max_ = 2 * streams_.size() + 16;
+    }
     streams_.push_back(call);
     renew_if_lost();
     add_token(call->context(), auth_token);
@@ -364,6 +367,7 @@ class GrpcChannel final : public Channel {
   bool used_ = false;  // since the gRPC channel was made
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;
+  std::size_t streams_max_ = 0;  // ended ones are pruned at this size: a proxy has thousands
 };
 
 std::string target_of(const Endpoint& endpoint) {
