@@ -312,6 +312,7 @@ void Core::read(const api::RangeCall& call, Done done) {
   const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
   const auto found = memory_.reads.find(token, *call.request, lines_.executor.now(), waiter);
   if (found.response != nullptr) return waiter({}, *found.response);
+  // Not left to submit(): the cache serves during an outage, too.
   if (!has_store_) {
     if (!found.waits) memory_.reads.end(found.read, Refusal::no_leader, {}, 0);
     return finish(id, Refusal::no_leader);
