@@ -25,9 +25,9 @@ void Bridge::handle(const http::Request& request, const http::Reply& reply) {
 
 void Bridge::show(std::shared_ptr<const DirectoryView> view, const DirectoryStatus& status) {
   absence_ = status.problem || !status.live ? std::optional(status.age) : std::nullopt;
-  const Catalog::Changes changes = catalog_.show(std::move(view));
-  for (const std::string& service : changes.services) wake(service);
-  if (!changes.services.empty()) wake(std::nullopt);
+  const std::vector<std::string> changed = catalog_.show(std::move(view));
+  for (const std::string& service : changed) wake(service);
+  if (!changed.empty()) wake(std::nullopt);
 }
 
 void Bridge::wake(const std::optional<std::string>& service) {

@@ -26,24 +26,25 @@ void append_element(http::Body& body, std::string_view after_comma) {
 
 }  // namespace
 
-Catalog::Changes Catalog::show(std::shared_ptr<const DirectoryView> view) {
+std::vector<std::string> Catalog::show(std::shared_ptr<const DirectoryView> view) {
   const std::vector<std::string> names = changed_services(*view_, *view);
   view_ = std::move(view);
   const auto by_revision = 2 * static_cast<std::uint64_t>(view_->revision());
   const std::uint64_t index = has_view() ? std::max(by_revision, index_ + 1) : by_revision + 1;
-  if (!has_view()) index_ = instances_index_ = names_index_ = removal_index_ = index;
-  Changes changes;
-  for (const std::string& name : names) show_service(name, index, changes);
-  index_ = changes.services.empty() ? std::max(index_, by_revision) : index;
-  if (changes.of_names_or_tags) names_index_ = index;
-  if (!changes.services.empty()) {
+  if (!has_view()) index_ = instances_index_ = removal_index_ = index;
+  std::vector<std::string> changed;
+  for (const std::string& name : names) {
+    if (show_service(name, index)) changed.push_back(name);
+  }
+  index_ = changed.empty() ? std::max(index_, by_revision) : index;
+  if (!changed.empty()) {
     instances_index_ = index;
     bodies_.clear();
   }
-  return changes;
+  return changed;
 }
 
-void Catalog::show_service(const std::string& name, std::uint64_t index, Changes& changes) {
+bool Catalog::show_service(const std::string& name, std::uint64_t index) {
   const std::shared_ptr<const ServiceView> shown = view_->service(name);
   Service& service = services_[name];
   Rows rows;
@@ -62,14 +63,14 @@ void Catalog::show_service(const std::string& name, std::uint64_t index, Changes
     rows.push_back(is_same ? *old : std::make_shared<Row>(Row{known, index}));
     tags.insert(known->instance.tags.begin(), known->instance.tags.end());
   }
-  if (rows != *service.rows) {
-    changes.services.push_back(name);
+  const bool differs = rows != *service.rows;
+  if (differs) {
     auto entry = std::make_shared<const std::string>("," + service_entry(name, tags));
-    changes.of_names_or_tags |= rows.empty() || !service.entry || *service.entry != *entry;
     if (rows.empty()) removal_index_ = index;
     service = {std::make_shared<const Rows>(std::move(rows)), std::move(entry), index};
   }
   if (service.rows->empty()) services_.erase(name);
+  return differs;
 }
 
 std::uint64_t Catalog::index_of(const Query& query) const {
@@ -77,8 +78,9 @@ std::uint64_t Catalog::index_of(const Query& query) const {
     const auto found = services_.find(*query.service);
     return found == services_.end() ? removal_index_ : found->second.index;
   }
-  if (query.route == Route::services) return is_narrowed(query) ? instances_index_ : names_index_;
-  return query.lists_instances() ? instances_index_ : 1;
+  // As in Consul, the list of names gets a new index also if it reads the same: old versions of
+  // APISIX watch nothing else, and would never learn that an instance has come or gone.
+  return query.lists_instances() || query.route == Route::services ? instances_index_ : 1;
 }
 
 bool Catalog::is_current(const Query& query) const {

@@ -21,7 +21,7 @@ namespace conclave::catalog {
 // A new view costs what its changed services cost. The JSON of an instance is written when it is
 // first asked for, and shared by all answers until the instance changes.
 //
-// An answer's index is that of the view in which it last changed. The index of a view is twice its
+// An answer's index is that of the view in which its instances last changed. A view's is twice its
 // revision, so bridges that run side by side understand each other's. The first view has one more:
 // a client then reads again after a restart, since the former process may have shown `missing`
 // instances at the same revision. Within a process indexes only rise, also after a restore.
@@ -29,11 +29,8 @@ class Catalog {
  public:
   explicit Catalog(CatalogOptions options) : options_(std::move(options)) {}
 
-  struct Changes {
-    std::vector<std::string> services;  // whose instances differ
-    bool of_names_or_tags = false;
-  };
-  Changes show(std::shared_ptr<const DirectoryView> view);
+  // Returns the services whose instances differ.
+  std::vector<std::string> show(std::shared_ptr<const DirectoryView> view);
   bool has_view() const { return index_ > 0; }
 
   // These need a view.
@@ -60,7 +57,8 @@ class Catalog {
     Bodies bodies{};
   };
 
-  void show_service(const std::string& name, std::uint64_t index, Changes& changes);
+  // Returns whether its instances differ.
+  bool show_service(const std::string& name, std::uint64_t index);
   std::shared_ptr<const http::Body> body_of(const Query& query);
   void append_instances(const Service& service, const Query& query, http::Body& body) const;
   static void append_service(const std::string& name, const Service& service, const Query& query,
@@ -73,7 +71,6 @@ class Catalog {
   Bodies bodies_;            // of queries about all services
   std::uint64_t index_ = 0;  // of the view
   std::uint64_t instances_index_ = 0;
-  std::uint64_t names_index_ = 0;
   std::uint64_t removal_index_ = 0;  // for every service that is not there
 };
 

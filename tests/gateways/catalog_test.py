@@ -1,6 +1,8 @@
 """`conclave catalog` as an HTTP client sees it."""
 import concurrent.futures
+import http.client
 import json
+from typing import Any
 
 from rig import BIN, PEERS, Rig, get
 
@@ -45,6 +47,56 @@ class OnConclaved(Rig):
         self.conclave("catalog", "--listen", f"127.0.0.1:{bare}")
         self.until("a refusal", lambda: get(bare, "/health")[0] == 503)
         self.assertEqual(get(bare, "/v1/catalog/services")[0], 503)
+
+    def test_answers_the_requests_of_apisix_and_fabio(self) -> None:
+        """The requests and fields are those in their sources; neither program runs here."""
+        self.start_store(self.store)
+        port = self.port()
+        self.conclave("catalog", "--listen", f"127.0.0.1:{port}")
+        self.until("a view", lambda: get(port, "/health")[0] == 200)
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+        self.addCleanup(connection.close)
+
+        def ask(path: str, status: int = 200) -> tuple[Any, int]:
+            connection.request("GET", "/v1" + path, headers={"X-Consul-Token": ""})
+            answer = connection.getresponse()
+            body, index = answer.read(), int(answer.headers["X-Consul-Index"])
+            self.assertEqual(answer.status, status, path)
+            # With index 0 Fabio would spin, and APISIX take it for a failure.
+            self.assertGreater(index, 0, path)
+            self.assertTrue(answer.headers["X-Consul-LastContact"].isdigit(), path)
+            if status != 200:
+                return None, index
+            # APISIX decodes a body only if its type is exactly this.
+            self.assertEqual(answer.headers["Content-Type"], "application/json", path)
+            return json.loads(body), index
+
+        def announce(number: int, status: str) -> None:
+            self.do("put", f"+svc/web/i{number}/instance",
+                    f"address=10.0.0.7:{number}\nstatus={status}\ntag.0=urlprefix-web/\n")
+            self.until("the instance", lambda: f'"i{number}"' in get(port, "/v1/health/state/any")[1])
+
+        self.assertEqual(ask("/agent/self")[0]["Config"]["Datacenter"], "dc1")
+        ask("/kv/fabio/config?consistent=&recurse=", 404)
+        self.assertEqual(ask("/catalog/services?wait=60s&index=0")[0], {})
+        self.assertEqual(ask("/health/state/any?wait=60s&index=0")[0], [])
+        announce(80, "up")
+        names, index = ask("/catalog/services?")
+        announce(81, "draining")
+        # Old versions of APISIX watch only the names, and read the instances when this index moves.
+        self.assertNotEqual(ask("/catalog/services?")[1], index)
+        self.assertEqual(ask(f"/catalog/services?wait=60s&index={index}")[0], names)
+        [passing] = ask("/health/service/web?passing")[0]
+        self.assertEqual([passing["Service"][name] for name in ("Address", "Port", "Meta")], ["10.0.0.7", 80, {}])
+
+        # Fabio takes the checks that have its tag, and finds their instances by node and id.
+        checks = {(check["Node"], check["ServiceID"]): (check["ServiceName"], check["ServiceTags"], check["Status"])
+                  for check in ask("/health/state/any?consistent=")[0]}
+        tags = ["urlprefix-web/"]
+        self.assertEqual([(row["ServiceName"], row["ServiceTags"], row["ServiceAddress"], row["ServicePort"],
+                           checks[row["Node"], row["ServiceID"]]) for row in ask("/catalog/service/web?consistent=")[0]],
+                         [("web", tags, "10.0.0.7", 80, ("web", tags, "passing")),
+                          ("web", tags, "10.0.0.7", 81, ("web", tags, "critical"))])
 
 
 class OnEtcd(OnConclaved):

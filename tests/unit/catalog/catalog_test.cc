@@ -81,12 +81,12 @@ TEST(Catalog, OnlyWhatChangesGetsANewIndex) {
   const Query names = following(catalog, "/v1/catalog/services");
   const Query checks = following(catalog, "/v1/health/state/any");
   const std::string checks_before = text_at(catalog, "/v1/health/state/any");
-  EXPECT_TRUE(catalog.show(view_of(6, all)).services.empty());
-  EXPECT_TRUE(catalog.is_current(checks));
+  EXPECT_TRUE(catalog.show(view_of(6, all)).empty());
+  EXPECT_TRUE(catalog.is_current(checks) && catalog.is_current(names));
   all[1].address = "10.0.0.1:81";
-  EXPECT_THAT(catalog.show(view_of(7, all)).services, testing::ElementsAre("web"));
-  EXPECT_TRUE(catalog.is_current(api) && catalog.is_current(names));
-  EXPECT_FALSE(catalog.is_current(web) || catalog.is_current(checks));
+  EXPECT_THAT(catalog.show(view_of(7, all)), testing::ElementsAre("web"));
+  EXPECT_TRUE(catalog.is_current(api));
+  EXPECT_FALSE(catalog.is_current(web) || catalog.is_current(checks) || catalog.is_current(names));
   EXPECT_NE(text_at(catalog, "/v1/health/state/any"), checks_before);
   EXPECT_FALSE(catalog.is_current(*read("/v1/health/service/api?index=1000")));
 }
