@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/base/os/file.h"
+#include "conclave/registry/following/copy_pace.h"
 #include "conclave/session/await.h"
 #include "conclave/session/wall_clock.h"
 
@@ -14,7 +15,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration kIntervalMin = 5s;
 constexpr Duration kIntervalMax = 60s;
 
 void sleep(Duration length, const std::stop_token& stop) {
@@ -38,12 +38,13 @@ CopyKeeper::~CopyKeeper() {
 
 void CopyKeeper::keep(const std::stop_token& stop) {
   std::shared_ptr<const DirectoryView> written;
+  CopyPace pace;
   while (!stop.stop_requested()) {
     static_cast<void>(core_->next(written, stop, core_->executor().now() + kIntervalMax));
     const DirectoryCore::State state = core_->state();
     write(state);
     written = state.view;
-    sleep(kIntervalMin, stop);
+    sleep(state.live ? pace.pause_after_write(core_->executor().now()) : CopyPace::kPrompt, stop);
   }
   if (const DirectoryCore::State state = core_->state(); state.view != written) write(state);
 }

@@ -12,8 +12,8 @@
 
 namespace conclave::registry {
 
-// Writes a directory's copy to disk from a background thread: every few seconds while the directory
-// changes, and otherwise every minute to refresh the copy's timestamp.
+// Writes a directory's copy to disk from a background thread: after each change, at the pace of
+// copy_pace.h, and otherwise every minute to refresh the copy's timestamp.
 class CopyKeeper {
  public:
   CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path);

@@ -1,9 +1,12 @@
 #include "conclave/registry/following/directory_copy.h"
 
+#include <chrono>
 #include <fstream>
 #include <string>
 
 #include <gtest/gtest.h>
+
+#include "conclave/registry/following/copy_pace.h"
 
 #include "tests/support/fresh_directory.h"
 
@@ -61,6 +64,23 @@ TEST(DirectoryCopyTest, AFileIsReplacedAsAWhole) {
   std::ofstream(path) << "something else";
   EXPECT_EQ(read_copy(path).error().code, Errc::refused);
   EXPECT_EQ(write_copy(folder.path() + "/no/copy", later).error().code, Errc::io);
+}
+
+TEST(DirectoryCopyTest, AFewChangesAreWrittenPromptlyAndEndlessOnesSteadily) {
+  CopyPace pace;
+  Instant now{std::chrono::hours(1)};
+  for (int round = 0; round < 2; ++round) {
+    for (int write = 0; write < 20; ++write) {
+      const Duration pause = pace.pause_after_write(now);
+      if (write == CopyPace::kBurst) {
+        EXPECT_LE(pause, CopyPace::kSteady);
+      } else {
+        EXPECT_EQ(pause, write < CopyPace::kBurst ? CopyPace::kPrompt : CopyPace::kSteady);
+      }
+      now += pause;
+    }
+    now += std::chrono::minutes(1);
+  }
 }
 
 }  // namespace
