@@ -28,8 +28,7 @@ Renderer::Renderer(Template text, Place& place, Resolver& resolver, RendererOpti
       resolver_(resolver),
       options_(std::move(options)),
       last_instances_(options_.min),
-      reload_{.may_be_late = place.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)},
-      has_begun_reload_(reload_.may_be_late) {}
+      reload_{.may_be_late = place.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)} {}
 
 Round Renderer::round(RenderInput input) {
   notes_.clear();
@@ -220,7 +219,6 @@ Result<void> Renderer::put_back(const std::string& refused, const std::optional<
 
 Result<void> Renderer::load() {
   if (reload_.is_done || (CONCLAVE_PLANTED(forget_reload) && !is_new_)) return {};
-  has_begun_reload_ = true;
   // An earlier process may have died before it knew the result.
   Result<void> good = is_new_ ? Result<void>() : place_.check_installed();
   if (!good) return good;
@@ -235,7 +233,7 @@ Result<void> Renderer::load() {
 
 // That no new file can be made, perhaps for days, must not keep the last one from the gateway.
 void Renderer::load_earlier_file() {
-  if (reload_.is_done || !has_begun_reload_ || CONCLAVE_PLANTED(reload_only_news)) return;
+  if (reload_.is_done || CONCLAVE_PLANTED(reload_only_news)) return;
   const Result<std::optional<std::string>> present = place_.read();
   const Digest digest = digest_of(present ? present->value_or("") : "");
   // A text of somebody else's may be half finished.

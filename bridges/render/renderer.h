@@ -111,7 +111,6 @@ class Renderer {
   // Not done at first: an earlier process may have ended after it changed the file and before it
   // ran --exec.
   Reload reload_;
-  bool has_begun_reload_;         // this process, or one that has left its mark
   int failures_ = 0;              // rounds in a row
   std::set<std::string> told_{};  // the last round's notes
 

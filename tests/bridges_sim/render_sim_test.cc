@@ -187,7 +187,6 @@ class RenderRun final : public render::Place, public render::Resolver {
 
   void take_round() {
     if (!renderer_) {
-      if (!late_) asked_for_.reset();
       renderer_ = std::make_unique<render::Renderer>(
           parsed(), *this, *this, render::RendererOptions{.path = "FILE", .min = 1});
     }
