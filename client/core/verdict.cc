@@ -48,8 +48,7 @@ constexpr std::array kKnownTexts{
     KnownText{"key not found", {Fate::refused, Errc::not_found}},
     KnownText{"member not found", {Fate::refused, Errc::not_found}},
     KnownText{"request is too large", {Fate::refused, Errc::invalid_argument}},
-    // As for a password that is not UTF-8; conclaved's and etcd's words.
-    KnownText{"cannot be decoded: it is malformed", {Fate::refused, Errc::invalid_argument}},
+    // As for a password that is not UTF-8.
     KnownText{"request: string field contains invalid UTF-8",
               {Fate::refused, Errc::invalid_argument}},
     KnownText{"unhealthy cluster", {Fate::refused, Errc::unavailable}},
@@ -61,6 +60,9 @@ std::optional<Verdict> judge_known(std::string_view text) {
   // This text has several endings, like ", possibly due to connection lost".
   if (text.starts_with("etcdserver: request timed out")) {
     return Verdict{Fate::unknown, Errc::timed_out};
+  }
+  if (text.starts_with("the request cannot be decoded: ")) {
+    return Verdict{Fate::refused, Errc::invalid_argument};
   }
   // gRPC itself answers this to a message above the server's limit, before any handler runs.
   if (text.find("received message larger than max") != std::string_view::npos ||

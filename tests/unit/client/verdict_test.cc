@@ -70,6 +70,7 @@ TEST(Verdict, NotSentIsNotCarriedOutWhateverTheCode) {
 TEST(Verdict, ARequestThatTheStoreCannotReadIsNoOutage) {
   for (const char* text :
        {"the request cannot be decoded: it is malformed",
+        "the request cannot be decoded: it is nested more than 100 levels deep",
         "grpc: error unmarshalling request: string field contains invalid UTF-8"}) {
     EXPECT_EQ(judge({13, text, true}).fate, Fate::refused);
     EXPECT_EQ(judge({13, text, true}).code, Errc::invalid_argument);
