@@ -10,6 +10,7 @@
 
 #include <absl/synchronization/mutex.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -214,6 +215,8 @@ std::vector<std::string> own_addresses() {
   for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
     const int family = one->ifa_addr != nullptr ? one->ifa_addr->sa_family : AF_UNSPEC;
     if (family != AF_INET && family != AF_INET6) continue;
+    // kube-proxy keeps the addresses of services, which lead elsewhere, on one that is down.
+    if ((one->ifa_flags & IFF_UP) == 0) continue;
     const socklen_t size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
     char text[NI_MAXHOST];
     if (::getnameinfo(one->ifa_addr, size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0) {
