@@ -131,6 +131,36 @@ TEST_F(AbsenceTest, AStoreThatIsAwayAtTheBeginningIsWaitedFor) {
   EXPECT_EQ(status_of(lock), 7) << lock.output();
 }
 
+// The store may be back without the holder's key, and the holder can learn of that only then.
+TEST_F(AbsenceTest, AWaiterThatLostItsPlaceHoldsBackFromTheStoresReturn) {
+  test::EtcdCluster store(binary_, 1);
+  const std::string url = store.endpoints()[0];
+  Process& holder = conclave(url, {"lock", "job", "--ttl", "60"});
+  ASSERT_TRUE(wait_until([&] { return holder.output().find("job/") != std::string::npos; }));
+  Process& waiter =
+      conclave(url, {"lock", "job", "--ttl", "3", "--command-timeout", "500ms", "--", "true"});
+  std::size_t read = 0;
+  const auto says_next = [&](const std::string& text) {
+    const std::size_t at = waiter.output().find(text, read);
+    if (at != std::string::npos) read = at + text.size();
+    return at != std::string::npos;
+  };
+  ASSERT_TRUE(wait_until([&] { return says_next("waiting for job"); })) << waiter.output();
+  store.kill(0);
+  ASSERT_TRUE(wait_until([&] { return says_next("queueing again"); })) << waiter.output();
+  ASSERT_TRUE(wait_until([&] { return says_next("the store is away"); })) << waiter.output();
+  auto still_away = std::chrono::steady_clock::now();
+  store.start(0);
+  ASSERT_TRUE(wait_until([&] {
+    const auto now = std::chrono::steady_clock::now();
+    if (says_next("the store is back")) return true;
+    still_away = now;
+    return false;
+  })) << waiter.output();
+  ASSERT_TRUE(wait_until([&] { return says_next("waiting for job"); })) << waiter.output();
+  EXPECT_GE(std::chrono::steady_clock::now() - still_away, 1500ms);
+}
+
 TEST_F(AbsenceTest, APermitIsReleasedOnceTheStoreIsBack) {
   test::EtcdCluster store(binary_, 1);
   const std::string url = store.endpoints()[0];
