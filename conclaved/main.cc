@@ -9,8 +9,6 @@
 #include <string_view>
 
 #include <absl/synchronization/mutex.h>
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -20,6 +18,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/program_start.h"
+#include "conclave/base/os/resolver.h"
 #include "conclave/conclaved/auto_tls.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
@@ -210,20 +209,17 @@ std::string wait_for_signal(int signal_fd, const Config& config, Log& log) {
 
 std::vector<std::string> own_addresses() {
   std::vector<std::string> found;
-  ifaddrs* all = nullptr;
-  if (::getifaddrs(&all) != 0) return found;
-  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
-    const int family = one->ifa_addr != nullptr ? one->ifa_addr->sa_family : AF_UNSPEC;
-    if (family != AF_INET && family != AF_INET6) continue;
+  const auto all = interface_addresses();
+  if (!all) return found;
+  for (const auto& [address, is_up] : *all) {
     // kube-proxy keeps the addresses of services, which lead elsewhere, on one that is down.
-    if ((one->ifa_flags & IFF_UP) == 0) continue;
-    const socklen_t size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+    if (!is_up) continue;
     char text[NI_MAXHOST];
-    if (::getnameinfo(one->ifa_addr, size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0) {
+    if (::getnameinfo(address.get(), address.size, text, sizeof(text), nullptr, 0,
+                      NI_NUMERICHOST) == 0) {
       found.emplace_back(text);
     }
   }
-  ::freeifaddrs(all);
   return found;
 }
 

@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <memory>
 #include <system_error>
 #include <utility>
 #include <vector>
 
-#include <ifaddrs.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -116,22 +114,18 @@ std::vector<std::string> DnsServer::addresses() const {
   ::getsockname(udp_->fd(), reinterpret_cast<sockaddr*>(&own), &size);
   const std::string bound = address_of(own);
   if (bound.find_first_not_of('\0') != std::string::npos) return {bound};
-  ifaddrs* all = nullptr;
-  if (::getifaddrs(&all) != 0) return {};
+  const auto all = interface_addresses();
+  if (!all) return {};
   std::vector<std::string> found;
-  for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next) {
-    const int family = one->ifa_addr != nullptr ? one->ifa_addr->sa_family : AF_UNSPEC;
+  for (const InterfaceAddress& one : *all) {
+    const int family = one.address.family();
     if (family != AF_INET && family != own.ss_family) continue;
-    sockaddr_storage address{};
-    std::memcpy(&address, one->ifa_addr,
-                family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
-    std::string bytes = address_of(address);
+    std::string bytes = address_of(one.address.storage);
     // Loopback, and the link-local addresses of IPv6, mean something else on another machine.
     const bool is_local = family == AF_INET ? bytes.starts_with('\x7f')
                                             : bytes.starts_with('\0') || bytes.starts_with('\xfe');
     if (!is_local) found.push_back(std::move(bytes));
   }
-  ::freeifaddrs(all);
   if (found.empty()) found.emplace_back("\x7f\0\0\1", 4);
   return found;
 }

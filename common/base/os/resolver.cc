@@ -4,7 +4,10 @@
 #include <cstring>
 #include <memory>
 
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
+#include <netinet/in.h>
 
 namespace conclave {
 
@@ -33,6 +36,22 @@ Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::ui
     SocketAddress& address = addresses.emplace_back();
     address.size = one->ai_addrlen;
     std::memcpy(&address.storage, one->ai_addr, one->ai_addrlen);
+  }
+  return addresses;
+}
+
+Result<std::vector<InterfaceAddress>> interface_addresses() {
+  ifaddrs* found = nullptr;
+  if (::getifaddrs(&found) != 0) return Error{Errc::io, "cannot list the network interfaces"};
+  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> all(found, ::freeifaddrs);
+  std::vector<InterfaceAddress> addresses;
+  for (const ifaddrs* one = all.get(); one != nullptr; one = one->ifa_next) {
+    const int family = one->ifa_addr != nullptr ? one->ifa_addr->sa_family : AF_UNSPEC;
+    if (family != AF_INET && family != AF_INET6) continue;
+    InterfaceAddress& own = addresses.emplace_back();
+    own.is_up = (one->ifa_flags & IFF_UP) != 0;
+    own.address.size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+    std::memcpy(&own.address.storage, one->ifa_addr, own.address.size);
   }
   return addresses;
 }

@@ -25,4 +25,12 @@ struct SocketAddress {
 Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::uint16_t port,
                                                 int flags = 0);
 
+struct InterfaceAddress {
+  SocketAddress address{};
+  bool is_up = false;  // its interface
+};
+
+// The IPv4 and IPv6 addresses of this machine. Errors: io.
+Result<std::vector<InterfaceAddress>> interface_addresses();
+
 }  // namespace conclave
