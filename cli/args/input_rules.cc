@@ -161,6 +161,16 @@ std::string subject_of_operand(const Verb& verb, std::size_t index) {
   return subject;
 }
 
+std::vector<std::string_view> items_of(std::string_view text, char separator) {
+  std::vector<std::string_view> items;
+  for (std::size_t from = 0; from <= text.size();) {
+    const std::size_t end = std::min(text.find(separator, from), text.size());
+    items.push_back(trimmed(text.substr(from, end - from)));
+    from = end + 1;
+  }
+  return items;
+}
+
 std::vector<std::string_view> names_in(const Flag& flag, std::string_view text) {
   if (kind_of_flag(flag) == InputKind::name) return {text};
   if (flag.name == "version") return {without_blanks(text)};
@@ -169,11 +179,8 @@ std::vector<std::string_view> names_in(const Flag& flag, std::string_view text) 
                 {"service", "tag", "meta", "groups", "expect-services", "expect-elections"})) {
     return names;
   }
-  for (std::size_t from = 0; from < text.size();) {
-    const std::size_t end = std::min(text.find(flag.name == "tag" ? '\0' : ',', from), text.size());
-    const std::string_view item = trimmed(text.substr(from, end - from));
+  for (const std::string_view item : items_of(text, flag.name == "tag" ? '\0' : ',')) {
     names.push_back(flag.name == "meta" ? without_blanks(item.substr(0, item.find('='))) : item);
-    from = end + 1;
   }
   return names;
 }

@@ -32,6 +32,9 @@ InputKind kind_of_operand(const Verb& verb, std::size_t index);
 // For messages: "the name", "the service".
 std::string subject_of_operand(const Verb& verb, std::size_t index);
 
+// The items of a list, empty ones too, without the blanks and line ends around them.
+std::vector<std::string_view> items_of(std::string_view text, char separator);
+
 // What in a flag's value must pass as InputKind::name. `text` has NUL between repeated tags. The
 // items of a list are used without the blanks and line ends around them, so those do not count.
 std::vector<std::string_view> names_in(const Flag& flag, std::string_view text);

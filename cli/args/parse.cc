@@ -7,7 +7,6 @@
 
 #include <boost/program_options.hpp>
 
-#include "conclave/base/text/text.h"
 #include "conclave/cli/args/flag_words.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
@@ -429,12 +428,8 @@ std::chrono::milliseconds Arguments::duration(std::string_view flag) const {
 }
 std::vector<std::string> Arguments::list(std::string_view flag) const {
   std::vector<std::string> pieces;
-  const std::string& text = value(flag).text;
-  for (std::size_t from = 0; from <= text.size();) {
-    const std::size_t comma = std::min(text.find(',', from), text.size());
-    const std::string_view piece = trimmed(std::string_view(text).substr(from, comma - from));
+  for (const std::string_view piece : items_of(value(flag).text, ',')) {
     if (!piece.empty()) pieces.emplace_back(piece);
-    from = comma + 1;
   }
   return pieces;
 }

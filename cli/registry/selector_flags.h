@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/base/text/text.h"
+#include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/spec.h"
 #include "conclave/registry/instance.h"
@@ -30,12 +30,9 @@ inline constexpr Flag kSelectVersionFlag{
 // One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {
   std::vector<std::string> tags;
+  if (!arguments.has("tag")) return tags;
   const std::string all = arguments.text("tag");
-  for (std::size_t begin = 0; arguments.has("tag") && begin <= all.size();) {
-    const std::size_t end = std::min(all.find('\0', begin), all.size());
-    tags.emplace_back(trimmed(std::string_view(all).substr(begin, end - begin)));
-    begin = end + 1;
-  }
+  for (const std::string_view tag : items_of(all, '\0')) tags.emplace_back(tag);
   return tags;
 }
 
