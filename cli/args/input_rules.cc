@@ -171,8 +171,10 @@ std::vector<std::string_view> items_of(std::string_view text, char separator) {
   return items;
 }
 
-std::vector<std::string_view> names_in(const Flag& flag, std::string_view text) {
+std::vector<std::string_view> names_in(const Verb& verb, const Flag& flag, std::string_view text) {
   if (kind_of_flag(flag) == InputKind::name) return {text};
+  // These only describe an instance, so they make no twin of anything; release 0.1 takes them.
+  if (verb.name == "register" && is_among(flag.name, {"version", "meta"})) return {};
   if (flag.name == "version") return {without_blanks(text)};
   std::vector<std::string_view> names;
   if (!is_among(flag.name,
@@ -185,12 +187,15 @@ std::vector<std::string_view> names_in(const Flag& flag, std::string_view text) 
   return names;
 }
 
-bool only_shows_or_removes(const Verb& verb) {
+bool takes_any_name(const Verb& verb) {
   return is_among(verb.name, {"user get", "user delete", "user revoke-role", "role get",
                               "role delete", "role revoke-permission"});
 }
 
-bool only_shows_or_removes(const Flag& flag) {
+bool takes_any_name(const Verb& verb, const Flag& flag) {
+  if (verb.name == "semaphore" && is_among(flag.name, {"watch", "freeze", "unfreeze", "resume"})) {
+    return true;
+  }
   return is_among(flag.name, {"list", "break", "release", "forget", "clear"}) ||
          (flag.name == "status" && flag.kind == FlagKind::boolean);
 }

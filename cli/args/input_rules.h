@@ -37,12 +37,12 @@ std::vector<std::string_view> items_of(std::string_view text, char separator);
 
 // What in a flag's value must pass as InputKind::name. `text` has NUL between repeated tags. The
 // items of a list are used without the blanks and line ends around them, so those do not count.
-std::vector<std::string_view> names_in(const Flag& flag, std::string_view text);
+std::vector<std::string_view> names_in(const Verb& verb, const Flag& flag, std::string_view text);
 
-// Whether this verb, or this flag, only shows or removes what is stored. Then any name passes, so
-// that what was stored under a wrong one can be cleared away.
-bool only_shows_or_removes(const Verb& verb);
-bool only_shows_or_removes(const Flag& flag);
+// Whether this verb, or this flag of it, works only on what is stored already, and so can make no
+// twin. Then any name passes, so that what is stored under a wrong one can be finished and cleared.
+bool takes_any_name(const Verb& verb);
+bool takes_any_name(const Verb& verb, const Flag& flag);
 
 // The text as it is meant. Errors: invalid_argument; the message begins with `subject`, and never
 // has a password.

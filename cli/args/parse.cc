@@ -300,8 +300,8 @@ class Parser {
     const Verb* const verb = arguments_.verb;
     if (verb == nullptr) return {};
     const bool any_name =
-        only_shows_or_removes(*verb) || std::ranges::any_of(flags_, [this](const Flag& flag) {
-          return only_shows_or_removes(flag) &&
+        takes_any_name(*verb) || std::ranges::any_of(flags_, [this, verb](const Flag& flag) {
+          return takes_any_name(*verb, flag) &&
                  (flag.kind == FlagKind::boolean ? arguments_.is_set(flag.name)
                                                  : arguments_.has(flag.name));
         });
@@ -319,7 +319,7 @@ class Parser {
     if (any_name) return {};
     for (const Flag& flag : flags_) {
       const Arguments::Value& value = arguments_.value(flag.name);
-      for (const std::string_view name : names_in(flag, value.text)) {
+      for (const std::string_view name : names_in(*verb, flag, value.text)) {
         const auto text = as_meant(InputKind::name, name, value.origin);
         if (!text) return wrong(text.error().message);
       }

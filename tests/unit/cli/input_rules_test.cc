@@ -105,7 +105,6 @@ TEST_F(InputRulesTest, TheNamesInAListHaveTheSameRules) {
                               {"discover", "web", "--meta", name + "=b"},
                               {"discover", "web", "--version", name},
                               {"register", "web", "h:1", "--tag", name},
-                              {"register", "web", "h:1", "--meta", name + "=b"},
                               {"fleetlock", "--groups", name},
                               {"catalog", "--datacenter", name},
                               {"console", "--expect-services", name}}) {
@@ -121,6 +120,25 @@ TEST_F(InputRulesTest, TheNamesInAListHaveTheSameRules) {
   EXPECT_THAT(
       tags_of(parse({"discover", "web", "--tag", "Host(`a`, `b`)\r", "--tag", "c\n"}).value()),
       ElementsAre("Host(`a`, `b`)", "c"));
+}
+
+TEST_F(InputRulesTest, WhatOnlyDescribesAnInstanceStaysAsItIs) {
+  for (const std::string text : {"\uFEFFa", "a\u00A0", "a\u200Bb", "a\u00ADb", "a\u200E"}) {
+    const auto arguments =
+        parse({"register", "w", "h:1", "--version", text, "--meta", text + "=b"});
+    ASSERT_TRUE(arguments) << arguments.error().message;
+    EXPECT_EQ(arguments->text("version"), text);
+    EXPECT_THAT(arguments->list("meta"), ElementsAre(text + "=b"));
+  }
+}
+
+TEST_F(InputRulesTest, ASemaphoreWithAWrongNameCanBeStoppedAndFinishedButNotMade) {
+  for (const char* flag : {"--watch", "--freeze", "--unfreeze"}) {
+    EXPECT_EQ(complaint({"semaphore", "a ", flag}), "none") << flag;
+  }
+  EXPECT_EQ(complaint({"semaphore", "a ", "--id", "b ", "--durable", "--resume"}), "none");
+  EXPECT_THAT(complaint({"semaphore", "a ", "--set-limit", "2"}), HasSubstr(" must not "));
+  EXPECT_THAT(complaint({"discover", "a ", "--watch"}), HasSubstr(" must not "));
 }
 
 TEST_F(InputRulesTest, WhatIsStoredUnderAWrongNameCanBeClearedAway) {
