@@ -3,6 +3,7 @@
 #include <random>
 #include <utility>
 
+#include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
 #include "conclave/client/convert.h"
 
@@ -46,6 +47,11 @@ Result<Client> Client::connect(ClientOptions options) {
   if (options.dial_timeout <= options.dial_timeout.zero() ||
       options.request_timeout <= options.request_timeout.zero()) {
     return Error{Errc::invalid_argument, "a timeout must be longer than zero"};
+  }
+  // The API carries both as text: no store could read a login with other bytes.
+  if (!is_utf8(options.user)) return Error{Errc::invalid_argument, "the user must be UTF-8"};
+  if (!options.user.empty() && !is_utf8(options.password)) {
+    return Error{Errc::invalid_argument, "the password must be UTF-8"};
   }
   if (!client::LoopExecutor::any_runs_here()) return forked_child_error();
   ImplPointer impl(new Impl(std::move(options)));

@@ -245,5 +245,17 @@ TEST(Connect, RefusesInvalidOptions) {
   EXPECT_EQ(Client::connect({.tls = {.cert_file = "a"}}).error().code, Errc::invalid_argument);
 }
 
+TEST(Connect, RefusesALoginThatIsNotUtf8) {
+  const auto user = Client::connect({.user = "ren\xe9", .password = "secret"});
+  ASSERT_FALSE(user);
+  EXPECT_EQ(user.error().message, "the user must be UTF-8");
+  const auto password = Client::connect({.user = "ann", .password = "caf\xe9"});
+  ASSERT_FALSE(password);
+  EXPECT_EQ(password.error().code, Errc::invalid_argument);
+  EXPECT_EQ(password.error().message, "the password must be UTF-8");
+  EXPECT_TRUE(Client::connect({.user = "ren\u00e9", .password = "caf\u00e9"}));
+  EXPECT_TRUE(Client::connect({.password = "caf\xe9"})) << "without a user it is never sent";
+}
+
 }  // namespace
 }  // namespace conclave
