@@ -8,6 +8,7 @@ namespace conclave::test {
 namespace {
 
 constexpr const char* kWatchers = "etcd_debugging_mvcc_watcher_total";
+constexpr const char* kHasStore = "conclave_proxy_has_store";
 
 class ProxyTest : public ConclavedTest {
  protected:
@@ -96,6 +97,28 @@ TEST_F(ProxyTest, WatchersGoOnWhenTheStoreIsKilledAndComesBack) {
     last = event->kv.value;
   }
   EXPECT_TRUE(client.put("a", "3"));
+}
+
+// No connection breaks, so only unanswered pings can tell.
+TEST_F(ProxyTest, WritesAreRefusedWhileTheStoreHangs) {
+  start();
+  start_proxy("http://" + endpoint());
+  Client client = behind();
+  auto watcher = watch(client, "a");
+  ASSERT_TRUE(watcher);
+  server_->pause();
+  ASSERT_TRUE(wait_until([this] { return metric(proxy_endpoint(), kHasStore) == 0; }));
+  // On a loaded machine the time may run out before the refusal arrives.
+  ASSERT_TRUE(wait_until([&] {
+    const auto put = client.put("a", "refused", {.timeout = std::chrono::seconds(1)});
+    return !put && put.error().code == Errc::unavailable;
+  }));
+  server_->kill(SIGCONT);
+  ASSERT_TRUE(wait_until([this] { return metric(proxy_endpoint(), kHasStore) == 1; }));
+  ASSERT_TRUE(client.put("a", "taken"));
+  const auto event = next_event(*watcher);
+  ASSERT_TRUE(event);
+  EXPECT_EQ(event->kv.value, "taken");
 }
 
 // Stock etcd, whose watchers its own metric counts.
