@@ -21,7 +21,8 @@ void keep_grpc_until_exit() {
   // One of those threads may still be closing a TLS connection while the process exits.
   OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
-  [[maybe_unused]] static const auto* const idle = new std::shared_ptr<grpc::Channel>(
+  // Without `volatile` the compiler drops the pointer, and leak checkers report the channel.
+  [[maybe_unused]] static const auto* const volatile idle = new std::shared_ptr<grpc::Channel>(
       grpc::CreateChannel("unix:/dev/null", grpc::InsecureChannelCredentials()));
 }
 
