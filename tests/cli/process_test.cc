@@ -151,7 +151,9 @@ TEST_F(ProcessTest, ProcessesThatCannotBeEndedDoNotBlockTheEnd) {
 TEST_F(ProcessTest, AsTheFirstProcessItHearsSignals) {
   const std::string unshare = "unshare --user --map-root-user --pid --fork --kill-child ";
   if (shell(unshare + "true").status != 0) GTEST_SKIP() << "no namespaces may be made here";
-  EXPECT_EQ(shell(unshare + "$CONCLAVE lock " + name_ + " -- sh -c 'exit 7'").status, 7);
+  // LeakSanitizer looks for the threads in /proc, which here belongs to the outer namespace.
+  const std::string lock = "env ASAN_OPTIONS=detect_leaks=0 $CONCLAVE lock " + name_;
+  EXPECT_EQ(shell(unshare + lock + " -- sh -c 'exit 7'").status, 7);
   const std::string out = file("watched");
   const Ended ended = shell(unshare + "$CONCLAVE watch " + name_ + " > " + out +
                             " & unshared=$!; until [ -s " + out + " ]; do $CONCLAVE put " + name_ +
