@@ -20,6 +20,12 @@ constexpr std::chrono::milliseconds kLookAtShardsEvery(20);
 class ShardGroup {
  public:
   ShardGroup(Rig& rig, std::int64_t shards) : rig_(rig), shards_(shards) {}
+  // A session that is still open and its member hold each other.
+  ~ShardGroup() {
+    for (const Member& member : members_) member.session->dismiss(member.core);
+  }
+  ShardGroup(const ShardGroup&) = delete;
+  ShardGroup& operator=(const ShardGroup&) = delete;
 
   Result<void> add_member() {
     auto client = RecipeClient::connect(rig_.loop(), rig_.server().port(), ++seed_, requests_);
