@@ -98,7 +98,9 @@ conclave_test(runner_sim_test
   TIMEOUT 300)
 target_compile_definitions(runner_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 if(CONCLAVE_SANITIZE)
-  set_tests_properties(runner_sim_test PROPERTIES ENVIRONMENT "CONCLAVE_SIM_SEEDS=100")
+  # The search for planted bugs takes as many seeds as it needs, and is not for the memory either.
+  set_tests_properties(runner_sim_test PROPERTIES
+    ENVIRONMENT "CONCLAVE_SIM_SEEDS=100;GTEST_FILTER=-*.FindsEachPlantedBug")
 endif()
 
 add_test(NAME runner_sim_long COMMAND runner_sim_test)

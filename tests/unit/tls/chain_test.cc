@@ -103,7 +103,10 @@ TEST_F(ChainTest, ConstraintsAndWeakSignaturesRefuse) {
   EXPECT_EQ(fault_with(limited, {{"subjectAltName", "DNS:a.example.org"}}), X509_V_OK);
   EXPECT_EQ(fault_with(limited, {{"subjectAltName", "DNS:example.com"}}),
             X509_V_ERR_PERMITTED_VIOLATION);
-  EXPECT_EQ(fault_with({{"policyConstraints", "requireExplicitPolicy:0"}}, {}),
+  // With anyPolicy, since OpenSSL 3.0 leaks the constraints of a certificate that has no policies.
+  EXPECT_EQ(fault_with({{"policyConstraints", "requireExplicitPolicy:0"},
+                        {"certificatePolicies", "DER:30:08:30:06:06:04:55:1D:20:00"}},
+                       {}),
             X509_V_ERR_NO_EXPLICIT_POLICY);
   EXPECT_EQ(fault_with({}, {{"1.2.3.4", "critical,DER:05:00"}}),
             X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION);
