@@ -122,7 +122,7 @@ void RunnerProcess::start_command() {
   KillSchedule schedule(2s, host_.pinned ? Instant::max() : lock_->valid_until(),
                         limited ? now + world_.between(1s, 4s) : Instant::max());
   if (schedule.decide(now).action != KillSchedule::Action::wait) return exit();
-  setting_.ended_overdue.erase(host_.id);
+  setting_.ended_overdue.erase(lineage_);
   if (!lineage_.empty()) setting_.in_mid_work.insert(lineage_);
   schedule_ = schedule;
   ++setting_.tally.commands;
@@ -190,7 +190,7 @@ void RunnerProcess::conclude(bool by_itself) {
     runner::PinnedRun& run = host_.run.value();
     run.result = result;
     if (result.is_success() && run.holder.is_overdue(executor_.wall_clock_ms())) {
-      setting_.ended_overdue.insert(host_.id);
+      setting_.ended_overdue.insert(lineage_of(run.holder));
       ++setting_.tally.overdue;
     }
     return keeper_->finish(result);

@@ -29,7 +29,7 @@ struct RunnerSetting {
   Instant commands_last_until{};        // none ends by itself before
   std::set<std::string> in_mid_work{};  // lineages whose command has begun and not ended by itself
   std::set<std::string> released{};     // lineages that an operator has released
-  std::set<std::string> ended_overdue{};  // ids whose run has succeeded after its deadline
+  std::set<std::string> ended_overdue{};  // lineages that have succeeded after their deadline
 };
 
 // A machine with its disk.

@@ -136,6 +136,14 @@ class RunnerSimulation {
     static_cast<void>(server_.store().txn(txn));
   }
 
+  // Of the permit that the id had until now: after a release, another machine may get a new one.
+  bool has_ended_overdue(const std::string& id) const {
+    return std::ranges::any_of(before_, [&](const auto& entry) {
+      const std::optional<Holder> holder = Holder::decode(keys_, entry.second);
+      return holder && holder->id == id && setting_.ended_overdue.contains(lineage_of(*holder));
+    });
+  }
+
   void changed(const std::vector<Event>& events) {
     const std::vector<Holder> held = holders();
     for (const Event& event : events) {
@@ -155,7 +163,7 @@ class RunnerSimulation {
         }
       }
       const std::optional<semaphore::Run> run = semaphore::Run::decode(keys_, gone);
-      if (run && setting_.ended_overdue.erase(run->id) > 0 && !run->counted && !loses_history_) {
+      if (run && has_ended_overdue(run->id) && !run->counted && !loses_history_) {
         note(run->id + " was overdue, and has gone uncounted");
       }
     }
