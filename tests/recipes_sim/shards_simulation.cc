@@ -148,6 +148,8 @@ class Simulation {
     schedule_fault();
     advance(kActive);
     setting_.ending = true;
+    // Also for a process that starts later: others keep their shards only if it is back in time.
+    weather_ = {};
     for (const auto& process : processes_) process->heal();
     advance(kHealing);
     if (violations_.empty()) check_end();
