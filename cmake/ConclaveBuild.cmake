@@ -52,12 +52,36 @@ function(conclave_program name)
   target_link_libraries(${name} PRIVATE conclave_warnings ${PROGRAM_LINKS})
 endfunction()
 
+# conclave_linked_targets(RESULT target): the target, and all that it links, directly or not.
+function(conclave_linked_targets result target)
+  get_target_property(waiting ${target} LINK_LIBRARIES)
+  set(found ${target})
+  while(NOT "${waiting}" STREQUAL "")
+    list(POP_FRONT waiting name)
+    string(REGEX REPLACE "^\\$<LINK_ONLY:(.*)>$" "\\1" name "${name}")
+    if(TARGET "${name}" AND NOT name IN_LIST found)
+      list(APPEND found ${name})
+      get_target_property(more ${name} INTERFACE_LINK_LIBRARIES)
+      list(APPEND waiting ${more})
+    endif()
+  endwhile()
+  set(${result} ${found} PARENT_SCOPE)
+endfunction()
+
 # conclave_optimize_lightly(target …): for code that waits more than it computes. -O1 takes a quarter less time to
 # compile than -O2. Without -ftree-vrp, gcc warns of fewer wrong indexes.
 function(conclave_optimize_lightly)
   foreach(target IN LISTS ARGN)
     target_compile_options(${target} PRIVATE "$<$<NOT:$<CONFIG:Debug>>:-O1;$<$<CXX_COMPILER_ID:GNU>:-ftree-vrp>>")
+    set_target_properties(${target} PROPERTIES CONCLAVE_OPTIMIZATION light)
   endforeach()
+endfunction()
+
+# conclave_optimize_not(target): for tests that take longer to compile than to run. -O0 takes two thirds of the time
+# of -O1.
+function(conclave_optimize_not target)
+  target_compile_options(${target} PRIVATE -O0)
+  set_target_properties(${target} PROPERTIES CONCLAVE_OPTIMIZATION none)
 endfunction()
 
 # conclave_test_library(NAME SOURCES a.cc … LINKS target …): code that several test programs share.
@@ -82,8 +106,7 @@ function(conclave_test name)
   if(sim IN_LIST TEST_LABELS OR (CONCLAVE_SANITIZE AND core IN_LIST TEST_LABELS))
     conclave_optimize_lightly(${name})
   else()
-    # These take longer to compile than to run, and -O0 takes two thirds of the time of -O1.
-    target_compile_options(${name} PRIVATE -O0 $<$<CONFIG:Release>:-g0>)
+    conclave_optimize_not(${name})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
   add_test(NAME ${name} COMMAND ${name})

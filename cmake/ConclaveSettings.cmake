@@ -4,8 +4,10 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug or RelWithDebInfo" FORCE)
 endif()
-# Release keeps no assert(), but CONCLAVE_CHECK stays on in every build.
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
+# Release keeps no assert(), but CONCLAVE_CHECK stays on in every build. For a debugger, build RelWithDebInfo.
+set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
+# gcc collects its garbage from 128 MB on, which takes a tenth of its time and saves little memory.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 set(CONCLAVE_WARNINGS -Wall -Wextra -Werror)
 
 set(CONCLAVE_PEERS_DIR ${PROJECT_BINARY_DIR}/peers/usr/bin CACHE PATH
@@ -33,7 +35,9 @@ endif()
 
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM)
-  # So that another clone need not compile again what this one has.
+  # So that another clone need not compile again what this one has. Without the sloppiness, ccache passes over every
+  # source that uses a precompiled header.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-    CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true ${CCACHE_PROGRAM})
+    CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
+    ${CCACHE_PROGRAM})
 endif()

@@ -46,7 +46,7 @@ if [ -n "$(ending_in 'm?js|ts')" ]; then
 fi
 
 # Its own build directory, so that it can run beside the tests. Only the generated headers are made there.
-cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release > /dev/null
+cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON > /dev/null
 ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$' | xargs ninja -C build-lint --quiet
 # clang-tidy takes much memory, which it gets faster in large pages.
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1

@@ -18,6 +18,8 @@ foreach(proto IN LISTS API_PROTOS)
   list(APPEND API_MESSAGE_SOURCES ${stem}.pb.cc ${stem}.pb.h)
   list(APPEND API_STUB_SOURCES ${stem}.grpc.pb.cc ${stem}.grpc.pb.h)
 endforeach()
+# The precompiled headers wait for this.
+add_custom_target(conclave_api_sources DEPENDS ${API_MESSAGE_SOURCES})
 
 set_source_files_properties(server_name.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
@@ -25,6 +27,7 @@ conclave_room(api
   SOURCES ${API_MESSAGE_SOURCES} errors.cc server_name.cc txn_kind.cc watch_message.cc
   DEPENDS base
   LIBRARIES protobuf::libprotobuf)
+add_dependencies(conclave_api conclave_api_sources)
 target_include_directories(conclave_api SYSTEM PUBLIC $<BUILD_INTERFACE:${API_OUT}>)
 
 # These two files declare no service.
