@@ -3,9 +3,12 @@
 if(CONCLAVE_SANITIZE)
   return()
 endif()
-add_test(NAME install_projects
-  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_install.sh ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
+set(check_install ${CMAKE_CURRENT_SOURCE_DIR}/check_install.sh ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
+add_test(NAME install_projects COMMAND ${check_install} install)
+set_tests_properties(install_projects PROPERTIES TIMEOUT 600 LABELS processes ENVIRONMENT JOBS=1)
+
+add_test(NAME install_subprojects COMMAND ${check_install} subdirectory fetch)
 add_test(NAME install_dist
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_dist.sh ${CMAKE_CURRENT_BINARY_DIR}/root ${CMAKE_SOURCE_DIR})
-# They compile, so nothing that watches the clock should run beside them.
-set_tests_properties(install_projects install_dist PROPERTIES TIMEOUT 1800 RUN_SERIAL ON LABELS processes)
+# These build Conclave again on all cores, so nothing that watches the clock should run beside them.
+set_tests_properties(install_subprojects install_dist PROPERTIES TIMEOUT 1800 RUN_SERIAL ON LABELS long)

@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# Two projects of users: one that only locks, which gets Conclave in each of the three ways that the manual names, and
-# one with a server of its own, on which the others then run the manual's example. Then the programs that were written
-# against earlier releases.
+# Two projects of users: one that only locks, which gets Conclave in each of the given ways, and one with a server of
+# its own, on which the others then run the manual's example. Then the programs that were written against earlier
+# releases.
+#
+#   check_install.sh BUILD SOURCE WAY...      a way is install, subdirectory or fetch
 set -euo pipefail
 build=$1
 source=$2
-work=$build/tests/install/work
+ways=("${@:3}")
+work=$build/tests/install/work-${ways[0]}
 rm -rf "$work"
 mkdir -p "$work"
 cp -r "$source/tests/install/locker" "$source/tests/install/embedder" "$work"
@@ -34,7 +37,7 @@ case "$*" in *lmdb*) exit 1 ;; esac
 exec pkg-config "$@"
 END
 chmod +x "$work/pkg-config-without-lmdb"
-for way in install subdirectory fetch; do
+for way in "${ways[@]}"; do
   # A project that only locks must build without the packages of a server.
   make_project locker "locker-$way" -DCONCLAVE_FROM=$way -DCMAKE_PREFIX_PATH="$work/prefix" \
     -DCONCLAVE_TREE="$source" -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON \
