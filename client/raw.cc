@@ -35,7 +35,7 @@ struct RawStream::State {
   }
   void closed(const CallStatus& status) {
     if (status.code == 0) return replies.end(std::optional<std::string>());
-    replies.end(Error{client::judge(status).code, status.message});
+    replies.end(client::judge(status).error(status.message));
   }
 
   client::LoopExecutor* loop;

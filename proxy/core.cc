@@ -374,8 +374,7 @@ void Core::choose_token(const std::string& key, const std::string& fresh) {
        .message = trial.SerializeAsString(),
        .deadline = lines_.executor.now() + kTrialPatience},
       [this, key, fresh, shared = *shared](const Result<std::string>& reply) {
-        const bool is_valid =
-            reply || reply.error().message == api::text_of(Refusal::permission_denied).text;
+        const bool is_valid = reply || reply.error().reason == ErrorReason::missing_right;
         end_login(key, {}, is_valid ? shared : fresh);
       });
 }

@@ -349,7 +349,7 @@ Result<Written> ClusterTarget::write(std::span<const Change> changes, const Mirr
     return Error{Errc::mismatch, "a lease of the copy has expired"};
   }
   if (!exceeds_limit(error)) return written;
-  const bool too_many = error.message.find("too many operations") != std::string::npos;
+  const bool too_many = error.reason == ErrorReason::too_many_operations;
   return Written{too_many ? Written::Outcome::too_many : Written::Outcome::too_large};
 }
 
@@ -419,7 +419,7 @@ Result<void> ClusterTarget::grant(LeaseId lease) {
   const Result<Grant> granted = target_.call(Peer::Size::small, [&](Duration timeout) {
     return target_.link().grant(lease, std::chrono::seconds(lease & kTtlBits), timeout);
   });
-  if (!granted && !granted.error().message.ends_with("lease already exists")) {
+  if (!granted && granted.error().reason != ErrorReason::lease_exists) {
     return granted.error();
   }
   renewals_[lease] = Instant();

@@ -1,8 +1,6 @@
 #include "conclave/mirror/copier.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <system_error>
 #include <utility>
 
 #include "conclave/machine/actions.h"
@@ -26,11 +24,6 @@ constexpr std::size_t kNamesTold = 5;
 
 Error doubt(const std::string& why) {
   return {Errc::mismatch, why};
-}
-
-bool is_disk_full(const Error& error) {
-  return error.message.ends_with(std::generic_category().message(ENOSPC)) ||
-         error.message.ends_with(std::generic_category().message(EDQUOT));
 }
 
 // Makes a key fit on one line.
@@ -62,8 +55,9 @@ Result<void> Copier::run() {
     if (process_.is_stopped()) return interrupted();
     const Error& error = done.error();
     // A disk that is full may have room later. Other errors at the start point to a wrong path.
-    const bool may_pass =
-        error.code == Errc::io && (has_compared_ || is_disk_full(error)) && !options_.once;
+    const bool may_pass = error.code == Errc::io &&
+                          (has_compared_ || error.reason == ErrorReason::disk_full) &&
+                          !options_.once;
     if (error.code != Errc::mismatch && !may_pass) return done;
     if (!may_pass || state_.point.revision != revision_before) told.clear();
     if (!error.message.empty() && std::exchange(told, error.message) != error.message) {
@@ -283,7 +277,7 @@ Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> 
     got = source_.get(get);
   }
   const Error other = doubt("the source does not show the keys that were copied");
-  if (!got) return got.error().message.ends_with("is a future revision") ? other : got.error();
+  if (!got) return got.error().reason == ErrorReason::future_revision ? other : got.error();
   if (source_.link().cluster_id() != state_.origin.cluster_id) return other;
   if (name == nullptr) return {};
   const Original& key = known_.keys().at(*name);

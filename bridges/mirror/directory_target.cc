@@ -52,8 +52,7 @@ Result<void> append_synced(const fs::path& path, const std::string& text) {
       std::fflush(file.get()) == 0 && ::fdatasync(::fileno(file.get())) == 0) {
     return {};
   }
-  return Error{Errc::io,
-               "cannot write " + path.string() + ": " + std::generic_category().message(errno)};
+  return errno_error("cannot write " + path.string(), errno);
 }
 
 template <class Work>
@@ -62,7 +61,7 @@ auto catching(const fs::path& root, const Work& work) -> decltype(work()) {
     return work();
   } catch (const fs::filesystem_error& error) {
     const fs::path& path = error.path1().empty() ? root : error.path1();
-    return Error{Errc::io, "cannot use " + path.string() + ": " + error.code().message()};
+    return errno_error("cannot use " + path.string(), error.code().value());
   }
 }
 

@@ -14,7 +14,7 @@ constexpr int kProbesMax = 24;
 }  // namespace
 
 bool is_full(const Error& error) {
-  return error.code == Errc::resource_exhausted && error.message.ends_with("space exceeded");
+  return error.reason == ErrorReason::store_full;
 }
 
 Error interrupted() {
@@ -68,7 +68,7 @@ Result<void> Peer::wait(const Error& error, bool may_be_slow, Instant& heard_at)
   const std::string trouble = options_.name + (is_full(error) ? " is full" : " does not answer");
   tell(trouble, error);
   if (options_.gives_up && (is_full(error) || process_.now() >= heard_at + options_.timeout)) {
-    return Error{error.code, trouble + ": " + error.message};
+    return Error{error.code, trouble + ": " + error.message, error.reason};
   }
   process_.pause(kPauseBetweenAttempts);
   if (process_.is_stopped()) return interrupted();

@@ -120,7 +120,7 @@ Result<Snapshot> read_source(Peer& source, const std::string& prefix, std::int64
     const Result<void> read =
         read_into(keys, source, prefix, range, earlier.empty() ? known : earlier, progress);
     if (read) return Snapshot(range.revision, std::move(keys));
-    if (read.error().message.ends_with("is a future revision")) return another_store();
+    if (read.error().reason == ErrorReason::future_revision) return another_store();
     if (read.error().code != Errc::compacted || revision != 0) return read.error();
     for (auto& [name, key] : keys) {
       if (key.value) earlier[name] = std::move(key);

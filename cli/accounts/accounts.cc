@@ -211,7 +211,7 @@ int run_auth_enable(const Invocation& invocation) {
     return call<AuthEnableResponse>(*client, arguments, path.c_str(), request, CallKind::write);
   };
   auto enabled = ask_for("AuthEnable", AuthEnableRequest());
-  if (!enabled && enabled.error().message.ends_with("does not have root role")) {
+  if (!enabled && enabled.error().reason == ErrorReason::root_role_missing) {
     AuthRoleAddRequest role;
     role.set_name("root");
     static_cast<void>(ask_for("RoleAdd", role));  // it may exist

@@ -10,8 +10,8 @@ bool UnreadVariables::may_explain(std::string_view message) const {
   const auto is_there = [message](std::string_view part) {
     return message.find(part) != std::string_view::npos;
   };
-  return is_there("the store") || is_there("user name is empty") ||
-         message == "unhealthy cluster" || std::ranges::any_of(endpoints, is_there);
+  return is_there("the store") || message == "unhealthy cluster" ||
+         std::ranges::any_of(endpoints, is_there);
 }
 
 UnreadVariables unread_variables(const Arguments& arguments, const Environment& environment) {

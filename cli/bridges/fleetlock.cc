@@ -24,7 +24,7 @@ void watch_store_for_fleetlock(Client& client, const std::stop_token& stop,
   for (bool was_away = false; !stop.stop_requested();) {
     const auto read = client.get("+rollout/", {.timeout = std::chrono::seconds(3)});
     // A user who may use only some rollouts is refused this key, by a store that is there.
-    const bool is_away = !read && !read.error().message.ends_with("permission denied");
+    const bool is_away = !read && read.error().reason != ErrorReason::missing_right;
     if (is_away != std::exchange(was_away, is_away)) {
       say(is_away ? "gives no permits: " + read.error().message : "the store is back");
     }

@@ -65,7 +65,9 @@ Result<void> check_no_alarm(Client& client, const Arguments& arguments,
   const auto reply = call_at<etcdserverpb::AlarmResponse>(
       client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Alarm",
       etcdserverpb::AlarmRequest(), CallKind::read);
-  if (!reply) return Error{reply.error().code, "no list of alarms: " + reply.error().message};
+  if (!reply)
+    return Error{reply.error().code, "no list of alarms: " + reply.error().message,
+                 reply.error().reason};
   if (reply->alarms().empty()) return {};
   std::string names;
   for (const auto& alarm : reply->alarms()) {

@@ -57,7 +57,7 @@ int run_move_leader(const Invocation& invocation) {
       request, CallKind::write);
   if (!reply) {
     Error error = of_store(reply.error());
-    if (error.message.ends_with("bad leader transferee")) {
+    if (error.reason == ErrorReason::not_a_voter) {
       error.message +=
           ": " + hex(*target) + " is not the id of a voting member; see conclave member list";
     } else if (error.code == Errc::unknown_outcome) {

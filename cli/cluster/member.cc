@@ -11,13 +11,13 @@ using namespace etcdserverpb;  // NOLINT: a file of calls with this package's me
 
 // Adds advice for the operator to the store's refusal.
 Error with_advice(Error error) {
-  if (error.message.ends_with("unhealthy cluster")) {
+  if (error.reason == ErrorReason::cluster_unhealthy) {
     error.message +=
         ": a member is away, or has been connected to the others for less than 5 s; see conclave "
         "endpoint health --cluster";
-  } else if (error.message.ends_with("not enough started members")) {
+  } else if (error.reason == ErrorReason::quorum_at_risk) {
     error.message += ": without it, the cluster would lose its quorum";
-  } else if (error.message.ends_with("in sync with leader")) {
+  } else if (error.reason == ErrorReason::learner_behind) {
     error.message += ": start it, or give it time to catch up, and ask again";
   } else if (error.code == Errc::not_found) {
     error.message += "; conclave member list prints the members' ids";

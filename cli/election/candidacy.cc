@@ -274,7 +274,7 @@ class Candidacy {
 
   Error with_rights(Error error) const {
     error = with_election_rights(name_, std::move(error));
-    if (error.code != Errc::permission_denied || !arguments_.has("register")) return error;
+    if (error.reason != ErrorReason::missing_right || !arguments_.has("register")) return error;
     const std::string service = arguments_.text("register");
     error.message += ", and for --register the same on '" + registry::service_prefix(service) +
                      "' and '" + registry::service_prefix(service + "-replica") + "'";

@@ -107,7 +107,7 @@ Result<void> check_election_flags(const Arguments& arguments) {
 }
 
 Error with_election_rights(const std::string& name, Error error) {
-  if (error.code != Errc::permission_denied) return error;
+  if (error.reason != ErrorReason::missing_right) return error;
   const election::Keys keys(name);
   error.message += "; beside '" + keys.queue +
                    "' the user needs: conclave role grant-permission ROLE readwrite '" + keys.root +

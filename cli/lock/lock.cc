@@ -109,7 +109,7 @@ std::string obstacle_of_locks(Client& client, const std::vector<std::string>& na
 // The store does not say which of several names the user has no right to.
 template <class Turn>
 Result<Turn> with_rights_to_all(Result<Turn> turn, const std::vector<std::string>& names) {
-  if (turn || names.size() == 1 || turn.error().code != Errc::permission_denied) return turn;
+  if (turn || names.size() == 1 || turn.error().reason != ErrorReason::missing_right) return turn;
   return Error{Errc::permission_denied,
                turn.error().message + "; the user needs readwrite on NAME/ for each of the names"};
 }
@@ -120,7 +120,7 @@ int list_all_locks(const Arguments& arguments) {
   auto list = list_locks(*client);
   if (!list) {
     Error error = of_store(list.error());
-    if (error.message.ends_with("permission denied")) {
+    if (error.reason == ErrorReason::missing_right) {
       error.message += "; without a NAME, --list needs the right to read all keys";
     }
     return fail(error);
@@ -155,7 +155,8 @@ int use_token(const Arguments& arguments, const std::string& action, const std::
   }
   if (done) return 0;
   Error error = with_needed_rights(arguments, of_store(done.error()));
-  if (error.message.ends_with("--prefix")) error.message += ", also for the token's other locks";
+  if (error.reason == ErrorReason::missing_right)
+    error.message += ", also for the token's other locks";
   return fail(error);
 }
 

@@ -31,14 +31,17 @@ constexpr auto kRegistryCloseTimeout = 400ms;
 // Unlike a command under a lock, a service keeps running while the store is unreachable.
 constexpr std::chrono::hours kNoDeadline(24 * 365 * 100);
 
-// Errors of the library name its option fields; replaces them by the flags that the user knows.
-Error with_flag(Error error) {
-  constexpr std::pair<std::string_view, std::string_view> kFlags[] = {
-      {"go_naming_prefix ", "--go-naming "}, {"skydns_domain ", "--skydns "}};
-  for (const auto& [field, flag] : kFlags) {
-    if (error.message.starts_with(field)) error.message.replace(0, field.size(), flag);
-  }
-  return error;
+// Errors of the library begin with the option's field, for which this puts the user's flag.
+Result<void> check_forms(const OtherForms& forms) {
+  const auto check = [](const OtherForms& one, const std::string& flag) -> Result<void> {
+    const Result<void> good = one.check();
+    if (good) return {};
+    Error error = good.error();
+    error.message.replace(0, error.message.find(' '), flag);
+    return error;
+  };
+  const Result<void> good = check({forms.go_naming_prefix, ""}, "--go-naming");
+  return good ? check({"", forms.skydns_domain}, "--skydns") : good;
 }
 
 Result<Instance> instance_of(const Arguments& arguments) {
@@ -169,7 +172,7 @@ class Announcement {
       if (now < *pending_since_ + 2s) return;
       const auto why = registration_->wait({}, now);
       // An outage may end in a full store, which somebody has to mend.
-      const bool is_full = !why && why.error().message.ends_with("database space exceeded");
+      const bool is_full = !why && why.error().reason == ErrorReason::store_full;
       const bool is_news = is_full && !std::exchange(told_full_, true);
       if ((!std::exchange(told_pending_, true) || is_news) && !why) tell(why.error().message);
       return;
@@ -217,9 +220,7 @@ int run_register(const Invocation& invocation) {
   options.session.ttl = *ttl;
   options.session.close_timeout = kRegistryCloseTimeout;
   options.forms = {arguments.text("go-naming"), arguments.text("skydns")};
-  if (const auto good = options.forms.check(); !good) {
-    return fail(with_flag(good.error()));
-  }
+  if (const auto good = check_forms(options.forms); !good) return fail(good.error());
   auto check = prepare_health_check(invocation);
   if (!check) return fail(check.error());
   std::optional<GuardedCommand> command;

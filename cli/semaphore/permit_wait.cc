@@ -260,9 +260,9 @@ Result<SemaphoreState> PermitWaiting::read_patiently(const Attempt& attempt) con
     if (state) return state;
     const Error& error = state.error();
     if (error.code != Errc::unavailable && error.code != Errc::timed_out) return error;
-    if (!attempt.session.valid()) return Error{Errc::session_lost, error.message};
+    if (!attempt.session.valid()) return Error{Errc::session_lost, error.message, error.reason};
     if (!attempt.terms.pause(std::chrono::milliseconds(100))) {
-      return Error{Errc::unavailable, error.message};
+      return Error{Errc::unavailable, error.message, error.reason};
     }
   }
 }

@@ -98,7 +98,7 @@ Result<Session> TurnWait::open(Client& client) {
     // The deadline may have left the last request too little time for an answer.
     if (full && over()) return *full;
     full.reset();
-    if (only_once() || over()) return Error{Errc::unavailable, error.message};
+    if (only_once() || over()) return Error{Errc::unavailable, error.message, error.reason};
     if (!told_away && !quiet_) remark("the store is away (" + error.message + "); waiting for it");
     told_away = after_outage_ = true;
     std::this_thread::sleep_for(kPause);

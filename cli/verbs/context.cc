@@ -12,6 +12,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/cli/exit_status.h"
+#include "conclave/client/core/verdict.h"
 
 namespace conclave::cli {
 namespace {
@@ -26,11 +27,11 @@ bool can_be_read_again(const std::string& path) {
   return path != "-" && place && !place->in_place;
 }
 
-// The store's own words sound like a wrong argument.
-std::string with_need_of_login(const std::string& text) {
-  return text.ends_with("user name is empty") ? text + "; authentication is on, so log in (--user)"
-                                              : text;
+// A line for the user may end with the store's answer, whose words sound like a wrong argument.
+bool asks_for_login(const std::string& line) {
+  return client::judge_text(line).reason == ErrorReason::login_required;
 }
+constexpr const char* kLoginAdvice = "; authentication is on, so log in (--user)";
 
 }  // namespace
 
@@ -39,10 +40,13 @@ void explain_failures_with(UnreadVariables variables) {
 }
 
 int fail(const Error& error) {
-  std::string text = with_need_of_login(error.message);
+  const bool needs_login =
+      error.reason == ErrorReason::login_required || asks_for_login(error.message);
+  std::string text = error.message + (needs_login ? kLoginAdvice : "");
   const bool is_unreachable = status_of(error.code) == ExitStatus::unreachable;
   const bool is_usage = error.code == Errc::invalid_argument;
-  if (!unread().sentence.empty() && !is_usage && (is_unreachable || unread().may_explain(text))) {
+  if (!unread().sentence.empty() && !is_usage &&
+      (is_unreachable || needs_login || unread().may_explain(text))) {
     text += " (" + unread().sentence + ")";
   }
   std::fprintf(stderr, "Error: %s\n", text.c_str());
@@ -56,11 +60,12 @@ Error of_store(Error error) {
 
 std::string explanation_of(const std::string& line) {
   static std::atomic<bool> is_explained = false;
-  return unread().may_explain(line) && !is_explained.exchange(true) ? unread().sentence : "";
+  const bool may_explain = asks_for_login(line) || unread().may_explain(line);
+  return may_explain && !is_explained.exchange(true) ? unread().sentence : "";
 }
 
 void say(const std::string& text) {
-  std::fprintf(stderr, "conclave: %s\n", with_need_of_login(text).c_str());
+  std::fprintf(stderr, "conclave: %s%s\n", text.c_str(), asks_for_login(text) ? kLoginAdvice : "");
   if (const std::string more = explanation_of(text); !more.empty()) say(more);
 }
 

@@ -26,9 +26,9 @@ std::string keys_of(std::string_view verb, const std::string& name) {
 }  // namespace
 
 Error with_needed_rights(const Arguments& arguments, Error error) {
-  if (error.code != Errc::permission_denied || arguments.operands.empty()) return error;
+  if (error.reason != ErrorReason::missing_right || arguments.operands.empty()) return error;
   const std::string keys = keys_of(arguments.verb->name, arguments.operands.front());
-  if (keys.empty() || !error.message.ends_with("permission denied")) return error;
+  if (keys.empty()) return error;
   const char* right = arguments.verb->name == "discover" ? "read" : "readwrite";
   error.message += std::string("; the user needs: conclave role grant-permission ROLE ") + right +
                    " '" + keys + "' --prefix";

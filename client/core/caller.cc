@@ -28,7 +28,6 @@ constexpr Duration kTimeForAnswer = milliseconds(250);
 constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
 
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
-constexpr std::string_view kAuthenticationOff = "authentication is not enabled";
 constexpr char kSilence[] = "the store has not answered in time";
 
 // Whether the call's deadline has passed, as the transport reports it and not the store.
@@ -177,8 +176,8 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   call.under_way.erase(sent);
   if (call.request.last_status) *call.request.last_status = status;
   const Verdict verdict = judge(status);
-  Error error{verdict.code,
-              describe(status, endpoints_->name(attempt.endpoint), call.request.method)};
+  Error error =
+      verdict.error(describe(status, endpoints_->name(attempt.endpoint), call.request.method));
   switch (verdict.fate) {
     case Fate::succeeded:
       // Move the streams off any endpoint that has left its attempt unanswered for kStallTime.
@@ -307,7 +306,7 @@ void Caller::authenticated(Result<std::string> reply) {
     } else {
       token = Error{Errc::refused, "the reply to Authenticate carries no token"};
     }
-  } else if (reply.error().message.ends_with(kAuthenticationOff)) {
+  } else if (reply.error().reason == ErrorReason::authentication_off) {
     authentication_off_ = true;
     token_.clear();
   } else {

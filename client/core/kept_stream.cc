@@ -117,10 +117,10 @@ void KeptStream::closed(const CallStatus& status) {
   last_failure_ = endpoints_->name(endpoint_) + ": " + status.message;
   const Verdict verdict = judge(status);
   if (verdict.fate == Fate::refused && verdict.code != Errc::unavailable) {
-    return refuse({verdict.code, status.message});
+    return refuse(verdict.error(status.message));
   }
   if (verdict.fate != Fate::token_rejected) return leave_endpoint();
-  if (!caller_->has_credentials()) return refuse({verdict.code, status.message});
+  if (!caller_->has_credentials()) return refuse(verdict.error(status.message));
   renew_token();
 }
 

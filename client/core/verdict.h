@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include "conclave/base/error.h"
 #include "conclave/client/core/channel.h"
@@ -26,6 +28,9 @@ struct Verdict {
   // The error to return if the request is not retried. With Fate::unknown it applies only to reads;
   // a mutation fails with Errc::unknown_outcome.
   Errc code = Errc::unavailable;
+  ErrorReason reason = ErrorReason::none;
+
+  Error error(std::string message) const { return {code, std::move(message), reason}; }
 };
 
 // Classifies a status by its message first and its code second, because etcd sends its internal

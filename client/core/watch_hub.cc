@@ -232,7 +232,7 @@ void WatchHub::end_replaced(WatchId id, const ResponseHeader& header, const std:
   finish(id, {.kind = WatchNotice::Kind::compacted,
               .revision = header.revision,
               .compact_revision = header.revision,
-              .error = {Errc::compacted, why},
+              .error = {Errc::compacted, why, ErrorReason::store_replaced},
               .header = header});
 }
 
@@ -279,7 +279,7 @@ void WatchHub::on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply)
   }
   if (verdict.fate == Fate::refused && !reply.cancel_reason().empty()) {
     return finish(
-        id, {.kind = WatchNotice::Kind::failed, .error = {verdict.code, reply.cancel_reason()}});
+        id, {.kind = WatchNotice::Kind::failed, .error = verdict.error(reply.cancel_reason())});
   }
   stream_.leave_endpoint();
 }

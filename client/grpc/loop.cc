@@ -162,6 +162,10 @@ bool LoopExecutor::runs_here() const {
   return forks == forks_before_;
 }
 
+bool LoopExecutor::runs_on_this_thread() const {
+  return on_loop_thread() || loop_of_running_task == this;
+}
+
 Poller& LoopExecutor::attach_poller() {
   poller_ = Poller::of_this_process();
   takes_guests_ = true;

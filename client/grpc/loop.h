@@ -34,6 +34,7 @@ class LoopExecutor final : public guests::Host {
   TimerId run_at(Instant when, Task task) override;
   void cancel(TimerId timer) override;
   bool runs_here() const override;
+  bool runs_on_this_thread() const override;
   // False in a child that was forked while its parent had a loop. The child could make a new loop,
   // but it does not have gRPC's threads either, so no gRPC call would ever end.
   static bool any_runs_here();

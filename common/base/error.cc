@@ -1,5 +1,8 @@
 #include "conclave/base/error.h"
 
+#include <cerrno>
+#include <system_error>
+
 namespace conclave {
 
 std::string_view name_of(Errc code) {
@@ -38,6 +41,12 @@ std::string_view name_of(Errc code) {
       return "corrupt";
   }
   return "unnamed";
+}
+
+Error errno_error(const std::string& what, int error_number) {
+  const bool is_full = error_number == ENOSPC || error_number == EDQUOT;
+  return {Errc::io, what + ": " + std::generic_category().message(error_number),
+          is_full ? ErrorReason::disk_full : ErrorReason::none};
 }
 
 }  // namespace conclave

@@ -1,7 +1,12 @@
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <utility>
 
 namespace conclave {
 
@@ -39,13 +44,68 @@ enum class Errc {
 
 std::string_view name_of(Errc code);
 
+// The cause of an error, where its code is too coarse to act on. Test this instead of the message.
+// Later releases may add reasons, so give a switch a default.
+enum class ErrorReason : std::uint8_t {
+  none,
+  // The state of the store, or the request.
+  store_full,           // the quota is reached (NOSPACE): puts and new leases are refused
+  store_replaced,       // the store was wiped or restored, or another cluster has taken its place
+  future_revision,      // the store has not reached the revision that was asked for
+  lease_exists,         // the id of a new lease is taken
+  too_many_operations,  // a transaction exceeds the store's limit
+  // Authentication.
+  missing_right,       // the store knows the user, whose roles do not allow the request
+  login_required,      // authentication is on, and the client has no user
+  login_refused,       // the user is unknown, or the password is wrong
+  token_invalid,       // the store does not know the token, or it has expired
+  token_outdated,      // an account has changed since the token was issued
+  authentication_off,  // a login was tried, but the store needs none
+  root_role_missing,   // authentication cannot be enabled until the user root has the role root
+  // Changes of the cluster's members.
+  cluster_unhealthy,  // a member is unreachable, or has only just connected
+  quorum_at_risk,     // too few started members would remain
+  learner_behind,     // the learner has not caught up with the Raft leader
+  not_a_voter,        // only a voting member can become Raft leader
+  // This machine.
+  disk_full,       // the file system or the user's disk quota has no space left
+  would_deadlock,  // a blocking call was made on the client's own thread
+};
+
 // An error code and a sentence for the person who reads it: what failed, on which name or path,
-// what to do.
+// what to do. If you make one error from another, pass its reason on.
 struct Error {
   Errc code;
   std::string message;
+  ErrorReason reason = ErrorReason::none;
 
-  friend bool operator==(const Error&, const Error&) = default;
+  // Ignores the reason, so that `error == Error{code, message}` holds whether or not it has one.
+  friend bool operator==(const Error& a, const Error& b) {
+    return a.code == b.code && a.message == b.message;
+  }
+
+  // With the specializations below, these let `auto [code, message] = error;` compile.
+  template <std::size_t Index>
+  auto& get() & {
+    return std::get<Index>(std::tie(code, message));
+  }
+  template <std::size_t Index>
+  const auto& get() const& {
+    return std::get<Index>(std::tie(code, message));
+  }
+  template <std::size_t Index>
+  auto&& get() && {
+    return std::move(get<Index>());
+  }
 };
 
+// An Errc::io for a failed system call: "`what`: No space left on device", with its reason.
+Error errno_error(const std::string& what, int error_number);
+
 }  // namespace conclave
+
+template <>
+struct std::tuple_size<conclave::Error> : std::integral_constant<std::size_t, 2> {};
+template <std::size_t Index>
+struct std::tuple_element<Index, conclave::Error>
+    : std::conditional<Index == 0, conclave::Errc, std::string> {};

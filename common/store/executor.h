@@ -13,8 +13,8 @@ namespace conclave {
 // learn the time. A client's loop thread implements it, and a simulation replaces it with virtual
 // time.
 //
-// Threads: post(), both clocks and runs_here() from any thread; run_at() and cancel() only from
-// within a task. Posted tasks run in the order of post(), timers in the order of their instants.
+// Threads: run_at() and cancel() only from within a task; everything else from any thread.
+// Posted tasks run in the order of post(), timers in the order of their instants.
 class Executor {
  public:
   using Task = std::function<void()>;
@@ -36,6 +36,9 @@ class Executor {
   // Returns false in a forked child. The executor runs no tasks there, so a call that waited for
   // one would never return.
   virtual bool runs_here() const { return true; }
+  // Whether the calling thread is running one of this executor's tasks, where a call that waited
+  // for another task would never return. The library's blocking calls then fail instead.
+  virtual bool runs_on_this_thread() const { return false; }
 };
 
 // The error of a blocking call where runs_here() is false.
@@ -43,6 +46,14 @@ inline Error forked_child_error() {
   return {Errc::invalid_argument,
           "this process was forked from one that had a client, and can use none: connect after the "
           "fork, or run another program"};
+}
+
+// The error of a blocking call where runs_on_this_thread() is true.
+inline Error own_thread_error() {
+  return {Errc::invalid_argument,
+          "a blocking call on the client's own thread would wait for itself: make it on another "
+          "thread, or use its form with a completion handler",
+          ErrorReason::would_deadlock};
 }
 
 }  // namespace conclave

@@ -80,7 +80,8 @@ struct LeaseInfo {
 // means that it was surely not carried out; Errc::unknown_outcome that it was sent and no answer
 // came. A mutation is sent again only if it is proven that the first sending was not carried out.
 // Reads are sent again, to other endpoints too, until the deadline, and then end with
-// Errc::unavailable or Errc::timed_out. An error that the store itself answers carries its text.
+// Errc::unavailable or Errc::timed_out. An error that the store itself answers carries its text,
+// and its ErrorReason if one fits.
 class Store {
  public:
   template <class T>

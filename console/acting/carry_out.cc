@@ -122,7 +122,8 @@ Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<C
 
 // Before anything is written, silence means that nothing was done.
 Error before_writing(const Error& error) {
-  return error.code == Errc::timed_out ? Error{Errc::unavailable, error.message} : error;
+  return error.code == Errc::timed_out ? Error{Errc::unavailable, error.message, error.reason}
+                                       : error;
 }
 
 Result<void> check_guard(Store& store, const std::vector<Compare>& guard) {

@@ -136,8 +136,8 @@ void Follower::note_trouble(const Error& error) {
   if (error.code == Errc::cancelled) return;
   // A user's token may be refused for a moment, while rights are being changed.
   const bool is_nobody = client_.options().user.empty()
-                             ? !error.message.ends_with("permission denied")
-                             : error.message.find("password") != std::string::npos;
+                             ? error.reason != ErrorReason::missing_right
+                             : error.reason == ErrorReason::login_refused;
   change([&](Knowledge& known, std::int64_t now_ms) {
     if (!known.trouble) known.trouble_since_ms = now_ms;
     known.trouble = error;

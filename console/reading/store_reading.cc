@@ -39,7 +39,7 @@ Result<Reply> ask(Client& client, const std::string& endpoint, const char* metho
 }
 
 bool lacks_right(const Error& error) {
-  return error.code == Errc::permission_denied && error.message.ends_with("permission denied");
+  return error.reason == ErrorReason::missing_right;
 }
 
 // Every user may ask for the own roles, and for their permissions.
@@ -324,7 +324,7 @@ Result<void> check_password(Client& client, const std::string& user, const std::
 Result<bool> requires_login(Client& client, const std::stop_token& stop) {
   const Result<void> tried = check_password(client, "", "", stop);
   if (tried || tried.error().code == Errc::permission_denied) return true;
-  if (tried.error().message.ends_with("authentication is not enabled")) return false;
+  if (tried.error().reason == ErrorReason::authentication_off) return false;
   return tried.error();
 }
 

@@ -48,7 +48,8 @@ Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Du
   if (valid_until) return DetachedLock{locks::token_of(turn->guard()), turn->guard(), *valid_until};
   const Result<void> released = session::release(turn, std::chrono::seconds(2));
   if (valid_until.error().code == Errc::unknown_outcome) {
-    if (released) return Error{Errc::unavailable, valid_until.error().message};
+    if (released)
+      return Error{Errc::unavailable, valid_until.error().message, valid_until.error().reason};
     return Error{Errc::unknown_outcome, valid_until.error().message +
                                             "; it may be held with the token " +
                                             locks::token_of(turn->guard())};
@@ -132,7 +133,7 @@ Result<void> DetachedLock::release(Store& store, const std::string& name, const 
   const Result<std::string> other =
       surviving_name(store, name, locks::guard_of_token(name, token).value(), deadline);
   if (!other && machine::is_transient(other.error().code)) {
-    return Error{Errc::unavailable, other.error().message};
+    return Error{Errc::unavailable, other.error().message, other.error().reason};
   }
   if (!other || other->empty()) return done.error();
   const auto rest = call_with_token(store, TokenRequest::Verb::release, *other, token,

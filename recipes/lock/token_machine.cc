@@ -128,7 +128,7 @@ Txn TokenMachine::rewriting() const {
 
 void TokenMachine::on_grant(Instant now, const Result<Grant>& answer) {
   // Nobody else has drawn this id, so an earlier grant of ours has got through.
-  if (!answer && answer.error().message.find("lease already exists") == std::string::npos) {
+  if (!answer && !machine::is_lease_taken(answer.error())) {
     return failed(now, answer.error());
   }
   granted_ = true;
@@ -162,7 +162,8 @@ void TokenMachine::failed(Instant now, const Error& error) {
   if (changes && error.code != Errc::unavailable) uncertain_ = true;
   retry_at_ = now + backoff_.next();
   if (retry_at_ < request_.deadline) return;
-  finish(Error{uncertain_ ? Errc::unknown_outcome : Errc::unavailable, error.message});
+  finish(
+      Error{uncertain_ ? Errc::unknown_outcome : Errc::unavailable, error.message, error.reason});
 }
 
 void TokenMachine::on_timer(Instant now) {

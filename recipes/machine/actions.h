@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
@@ -61,11 +62,28 @@ inline bool is_transient(Errc code) {
          code == Errc::cancelled;
 }
 
+// A user's own Store need not set reasons; its contract asks only for etcd's text.
+inline bool has_reason(const Error& error, ErrorReason reason, std::string_view etcd_text) {
+  return error.reason == ErrorReason::none ? error.message.ends_with(etcd_text)
+                                           : error.reason == reason;
+}
+
+// Whether a grant was refused because its id is taken.
+inline bool is_lease_taken(const Error& error) {
+  return has_reason(error, ErrorReason::lease_exists, "lease already exists");
+}
+
+// Whether a read asked for a revision that the store has not reached. A store that had that
+// revision once has been restored from a backup, or is another one.
+inline bool is_future_revision(const Error& error) {
+  return has_reason(error, ErrorReason::future_revision, "is a future revision");
+}
+
 // Whether the store takes no puts and grants no leases until it has room again (NOSPACE). etcd also
 // gives this answer to the request that has filled it, which it has carried out.
 inline bool is_store_full(const Error& error) {
   return error.code == Errc::resource_exhausted &&
-         error.message.find("database space exceeded") != std::string::npos;
+         has_reason(error, ErrorReason::store_full, "database space exceeded");
 }
 
 // The delays between the attempts of a machine.

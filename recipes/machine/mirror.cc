@@ -4,15 +4,6 @@
 #include <utility>
 
 namespace conclave::machine {
-namespace {
-
-// etcd's answer to a read at a revision that it has not reached. A store that had that revision
-// once has been restored from a backup, or is another one.
-bool is_future_revision(const Error& error) {
-  return error.message.ends_with("required revision is a future revision");
-}
-
-}  // namespace
 
 Mirror::Mirror(MirrorOptions options)
     : options_(std::move(options)),

@@ -19,13 +19,9 @@ inline void mark_own_thread(const Executor& executor) {
 }
 
 inline bool is_own_thread(const Executor& executor) {
-  return executor_of_this_thread() == &executor;
+  return executor.runs_on_this_thread() || executor_of_this_thread() == &executor;
 }
 
-inline Error own_thread_error() {
-  return {Errc::invalid_argument,
-          "a blocking call on the client's own thread would wait for itself: make it on another "
-          "thread, or use its form with a completion handler"};
-}
+using conclave::own_thread_error;
 
 }  // namespace conclave::machine

@@ -90,9 +90,11 @@ Result<void> RegistrationCore::wait(const std::stop_token& stop, std::optional<I
   if (!told) {
     if (stop.stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
     const std::string why = standing_.problem ? ": " + standing_.problem->message : "";
-    return Error{Errc::timed_out, (was_registered_ ? "the store does not confirm " + name
-                                                   : "the store does not have " + name + " yet") +
-                                      why};
+    return Error{Errc::timed_out,
+                 (was_registered_ ? "the store does not confirm " + name
+                                  : "the store does not have " + name + " yet") +
+                     why,
+                 standing_.problem ? standing_.problem->reason : ErrorReason::none};
   }
   if (standing_.state == RegistrationState::registered) return {};
   if (standing_.state == RegistrationState::withdrawn) {

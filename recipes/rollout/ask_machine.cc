@@ -330,8 +330,7 @@ void AskMachine::on_revoke(Present /*present*/, const Result<void>& /*answer*/) 
 
 void AskMachine::trouble(Present present, const Error& error) {
   if (!machine::is_transient(error.code) && !machine::is_store_full(error) &&
-      error.code != Errc::not_found &&
-      error.message.find("too many requests") == std::string::npos) {
+      error.code != Errc::not_found) {
     return end(present, error);
   }
   if (!trouble_) actions_.emplace_back(Fact(Note{"waiting for the store: " + error.message}));
@@ -384,7 +383,7 @@ Result<RolloutAdmission> AskMachine::answer_without_permit() const {
   }
   if (cancelled_) return Error{Errc::cancelled, "the wait was interrupted"};
   if (trouble_ && machine::is_store_full(*trouble_)) return *trouble_;
-  if (trouble_) return Error{Errc::unavailable, trouble_->message};
+  if (trouble_) return Error{Errc::unavailable, trouble_->message, trouble_->reason};
   if (refusal_) return RolloutAdmission{.refusal = *refusal_};
   if (raced_) return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
   return Error{Errc::unavailable, "no answer from the store in time"};

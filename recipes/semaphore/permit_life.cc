@@ -175,7 +175,7 @@ void PermitMachine::holder_gone(const std::string& what) {
 }
 
 void PermitMachine::on_session_lost(const Error& reason) {
-  const Error error{Errc::session_lost, reason.message};
+  const Error error{Errc::session_lost, reason.message, reason.reason};
   if (phase_ == Phase::holding) {
     if (config_.demand.durable) return;
     phase_ = Phase::ended;
@@ -279,7 +279,7 @@ void PermitMachine::on_timer(Moment moment) {
     const std::string& name = config_.demand.name;
     if (config_.terms->store_full && machine::is_store_full(last_error_)) return leave(last_error_);
     return leave(answered_ ? Error{Errc::timed_out, "the wait for " + name + " timed out"}
-                           : Error{Errc::unavailable, last_error_.message});
+                           : Error{Errc::unavailable, last_error_.message, last_error_.reason});
   }
   if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
   if (pending_ || moment.now < std::min(retry_at_, overdue_at_)) return;

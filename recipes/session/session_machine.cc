@@ -18,11 +18,6 @@ using machine::is_transient;
 constexpr Duration kGrantRetry = 100ms;
 constexpr Duration kGrantTimeout = 1s;
 
-// etcd answers this text to a grant whose id is taken.
-bool lease_exists(const Error& error) {
-  return error.message.find("lease already exists") != std::string::npos;
-}
-
 }  // namespace
 
 Duration default_margin(Duration ttl) {
@@ -85,7 +80,7 @@ void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
     return;
   }
   const Error& error = answer.error();
-  if (lease_exists(error)) {
+  if (machine::is_lease_taken(error)) {
     if (!grant_unknown_) {
       draw_lease();  // the id is somebody else's
       send_grant(now);

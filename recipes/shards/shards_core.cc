@@ -57,7 +57,7 @@ void ShardsCore::leave() {
 }
 
 void ShardsCore::on_session_lost(const Error& reason) {
-  end({Errc::session_lost, reason.message});
+  end({Errc::session_lost, reason.message, reason.reason});
 }
 
 void ShardsCore::report(Owned owned) {

@@ -1,6 +1,7 @@
 #include "tests/bridges_sim/mirror_rig.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -102,7 +103,9 @@ class RigLink final : public mirror::Link {
   }
 
  private:
-  static Error no_space() { return {Errc::resource_exhausted, "mvcc: database space exceeded"}; }
+  static Error no_space() {
+    return {Errc::resource_exhausted, "mvcc: database space exceeded", ErrorReason::store_full};
+  }
   Error silence(Errc code) { return {rig_.is_stopped() ? Errc::cancelled : code, "no answer"}; }
 
   // Returns whether the message arrives in time.
@@ -125,7 +128,8 @@ class RigLink final : public mirror::Link {
     if (bytes > side_.request_bytes_max)
       return Error{Errc::invalid_argument, "request is too large"};
     if (txn.success.size() > side_.operations_max) {
-      return Error{Errc::invalid_argument, "too many operations in txn request"};
+      return Error{Errc::invalid_argument, "too many operations in txn request",
+                   ErrorReason::too_many_operations};
     }
     const auto is_put = [](const Op& op) { return std::holds_alternative<Put>(op); };
     if (rig_.now() < side_.full_until && std::ranges::any_of(txn.success, is_put))
@@ -160,7 +164,7 @@ class WatchedDirectory final : public mirror::MirrorTarget {
   Result<mirror::Written> write(std::span<const mirror::Change> changes,
                                 const mirror::MirrorState& state) override {
     rig_.pause(20ms);
-    if (rig_.now() < rig_.target.full_until) return Error{Errc::io, "No space left on device"};
+    if (rig_.now() < rig_.target.full_until) return errno_error("cannot write", ENOSPC);
     const Texts before = rig_.copy();
     Result<mirror::Written> written = target_.write(changes, state);
     if (rig_.on_write) rig_.on_write(before, rig_.copy());

@@ -24,7 +24,7 @@ Error cannot_write(const fs::path& path, const std::string& why) {
   return {Errc::io, "cannot write " + path.string() + ": " + why};
 }
 Error cannot_write(const fs::path& path, int error) {
-  return cannot_write(path, std::generic_category().message(error));
+  return errno_error("cannot write " + path.string(), error);
 }
 
 int write_all(int file, std::string_view bytes) {
@@ -77,8 +77,8 @@ Result<void> copy_access_lists(int file, const fs::path& old) {
       continue;
     }
     if (::fsetxattr(file, name, wanted.data(), wanted.size(), 0) != 0) {
-      return cannot_write(old, std::string("a new file cannot get its ") + name + ": " +
-                                   std::generic_category().message(errno));
+      return errno_error("cannot write " + old.string() + ": a new file cannot get its " + name,
+                         errno);
     }
   }
   return {};
@@ -170,9 +170,9 @@ Result<void> check_replaceable(const fs::path& old) {
   const fs::path trial = successor_path(old);
   const int file = ::open(trial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (file < 0) {
-    const std::string why = std::generic_category().message(errno);
-    return cannot_write(old,
-                        (old.has_parent_path() ? old.parent_path().string() : ".") + ": " + why);
+    const int error = errno;
+    const std::string folder = old.has_parent_path() ? old.parent_path().string() : ".";
+    return errno_error("cannot write " + old.string() + ": " + folder, error);
   }
   ::close(file);
   ::unlink(trial.c_str());

@@ -122,7 +122,7 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
                       config_.as_follower, writer_request_);
     }
   } else if (machine::is_transient(link.error().code)) {
-    tell({Errc::unavailable, link.error().message});
+    tell({Errc::unavailable, link.error().message, link.error().reason});
     open_at_ = moment.now + kPauseAfterLoss;
   } else {
     refused(link.error());
@@ -143,7 +143,7 @@ void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
   sending_ = false;
   seat_ = Seat::out;
   open_at_ = moment.now + kPauseAfterLoss;
-  const Error error{Errc::session_lost, reason.message};
+  const Error error{Errc::session_lost, reason.message, reason.reason};
   if (config_.opens_sessions) {
     tell(error);
   } else {

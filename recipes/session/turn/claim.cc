@@ -69,7 +69,7 @@ void Claim::on_session_lost(const Error& reason) {
   // A session that has ended removes nothing.
   removals_ = 0;
   if (ended_) finish_wait(*std::exchange(ended_, std::nullopt));
-  if (release_done_) finish_release(Error{Errc::session_lost, reason.message});
+  if (release_done_) finish_release(Error{Errc::session_lost, reason.message, reason.reason});
 }
 
 void Claim::after_actions() {

@@ -336,7 +336,7 @@ void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
 
 void TurnMachine::on_session_lost(const Error& reason) {
   if (CONCLAVE_PLANTED(wait_on_predecessor_only) && phase_ == Phase::waiting) return;
-  const Error error{Errc::session_lost, reason.message};
+  const Error error{Errc::session_lost, reason.message, reason.reason};
   if (phase_ == Phase::holding) {
     phase_ = Phase::ended;
     stop_own_watches();
@@ -407,7 +407,7 @@ void TurnMachine::on_timer(Moment moment) {
   if (underway() && moment.now >= config_.deadline) {
     const Error error = answered_
                             ? Error{Errc::timed_out, "the wait for " + config_.name + " timed out"}
-                            : Error{Errc::unavailable, last_error_.message};
+                            : Error{Errc::unavailable, last_error_.message, last_error_.reason};
     if (phase_ == Phase::entering && pending_) {
       end(error);
       phase_ = Phase::abandoned;

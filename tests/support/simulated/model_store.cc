@@ -57,7 +57,8 @@ bool has_put(const Txn& txn) {
 }
 
 Error no_space() {
-  return {Errc::resource_exhausted, "etcdserver: mvcc: database space exceeded"};
+  return {Errc::resource_exhausted, "etcdserver: mvcc: database space exceeded",
+          ErrorReason::store_full};
 }
 
 }  // namespace
@@ -74,7 +75,8 @@ const KeyValue* ModelStore::find(const std::string& key) const {
 
 Result<GetResult> ModelStore::get(const Get& get) const {
   if (get.revision > revision_) {
-    return Error{Errc::refused, "required revision is a future revision"};
+    return Error{Errc::refused, "required revision is a future revision",
+                 ErrorReason::future_revision};
   }
   if (get.revision != 0 && get.revision < compact_revision_) {
     return Error{Errc::compacted, "required revision has been compacted"};
@@ -204,7 +206,8 @@ void ModelStore::compact(std::int64_t revision) {
 
 Result<Grant> ModelStore::grant(Duration ttl, LeaseId id, Instant now) {
   if (full_) return no_space();
-  if (expiries_.contains(id)) return Error{Errc::refused, "lease already exists"};
+  if (expiries_.contains(id))
+    return Error{Errc::refused, "lease already exists", ErrorReason::lease_exists};
   expiries_[id] = now + ttl;
   ttls_[id] = ttl;
   return Grant{id, ttl, {}};

@@ -1,5 +1,7 @@
 #include "conclave/client/core/verdict.h"
 
+#include <utility>
+
 #include <gtest/gtest.h>
 
 #include "conclave/api/errors.h"
@@ -12,6 +14,43 @@ using api::Refusal;
 Verdict verdict_on(Refusal refusal) {
   const api::RefusalText text = api::text_of(refusal);
   return judge({static_cast<int>(text.code), std::string(text.text), true});
+}
+
+TEST(Verdict, GivesEachRefusalThatCallersActOnItsReason) {
+  const std::pair<Refusal, ErrorReason> expected[] = {
+      {Refusal::no_space, ErrorReason::store_full},
+      {Refusal::future_revision, ErrorReason::future_revision},
+      {Refusal::lease_exists, ErrorReason::lease_exists},
+      {Refusal::too_many_operations, ErrorReason::too_many_operations},
+      {Refusal::permission_denied, ErrorReason::missing_right},
+      {Refusal::user_name_empty, ErrorReason::login_required},
+      {Refusal::authentication_failed, ErrorReason::login_refused},
+      {Refusal::no_password_user, ErrorReason::login_refused},
+      {Refusal::invalid_auth_token, ErrorReason::token_invalid},
+      {Refusal::old_auth_revision, ErrorReason::token_outdated},
+      {Refusal::authentication_not_enabled, ErrorReason::authentication_off},
+      {Refusal::root_role_missing, ErrorReason::root_role_missing},
+      {Refusal::unhealthy, ErrorReason::cluster_unhealthy},
+      {Refusal::not_enough_started, ErrorReason::quorum_at_risk},
+      {Refusal::learner_not_ready, ErrorReason::learner_behind},
+      {Refusal::bad_transferee, ErrorReason::not_a_voter},
+      {Refusal::empty_key, ErrorReason::none}};
+  for (const auto& [refusal, reason] : expected) {
+    EXPECT_EQ(verdict_on(refusal).error("").reason, reason) << api::text_of(refusal).text;
+    EXPECT_EQ(judge_text(api::status_text(refusal)).reason, reason) << api::text_of(refusal).text;
+  }
+}
+
+TEST(Verdict, AnErrorWithAReasonStillComparesAndUnpacksAsCodeAndMessage) {
+  Error error = verdict_on(Refusal::no_space).error("full");
+  EXPECT_EQ(error, (Error{Errc::resource_exhausted, "full"}));
+  auto& [code, message] = error;
+  message += "!";
+  const auto [copied_code, copied_message] = error;
+  const auto& [same_code, same_message] = std::as_const(error);
+  auto [moved_code, moved_message] = Error(error);
+  EXPECT_EQ((Error{code, copied_message}), (Error{copied_code, "full!"}));
+  EXPECT_EQ((Error{same_code, same_message}), (Error{moved_code, moved_message}));
 }
 
 TEST(Verdict, KnowsWhatTheServerSays) {
