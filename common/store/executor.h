@@ -3,6 +3,8 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <stop_token>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/error.h"
@@ -33,19 +35,25 @@ class Executor {
   // Does nothing if the timer has run already or is 0.
   virtual void cancel(TimerId timer) = 0;
 
-  // Returns false in a forked child. The executor runs no tasks there, so a call that waited for
-  // one would never return.
+  // Returns false in a forked child, and once the executor's Client has been destroyed. The
+  // executor runs no tasks then, so a call that waited for one would never return.
   virtual bool runs_here() const { return true; }
   // Whether the calling thread is running one of this executor's tasks, where a call that waited
   // for another task would never return. The library's blocking calls then fail instead.
   virtual bool runs_on_this_thread() const { return false; }
+
+  // These two let a handle outlive its Client. The pointer keeps the executor and its Store in
+  // memory, but not running. It is null if their owner must see to that.
+  virtual std::shared_ptr<void> keep_in_memory() const { return nullptr; }
+  // Fires within the last task that the executor runs.
+  virtual std::stop_token shutdown_token() const { return {}; }
 };
 
 // The error of a blocking call where runs_here() is false.
 inline Error forked_child_error() {
   return {Errc::invalid_argument,
-          "this process was forked from one that had a client, and can use none: connect after the "
-          "fork, or run another program"};
+          "the client has been destroyed, or this process was forked from one that had a client, "
+          "and can use none: connect after the fork, or run another program"};
 }
 
 // The error of a blocking call where runs_on_this_thread() is true.

@@ -69,7 +69,7 @@ class Driver : public std::enable_shared_from_this<Host> {
   }
 
  protected:
-  explicit Driver(Store& store) : store_(store) {}
+  explicit Driver(Store& store) : memory_(store.executor().keep_in_memory()), store_(store) {}
   ~Driver() = default;
 
   // Carries out what the machine has decided.
@@ -183,6 +183,7 @@ class Driver : public std::enable_shared_from_this<Host> {
     });
   }
 
+  std::shared_ptr<void> memory_;  // of store_, in case a handle outlives its Client
   Store& store_;
   std::map<WatchId, std::unique_ptr<WatchHandle>> watches_;
   Executor::TimerId timer_ = 0;
