@@ -2,16 +2,13 @@
 
 #include <utility>
 
-#include "conclave/base/bytes.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
 namespace {
 
-machine::MirrorOptions candidates_of(const std::string& name, std::int64_t after) {
-  machine::MirrorOptions options;
-  options.key = session::queue_prefix(name);
-  options.range_end = prefix_end(options.key);
+machine::FollowOptions candidates_of(const std::string& name, std::int64_t after) {
+  auto options = machine::FollowOptions::of_prefix(session::queue_prefix(name));
   options.after = after;
   return options;
 }
@@ -19,44 +16,44 @@ machine::MirrorOptions candidates_of(const std::string& name, std::int64_t after
 }  // namespace
 
 ObserverMachine::ObserverMachine(std::string name, std::int64_t after)
-    : prefix_(session::queue_prefix(name)), mirror_(candidates_of(name, after)) {}
+    : prefix_(session::queue_prefix(name)), follower_(candidates_of(name, after)) {}
 
 void ObserverMachine::start(Instant now) {
   if (prefix_ == session::queue_prefix("")) {
-    return take(machine::MirrorFailed{{Errc::invalid_argument, "a name must not be empty"}});
+    return take(machine::FollowFailed{{Errc::invalid_argument, "a name must not be empty"}});
   }
-  mirror_.start(now);
-  follow_mirror();
+  follower_.start(now);
+  take_updates();
 }
 
 void ObserverMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-  mirror_.on_get(now, request, answer);
-  follow_mirror();
+  follower_.on_get(now, request, answer);
+  take_updates();
 }
 
 void ObserverMachine::on_watch(Instant now, const WatchNotice& notice) {
-  mirror_.on_watch(now, notice);
-  follow_mirror();
+  follower_.on_watch(now, notice);
+  take_updates();
 }
 
 void ObserverMachine::on_timer(Instant now) {
-  mirror_.on_timer(now);
-  follow_mirror();
+  follower_.on_timer(now);
+  take_updates();
 }
 
 void ObserverMachine::pause() {
-  mirror_.pause();
-  follow_mirror();
+  follower_.pause();
+  take_updates();
 }
 
 void ObserverMachine::resume() {
-  mirror_.resume();
-  follow_mirror();
+  follower_.resume();
+  take_updates();
 }
 
-// Takes what the mirror has learnt, and hands its requests on to the driver.
-void ObserverMachine::follow_mirror() {
-  machine::follow(mirror_, actions_, [this](auto& change) { take(std::move(change)); });
+// Takes what the follower has learnt, and hands its requests on to the driver.
+void ObserverMachine::take_updates() {
+  machine::follow(follower_, actions_, [this](auto& change) { take(std::move(change)); });
 }
 
 void ObserverMachine::take(machine::Loaded loaded) {
@@ -78,7 +75,7 @@ void ObserverMachine::take(const machine::Advanced& advanced) {
   if (leader() != reported_) report(advanced.revision, false);
 }
 
-void ObserverMachine::take(machine::MirrorFailed failed) {
+void ObserverMachine::take(machine::FollowFailed failed) {
   actions_.emplace_back(ObserverFailed{std::move(failed.error)});
 }
 

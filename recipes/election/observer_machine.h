@@ -10,7 +10,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/election/election.h"
-#include "conclave/machine/mirror.h"
+#include "conclave/machine/prefix_follower.h"
 #include "conclave/store/store.h"
 
 namespace conclave::election {
@@ -28,7 +28,7 @@ struct ObserverFailed {
 };
 using ObserverAction = std::variant<SendGet, StartWatch, StopWatch, Changed, ObserverFailed>;
 
-// The machine that follows an election: mirrors all candidates and works out, after each revision,
+// The machine that follows an election: follows all candidates and works out, after each revision,
 // which of them leads. Only observers watch a whole name; contenders never do.
 class ObserverMachine {
  public:
@@ -44,19 +44,19 @@ class ObserverMachine {
   void resume();
 
   std::vector<ObserverAction> take_actions();
-  Instant timer() const { return mirror_.timer(); }
+  Instant timer() const { return follower_.timer(); }
 
  private:
-  void follow_mirror();
+  void take_updates();
   void take(machine::Loaded loaded);
   void take(const machine::Advanced& advanced);
-  void take(machine::MirrorFailed failed);
+  void take(machine::FollowFailed failed);
   void add(const KeyValue& kv);
   void report(std::int64_t revision, bool gap);
   std::optional<Leader> leader() const;
 
   std::string prefix_;
-  machine::Mirror mirror_;
+  machine::PrefixFollower follower_;
   std::map<std::int64_t, Leader> candidates_;  // by create revision
   std::optional<Leader> reported_;
   std::vector<ObserverAction> actions_;

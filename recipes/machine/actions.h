@@ -86,6 +86,12 @@ inline bool is_store_full(const Error& error) {
          has_reason(error, ErrorReason::store_full, "database space exceeded");
 }
 
+// Whether a read has failed because the store does not have its revision: the store has compacted
+// it, or was wiped or restored.
+inline bool is_revision_gone(const Error& error) {
+  return error.code == Errc::compacted || is_future_revision(error);
+}
+
 // The delays between the attempts of a machine.
 constexpr Backoff kRetryBackoff(std::chrono::milliseconds(100), std::chrono::milliseconds(1600));
 

@@ -8,13 +8,13 @@
 namespace conclave::registry {
 namespace {
 
-// The machine reloads if the mirror has not confirmed a transaction's response within this time.
+// The machine reloads if the follower has not confirmed a transaction's response within this time.
 constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
 
-machine::MirrorOptions both_keys_of(const Instance& instance) {
-  machine::MirrorOptions options;
-  options.key = instance_prefix(instance.service, instance.id);
-  options.range_end = prefix_end(options.key);
+machine::FollowOptions both_keys_of(const Instance& instance) {
+  auto options = machine::FollowOptions::of_prefix(instance_prefix(instance.service, instance.id));
+  options.retries_refusals = true;
+  options.probe_interval = {};
   return options;
 }
 
@@ -24,20 +24,20 @@ RegistrationMachine::RegistrationMachine(Instance instance, std::uint64_t nonce,
     : key_(instance_key(instance.service, instance.id)),
       wanted_(std::move(instance)),
       forms_(std::move(forms)),
-      mirror_(both_keys_of(wanted_)) {
+      follower_(both_keys_of(wanted_)) {
   me_.nonce = nonce;
 }
 
 void RegistrationMachine::start(Instant now) {
-  mirror_.start(now);
-  follow_mirror(now);
+  follower_.start(now);
+  take_updates(now);
 }
 
 void RegistrationMachine::on_lease(Instant now, LeaseId lease, std::optional<Error> problem) {
   lease_ = lease;
   problem_ = std::move(problem);
   is_full_ = problem_ && problem_->code == Errc::resource_exhausted;
-  if (!mirror_failed_) retry_at_ = Instant::max();
+  retry_at_ = Instant::max();
   // A late request can bring the key back only on the former lease, which removes it when it ends.
   if (gone_) done_ = true;
   act(now);
@@ -61,39 +61,33 @@ void RegistrationMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   // Revisions of different clusters are not comparable, so reread the key from the new cluster.
   const std::uint64_t before = std::exchange(cluster_id_, cluster_id);
   if (before != 0 && before != cluster_id) own_in_doubt_ = true;
-  mirror_.on_cluster(now, cluster_id);
-  follow_mirror(now);
+  follower_.on_cluster(now, cluster_id);
+  take_updates(now);
 }
 
 void RegistrationMachine::on_get(Instant now, std::uint64_t request,
                                  const Result<GetResult>& answer) {
-  mirror_.on_get(now, request, answer);
-  follow_mirror(now);
+  follower_.on_get(now, request, answer);
+  take_updates(now);
 }
 
 void RegistrationMachine::on_watch(Instant now, const WatchNotice& notice) {
-  mirror_.on_watch(now, notice);
-  follow_mirror(now);
+  follower_.on_watch(now, notice);
+  take_updates(now);
 }
 
 void RegistrationMachine::on_timer(Instant now) {
-  if (now >= retry_at_) {
-    retry_at_ = Instant::max();
-    if (std::exchange(mirror_failed_, false)) {
-      mirror_ = machine::Mirror(both_keys_of(wanted_));
-      mirror_.start(now);
-    }
-  }
+  if (now >= retry_at_) retry_at_ = Instant::max();
   if (now >= reload_at_) {
     reload_at_ = Instant::max();
-    mirror_.reload(now);
+    follower_.reload(now);
   }
-  mirror_.on_timer(now);
-  follow_mirror(now);
+  follower_.on_timer(now);
+  take_updates(now);
 }
 
-void RegistrationMachine::follow_mirror(Instant now) {
-  machine::follow(mirror_, actions_, [&](auto& change) { take(now, change); });
+void RegistrationMachine::take_updates(Instant now) {
+  machine::follow(follower_, actions_, [&](auto& change) { take(now, change); });
   act(now);
 }
 
@@ -123,10 +117,8 @@ void RegistrationMachine::take(Instant, const machine::Advanced& advanced) {
   }
 }
 
-void RegistrationMachine::take(Instant now, const machine::MirrorFailed& failed) {
-  mirror_failed_ = true;
+void RegistrationMachine::take(Instant, const machine::FollowFailed& failed) {
   problem_ = failed.error;
-  retry_at_ = now + backoff_.next();
 }
 
 // An override that cannot be read is ignored here; directories report it.
@@ -316,7 +308,7 @@ void RegistrationMachine::learn_answer(Instant now, const TxnResult& answer) {
     own_in_doubt_ = true;
     return;
   }
-  // The mirror may have told something newer meanwhile.
+  // The follower may have told something newer meanwhile.
   if (own_revision_ != asked_at_ && answer.revision < own_revision_) return;
   if (answer.revision != own_revision_) reload_at_ = now + kConfirmationTimeout;
   if (answer.succeeded) {

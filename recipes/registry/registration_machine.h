@@ -9,7 +9,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/machine/mirror.h"
+#include "conclave/machine/prefix_follower.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/instance.h"
 #include "conclave/registry/other_forms.h"
@@ -36,7 +36,7 @@ struct RegistrationStatus {
 using RegistrationAction =
     std::variant<SendGet, SendTxn, StartWatch, StopWatch, RegistrationStatus>;
 
-// Keeps one instance registered. The machine mirrors the instance's two keys, and sends one
+// Keeps one instance registered. The machine follows the instance's two keys, and sends one
 // transaction at a time until the stored state matches the desired one. This one loop handles a new
 // lease, a lost response and a deleted key alike.
 //
@@ -55,7 +55,7 @@ class RegistrationMachine {
   void set(Instant now, Instance instance, std::uint64_t change);
   void withdraw(Instant now);
 
-  // To be called before each answer and notice; see machine/mirror.h.
+  // To be called before each answer and notice; see machine/prefix_follower.h.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
@@ -63,17 +63,17 @@ class RegistrationMachine {
   void on_timer(Instant now);
 
   std::vector<RegistrationAction> take_actions();
-  Instant timer() const { return std::min({mirror_.timer(), retry_at_, reload_at_}); }
+  Instant timer() const { return std::min({follower_.timer(), retry_at_, reload_at_}); }
 
   const Announcer& announcer() const { return me_; }
   // Withdrawn for good: the key is gone, and nothing can bring it back.
   bool done() const { return done_; }
 
  private:
-  void follow_mirror(Instant now);
+  void take_updates(Instant now);
   void take(Instant now, const machine::Loaded& loaded);
   void take(Instant now, const machine::Advanced& advanced);
-  void take(Instant now, const machine::MirrorFailed& failed);
+  void take(Instant now, const machine::FollowFailed& failed);
   void learn_override(const KeyValue* kv);
   void learn_own(const KeyValue* kv, std::int64_t revision);
 
@@ -109,14 +109,13 @@ class RegistrationMachine {
   bool gone_ = false;  // the store has carried the withdrawal out
   bool done_ = false;
 
-  machine::Mirror mirror_;
-  bool mirror_failed_ = false;
+  machine::PrefixFollower follower_;
   bool loaded_ = false;
   std::optional<KeyValue> own_;  // the instance's key, as of own_revision_
   std::int64_t own_revision_ = 0;
   bool own_in_doubt_ = false;  // own_ may be wrong, so reread the key
   // Set while own_ is known only from the answer to a transaction. If the store goes back to a
-  // backup before the mirror has seen that revision, the mirror notices nothing.
+  // backup before the follower has seen that revision, the follower notices nothing.
   Instant reload_at_ = Instant::max();
   std::optional<InstanceOverride> decided_;
 

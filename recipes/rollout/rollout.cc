@@ -5,9 +5,9 @@
 #include <random>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/inbox.h"
 #include "conclave/rollout/ask_machine.h"
 #include "conclave/rollout/change.h"
-#include "conclave/rollout/inbox.h"
 #include "conclave/rollout/keep_machine.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
@@ -26,7 +26,7 @@ template <class Machine>
 Result<RolloutAdmission> drive(Store& store, Machine machine, const RolloutWait& wait) {
   Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
-  const auto inbox = std::make_shared<rollout::Inbox<rollout::Fact>>();
+  const auto inbox = std::make_shared<machine::Inbox<rollout::Fact>>();
   const auto host = std::make_shared<rollout::MachineHost<Machine>>(
       store, std::move(machine), [inbox](rollout::Fact fact) { inbox->push(std::move(fact)); });
   executor.post([host] { host->start(); });

@@ -1,46 +1,17 @@
 #include <algorithm>
+#include <functional>
 #include <map>
-#include <memory>
+#include <optional>
 #include <utility>
 #include <variant>
 
-#include "conclave/base/bytes.h"
-#include "conclave/machine/driver.h"
-#include "conclave/machine/mirror.h"
+#include "conclave/machine/blocking_follower.h"
 #include "conclave/rollout/entries.h"
-#include "conclave/rollout/inbox.h"
-#include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave {
 namespace {
-
-using MirrorNews = std::variant<machine::Loaded, machine::Advanced, machine::MirrorFailed>;
-
-class SharedKeysMirror final : public machine::Driver<SharedKeysMirror> {
- public:
-  SharedKeysMirror(Store& store, const rollout::Keys& keys, std::int64_t after,
-                   std::shared_ptr<rollout::Inbox<MirrorNews>> inbox)
-      : Driver(store),
-        mirror_({.key = keys.shared, .range_end = prefix_end(keys.shared), .after = after}),
-        inbox_(std::move(inbox)) {}
-
-  void start() {
-    mirror_.start(present());
-    run();
-  }
-  using Driver::stop;
-
- private:
-  friend Driver;
-  machine::Mirror& machine() { return mirror_; }
-  void before_answer() { mirror_.on_cluster(present(), store().cluster_id()); }
-  void report(MirrorNews news) { inbox_->push(std::move(news)); }
-
-  machine::Mirror mirror_;
-  std::shared_ptr<rollout::Inbox<MirrorNews>> inbox_;
-};
 
 // Turns the changes of a rollout's shared keys into events. Pure.
 class EventReader {
@@ -121,36 +92,29 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   if (!plan) return plan.error();
   if (plan->kvs.empty()) return rollout::no_such_rollout(keys);
   Executor& executor = store_->executor();
-  const auto inbox = std::make_shared<rollout::Inbox<MirrorNews>>();
-  const auto mirror = std::make_shared<SharedKeysMirror>(*store_, keys, plan->revision, inbox);
-  executor.post([mirror] { mirror->start(); });
+  auto options = machine::FollowOptions::of_prefix(keys.shared);
+  options.after = plan->revision;
+  machine::BlockingFollower follower(*store_, std::move(options));
   if (wait.on_note) wait.on_note("watching " + name_);
   EventReader reader(keys);
-  Result<void> ended;
   const Instant end = wait.deadline.value_or(Instant::max());
-  for (Instant count_at{}; ended && !wait.stop.stop_requested() && executor.now() < end;) {
+  for (Instant count_at{}; !wait.stop.stop_requested() && executor.now() < end;) {
     if (executor.now() >= count_at) {
       if (reader.has_unsettled_holder(executor.wall_clock_ms())) static_cast<void>(count_overdue());
       count_at = executor.now() + std::chrono::seconds(1);
     }
-    const std::optional<MirrorNews> news = inbox->pop(executor, wait.stop, std::min(end, count_at));
-    if (!news) continue;
-    if (const auto* failed = std::get_if<machine::MirrorFailed>(&*news)) {
-      ended = failed->error;
-      continue;
-    }
-    const auto* loaded = std::get_if<machine::Loaded>(&*news);
-    for (const RolloutEvent& event : loaded != nullptr
-                                         ? reader.take(*loaded)
-                                         : reader.take(std::get<machine::Advanced>(*news))) {
-      on_event(event);
+    const auto update = follower.next(wait.stop, std::min(end, count_at));
+    if (!update) continue;
+    if (const auto* loaded = std::get_if<machine::Loaded>(&*update)) {
+      std::ranges::for_each(reader.take(*loaded), std::cref(on_event));
+    } else if (const auto* advanced = std::get_if<machine::Advanced>(&*update)) {
+      std::ranges::for_each(reader.take(*advanced), std::cref(on_event));
+    } else if (const auto& problem = std::get<machine::Reachability>(*update).problem;
+               problem && !machine::is_transient(problem->code)) {
+      return *problem;
     }
   }
-  static_cast<void>(session::await<Result<void>>(executor, [mirror](const auto& done) {
-    mirror->stop();
-    done({});
-  }));
-  return ended;
+  return {};
 }
 
 }  // namespace conclave

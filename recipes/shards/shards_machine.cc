@@ -17,18 +17,17 @@ constexpr std::string_view kMembers = "member/";
 constexpr std::string_view kShards = "shard/";
 // Each change is a nested transaction, and etcd limits the outer one to 128 operations.
 constexpr std::size_t kChangesMax = 40;
-// The machine retries a transaction that had no effect if the mirror is unchanged for this long.
+// The machine retries a transaction that had no effect if the follower is unchanged for this long.
 constexpr Duration kPatience = std::chrono::milliseconds(500);
-// It reads the keys again if the mirror does not show a transaction's effect for this long: the
+// It reads the keys again if the follower does not show a transaction's effect for this long: the
 // store may have gone back to a backup before the watch saw that revision.
 constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
 // A member that has gone is expected back for so many join delays: two to restart, one to count.
 constexpr int kAbsenceInJoinDelays = 3;
 
-machine::MirrorOptions whole(const std::string& prefix) {
-  machine::MirrorOptions options;
-  options.key = prefix;
-  options.range_end = prefix_end(prefix);
+machine::FollowOptions whole(const std::string& prefix) {
+  auto options = machine::FollowOptions::of_prefix(prefix);
+  options.probe_interval = {};
   return options;
 }
 
@@ -39,7 +38,7 @@ ShardsMachine::ShardsMachine(ShardsConfig config)
       prefix_("+shards/" + session::encode_part(config_.group) + "/"),
       id_(session::hex16(static_cast<std::uint64_t>(config_.lease)) + "-" + hex(config_.nonce)),
       member_key_(prefix_ + std::string(kMembers) + id_),
-      mirror_(whole(prefix_)),
+      follower_(whole(prefix_)),
       share_(id_, config_.shards, kAbsenceInJoinDelays * config_.join_delay) {}
 
 std::string ShardsMachine::shard_key(std::int64_t shard) const {
@@ -47,8 +46,8 @@ std::string ShardsMachine::shard_key(std::int64_t shard) const {
 }
 
 void ShardsMachine::start(Instant now) {
-  mirror_.start(now);
-  follow_mirror(now);
+  follower_.start(now);
+  take_updates(now);
 }
 
 void ShardsMachine::give_back(Instant now, const OwnedShard& shard) {
@@ -67,27 +66,27 @@ void ShardsMachine::leave(Instant now) {
 }
 
 void ShardsMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-  mirror_.on_get(now, request, answer);
-  follow_mirror(now);
+  follower_.on_get(now, request, answer);
+  take_updates(now);
 }
 
 void ShardsMachine::on_watch(Instant now, const WatchNotice& notice) {
-  mirror_.on_watch(now, notice);
-  follow_mirror(now);
+  follower_.on_watch(now, notice);
+  take_updates(now);
 }
 
 void ShardsMachine::on_timer(Instant now) {
   if (now >= reload_at_) {
     reload_at_ = Instant::max();
-    mirror_.reload(now);
+    follower_.reload(now);
   }
   share_.on_timer(now);
-  mirror_.on_timer(now);
-  follow_mirror(now);
+  follower_.on_timer(now);
+  take_updates(now);
 }
 
-void ShardsMachine::follow_mirror(Instant now) {
-  machine::follow(mirror_, actions_, [&](auto& change) { take(now, change); });
+void ShardsMachine::take_updates(Instant now) {
+  machine::follow(follower_, actions_, [&](auto& change) { take(now, change); });
   if (!out_) decide(now);
   act(now);
 }
@@ -101,7 +100,7 @@ void ShardsMachine::take(Instant, const machine::Loaded& loaded) {
   for (const auto& [number, mine] : mine_) shards_changed_.insert(number);
   for (const KeyValue& kv : loaded.kvs) learn(kv.key, &kv);
   // After a restore the revision of the last transaction means nothing. Without one, acting before
-  // the mirror shows its effect costs a transaction whose conditions do not hold.
+  // the follower shows its effect costs a transaction whose conditions do not hold.
   done_at_ = 0;
   reload_at_ = Instant::max();
   revision_ = loaded.revision;
@@ -115,7 +114,7 @@ void ShardsMachine::take(Instant, const machine::Advanced& advanced) {
   if (revision_ >= done_at_) reload_at_ = Instant::max();
 }
 
-void ShardsMachine::take(Instant, const machine::MirrorFailed& failed) {
+void ShardsMachine::take(Instant, const machine::FollowFailed& failed) {
   if (std::exchange(out_, true)) return;
   mine_.clear();
   report();
@@ -350,7 +349,7 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
     const bool changed = std::ranges::any_of(answer->results, [](const OpResult& result) {
       return std::get<TxnResult>(result).succeeded;
     });
-    // If no condition held, the mirror was behind the store: decide again after its next change.
+    // If no condition held, the follower was behind the store: decide again after its next change.
     done_at_ = changed ? answer->revision : revision_ + 1;
     wait_until_ = changed ? Instant::max() : now + kPatience;
     if (changed && revision_ < done_at_) reload_at_ = now + kConfirmationTimeout;
@@ -363,7 +362,7 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
 
 Instant ShardsMachine::timer() const {
   if (out_) return Instant::max();
-  const Instant next = std::min({mirror_.timer(), share_.timer(), reload_at_});
+  const Instant next = std::min({follower_.timer(), share_.timer(), reload_at_});
   if (asking_) return next;
   if (revision_ < done_at_) return std::min(next, wait_until_);
   const Member* own = me();

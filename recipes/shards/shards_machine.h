@@ -10,7 +10,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/machine/mirror.h"
+#include "conclave/machine/prefix_follower.h"
 #include "conclave/shards/shard_member.h"
 #include "conclave/shards/share.h"
 #include "conclave/store/store.h"
@@ -48,7 +48,7 @@ using ShardsAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Owned
 //   +shards/<group>/shard/<number>   member: the id of its owner
 //
 // Each shard has a single key, and so at most one owner. The key's create revision is the owner's
-// fence. The machine mirrors the keys, computes the desired assignment, and reconciles the two. It
+// fence. The machine follows the keys, computes the desired assignment, and reconciles the two. It
 // takes a shard that has no owner, and gives one back when the user has stopped working on it.
 // Every write is conditional, so a delayed write has no effect.
 //
@@ -96,10 +96,10 @@ class ShardsMachine {
     bool asked_for = false;  // the user is told that another member should have it
   };
 
-  void follow_mirror(Instant now);
+  void take_updates(Instant now);
   void take(Instant now, const machine::Loaded& loaded);
   void take(Instant now, const machine::Advanced& advanced);
-  void take(Instant now, const machine::MirrorFailed& failed);
+  void take(Instant now, const machine::FollowFailed& failed);
   void learn(const std::string& key, const KeyValue* kv);
   void learn_member(const std::string& id, const KeyValue* kv);
   void decide(Instant now);
@@ -119,13 +119,13 @@ class ShardsMachine {
   const std::string prefix_;
   const std::string id_;
   const std::string member_key_;
-  machine::Mirror mirror_;
+  machine::PrefixFollower follower_;
   bool loaded_ = false;
   bool leaving_ = false;
   bool out_ = false;
-  std::int64_t revision_ = 0;                   // the revision of the maps below
-  std::map<std::string, Member> members_;       // by id
-  std::map<std::int64_t, Owner> owners_;        // by shard
+  std::int64_t revision_ = 0;              // the revision of the maps below
+  std::map<std::string, Member> members_;  // by id
+  std::map<std::int64_t, Owner> owners_;   // by shard
   std::int64_t members_with_other_number_ = 0;
   Share share_;
   // What decide() has yet to look at.
@@ -139,7 +139,7 @@ class ShardsMachine {
   bool asking_ = false;
   bool probing_ = false;  // the transaction under way only tests whether the store takes puts
   std::uint64_t request_ = 0;
-  // The machine waits for the mirror to reach this revision, which includes the last transaction,
+  // The machine waits for the follower to reach this revision, which includes the last transaction,
   // before it acts again.
   std::int64_t done_at_ = 0;
   Instant wait_until_ = Instant::min();

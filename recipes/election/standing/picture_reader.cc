@@ -48,8 +48,7 @@ Result<void> PictureReader::on_get(Instant now, std::uint64_t request,
     retry_at_ = now + backoff_.next();
     const Error& error = answer.error();
     // The revision of the first half is gone if the store was compacted or restored meanwhile.
-    const bool is_gone = error.code == Errc::compacted || machine::is_future_revision(error);
-    if (machine::is_transient(error.code) || is_gone) return {};
+    if (machine::is_transient(error.code) || machine::is_revision_gone(error)) return {};
     return error;
   }
   if (queue_) {

@@ -10,7 +10,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/machine/mirror.h"
+#include "conclave/machine/prefix_follower.h"
 #include "conclave/registry/following/directory_copy.h"
 #include "conclave/registry/following/directory_state.h"
 #include "conclave/store/store.h"
@@ -18,7 +18,6 @@
 namespace conclave::registry {
 
 using machine::SendGet;
-using machine::SendTxn;
 using machine::StartWatch;
 using machine::StopWatch;
 
@@ -33,14 +32,10 @@ struct DirectoryConfig {
 struct Published {
   std::shared_ptr<const DirectoryView> view;
 };
-using DirectoryAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Published>;
+using DirectoryAction = std::variant<SendGet, StartWatch, StopWatch, Published>;
 
-// The machine of a directory: mirrors the range of its services and publishes a view of it, at once
+// The machine of a directory: follows the range of its services and publishes a view of it, at once
 // after a quiet time, and then not more often than every publish_interval.
-//
-// Every few seconds the machine probes the store, usually by asking for the key count. The response
-// bounds the view's age. A wrong count reveals that the watch has missed events; the machine then
-// rereads the range.
 class DirectoryMachine {
  public:
   // The machine serves `copy` until the store responds. If `recent` is set, instances that are in
@@ -53,7 +48,6 @@ class DirectoryMachine {
   // known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
   void on_timer(Instant now);
 
@@ -65,19 +59,17 @@ class DirectoryMachine {
   // When the store last answered; Instant::min(): never.
   Instant heard_at() const { return heard_at_; }
   std::uint64_t reloads() const { return reloads_; }  // see DirectoryStatus
-  const std::optional<Error>& problem() const { return problem_; }
+  const std::optional<Error>& problem() const { return follower_.problem(); }
   // Returns the current state for writing to disk. The caller sets the timestamp.
   DirectoryCopy copy() const;
 
  private:
-  void follow_mirror(Instant now);
+  void take_updates(Instant now);
   void take(Instant now, const machine::Loaded& loaded);
   void take(Instant now, const machine::Advanced& advanced);
-  void take(Instant now, const machine::MirrorFailed& failed);
-  void heard(Instant now);
+  void take(Instant, const machine::FollowFailed&) {}  // problem() has it
   bool distrusts(Instant now, const machine::Loaded& loaded) const;
   void publish(Instant now);
-  void probe(Instant now);
 
   DirectoryConfig config_;
   std::string prefix_;
@@ -86,25 +78,15 @@ class DirectoryMachine {
   bool copy_recent_ = false;
   std::uint64_t cluster_id_ = 0;        // the cluster that responded last
   std::uint64_t state_cluster_id_ = 0;  // the cluster that state_ came from
-  machine::Mirror mirror_;
+  machine::PrefixFollower follower_;
   bool live_ = false;
   Instant started_at_{};
 
   std::uint64_t reloads_ = 0;
   Instant heard_at_ = Instant::min();
-  std::optional<Error> problem_;
-  Instant restart_at_ = Instant::max();  // when to restart a failed mirror
-  Backoff backoff_ = machine::kRetryBackoff;
 
   Instant published_at_ = Instant::min();
   Instant publish_at_ = Instant::max();
-
-  Instant probe_at_ = Instant::max();
-  Instant probed_at_{};
-  std::int64_t probes_until_count_ = 0;
-  bool probe_counts_ = false;              // whether the latest probe asks for the number of keys
-  std::uint64_t probe_ = 0;                // the id of the latest probe request
-  std::optional<std::int64_t> suspected_;  // the revision at which the number of keys was wrong
   std::vector<DirectoryAction> actions_;
 };
 

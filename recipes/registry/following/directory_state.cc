@@ -53,7 +53,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
     if (old == keys_.end()) {
       put(now, kv);
     } else if (old->second != kv) {
-      put(now, kv, now < doubts_until_ && kv.mod_revision < old->second.mod_revision);
+      put(now, kv, now < keeps_missing_until_ && kv.mod_revision < old->second.mod_revision);
     }
   }
   revision_ = revision;
@@ -109,7 +109,8 @@ void DirectoryState::update(Instant now, const EntryName& name, bool is_rolled_b
     forget_missing(service, name.id);
     service.missing.add({*before.announced, before.revision, now}, service.available);
     missing_since_.emplace(now, name.service, name.id);
-    if (now < doubts_until_ && !CONCLAVE_PLANTED(believe_emptiness)) service.missing.keep(name.id);
+    if (now < keeps_missing_until_ && !CONCLAVE_PLANTED(believe_emptiness))
+      service.missing.keep(name.id);
   } else if (got && !gets) {
     service.missing.one_has_left();
   }

@@ -42,14 +42,14 @@ class DirectoryState {
   explicit DirectoryState(KeepRule rule, InstanceSelector selector = {})
       : rule_(rule), selector_(std::move(selector)) {}
 
-  // All keys at `revision`, which replace those that were known. While the store is in doubt, an
+  // All keys at `revision`, which replace those that were known. During keep_missing_until(), an
   // instance also goes missing if its key is back at an older value by which it gets no requests,
   // as in a backup that was made while it was starting.
   void load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs);
   void apply(Instant now, std::int64_t revision, const std::vector<Event>& events);
   // Keeps every instance that goes missing before `end`. Live instances may lose their leases after
   // a store outage, and their keys in a restore.
-  void doubt_until(Instant end) { doubts_until_ = end; }
+  void keep_missing_until(Instant end) { keeps_missing_until_ = end; }
   // Drops instances that have been missing for KeepRule::keep_for.
   void expire(Instant now);
   Instant next_expiry() const;  // Instant::max(): nothing is missing
@@ -97,7 +97,7 @@ class DirectoryState {
 
   KeepRule rule_;
   InstanceSelector selector_;
-  Instant doubts_until_ = Instant::min();
+  Instant keeps_missing_until_ = Instant::min();
   std::int64_t revision_ = 0;
   std::unordered_map<std::string, KeyValue> keys_;
   std::map<std::string, std::string> unreadable_;  // the parse error of each key

@@ -94,6 +94,7 @@ Result<GetResult> ModelStore::get(const Get& get) const {
   for (const auto& [key, kv] : get.revision == 0 ? keys_ : past) {
     if (!in_range(key, get.key, get.range_end)) continue;
     ++result.count;
+    if (get.count_only) continue;
     if (get.max_create_revision != 0 && kv.create_revision > get.max_create_revision) continue;
     if (get.min_create_revision != 0 && kv.create_revision < get.min_create_revision) continue;
     if (get.max_mod_revision != 0 && kv.mod_revision > get.max_mod_revision) continue;

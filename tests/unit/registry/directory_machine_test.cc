@@ -69,17 +69,26 @@ TEST(DirectoryMachine, ACopyOutlastsAnEmptyStoreIfThatMayBeAFault) {
 TEST(DirectoryMachine, ALargeRangeIsCountedLessOften) {
   DirectoryMachine machine(defaults());
   machine.start(kStart);
-  serve(machine, kStart, 1, web_keys(20'000));
+  const std::vector<KeyValue> keys = web_keys(20'000);
+  serve(machine, kStart, 1, keys);
   std::string counted;
   for (int i = 0; i < 5; ++i) {
     const Instant now = machine.timer();
     machine.on_timer(now);
-    const SendTxn probe = std::get<SendTxn>(machine.take_actions().at(0));
-    const bool counts = !std::get<Get>(probe.txn.success.at(0)).range_end.empty();
+    const SendGet probe = std::get<SendGet>(machine.take_actions().at(0));
+    const bool counts = !probe.get.range_end.empty();
     counted += counts ? "x" : "-";
-    TxnResult answer;
-    answer.results.emplace_back(GetResult{.kvs = {}, .count = counts ? 20'000 : 0});
-    machine.on_txn(now, probe.request, answer);
+    machine.on_get(now, probe.request,
+                   GetResult{.revision = 900, .kvs = {}, .count = counts ? 20'000 : 0});
+    for (const DirectoryAction& action : machine.take_actions()) {
+      const auto& sample = std::get<SendGet>(action);
+      std::vector<KeyValue> kvs = keys;
+      std::erase_if(kvs, [&](const KeyValue& kv) {
+        return kv.key < sample.get.key || kv.key >= sample.get.range_end;
+      });
+      EXPECT_LT(kvs.size(), 200U);
+      machine.on_get(now, sample.request, GetResult{900, kvs, false, std::ssize(kvs)});
+    }
     EXPECT_EQ(machine.heard_at(), now);
   }
   EXPECT_EQ(counted, "x-x-x");

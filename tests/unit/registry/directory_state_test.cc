@@ -146,7 +146,7 @@ TEST(DirectoryState, EachOfTheMissingIsKeptUntilItIsBack) {
 TEST(DirectoryState, WhileTheStoreIsInDoubtNoneHasDied) {
   Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
   for (const char* id : {"a", "b", "c", "d"}) story.says(id);
-  story.state().doubt_until(story.now() + 5s);
+  story.state().keep_missing_until(story.now() + 5s);
   story.vanishes("a");
   EXPECT_EQ(story.available(), "(a) b c d");
   story.pass(10s);
@@ -160,7 +160,7 @@ TEST(DirectoryState, ARestoreTakesNobodyOut) {
   story.says("b");
   const std::vector<KeyValue> backup = story.state().sorted_keys();
   for (const char* id : {"a", "c"}) story.says(id);
-  story.state().doubt_until(story.now() + 5s);
+  story.state().keep_missing_until(story.now() + 5s);
   story.state().load(story.now(), 3, backup);
   EXPECT_EQ(story.available(), "(a) b (c)") << "the backup has a as starting, and has not c";
   story.says("c");

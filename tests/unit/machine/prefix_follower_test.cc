@@ -1,14 +1,16 @@
-#include "conclave/machine/mirror.h"
+#include "conclave/machine/prefix_follower.h"
 
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/blocking_follower.h"
 #include "conclave/machine/driver.h"
 
 #include "tests/support/simulated/model_client.h"
@@ -22,15 +24,15 @@ using Keys = std::map<std::string, KeyValue>;
 // An owner that keeps the whole range.
 class Copy final : public Driver<Copy> {
  public:
-  Copy(Store& store, MirrorOptions options) : Driver(store), mirror_(std::move(options)) {}
+  Copy(Store& store, FollowOptions options) : Driver(store), follower_(std::move(options)) {}
 
   void start() {
-    mirror_.start(executor().now());
+    follower_.start(executor().now());
     run();
   }
   template <class Input>
   void give(Input input) {
-    input(mirror_);
+    input(follower_);
     run();
   }
 
@@ -40,12 +42,12 @@ class Copy final : public Driver<Copy> {
   int gaps = 0;
   bool resumed = false;
   bool failed = false;
-  bool has_keys = false;  // those of MirrorOptions::after
+  bool has_keys = false;  // those of FollowOptions::after
   std::function<void()> on_change = [] {};
 
  private:
   friend Driver;
-  Mirror& machine() { return mirror_; }
+  PrefixFollower& machine() { return follower_; }
   void report(const Loaded& loaded) {
     ++loads;
     gaps += loaded.gap ? 1 : 0;
@@ -65,9 +67,9 @@ class Copy final : public Driver<Copy> {
     }
     on_change();
   }
-  void report(const MirrorFailed&) { failed = true; }
+  void report(const FollowFailed&) { failed = true; }
 
-  Mirror mirror_;
+  PrefixFollower follower_;
 };
 
 // A store in which somebody writes, and what the range "r/" held at each revision.
@@ -109,7 +111,7 @@ class Range {
   }
   std::shared_ptr<Copy> copy(std::int64_t after = 0, std::int64_t page_size = 0) {
     auto made =
-        std::make_shared<Copy>(client, MirrorOptions{"r/", prefix_end("r/"), after, page_size});
+        std::make_shared<Copy>(client, FollowOptions{"r/", prefix_end("r/"), after, page_size});
     made->start();
     return made;
   }
@@ -121,7 +123,7 @@ class Range {
   std::map<std::int64_t, Keys> history;
 };
 
-TEST(Mirror, IsTheRangeAtEveryRevisionItShows) {
+TEST(PrefixFollower, IsTheRangeAtEveryRevisionItShows) {
   int loads = 0;
   int gaps = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
@@ -147,17 +149,19 @@ TEST(Mirror, IsTheRangeAtEveryRevisionItShows) {
 
 // An owner that has the keys of revision 10, or believes so.
 std::shared_ptr<Copy> copy_with(Range& range, const Keys& keys, std::uint64_t cluster_id = 0) {
-  MirrorOptions options{"r/", prefix_end("r/"), 10};
-  options.known_keys = std::ssize(keys);
+  FollowOptions options{"r/", prefix_end("r/"), 10};
   options.cluster_id = cluster_id;
   auto copy = std::make_shared<Copy>(range.client, options);
   copy->has_keys = true;
   copy->keys = keys;
+  std::vector<KeyValue> kvs;
+  for (const auto& [key, kv] : keys) kvs.push_back(kv);
+  copy->give([&](PrefixFollower& follower) { follower.assume(kvs); });
   copy->start();
   return copy;
 }
 
-TEST(Mirror, AnOwnerWithTheKeysHearsOnlyWhatCameLater) {
+TEST(PrefixFollower, AnOwnerWithTheKeysHearsOnlyWhatCameLater) {
   Range range(1, {});
   for (int i = 0; i < 20; ++i) range.write();
   const auto copy = copy_with(range, range.at(10));
@@ -168,15 +172,16 @@ TEST(Mirror, AnOwnerWithTheKeysHearsOnlyWhatCameLater) {
   EXPECT_EQ(copy->keys, range.present());
 }
 
-TEST(Mirror, KeysOfAnotherStoreAreReadAgain) {
+TEST(PrefixFollower, KeysOfAnotherStoreAreReadAgain) {
   for (const bool other_count : {true, false}) {
     Range range(1, {});
     for (int i = 0; i < 20; ++i) range.write();
     Keys wrong = range.at(10);
     wrong.begin()->second.value = "never was there";
-    if (other_count) wrong["r/more"] = {};
+    if (other_count) wrong["r/more"] = {.key = "r/more"};
     const auto copy = copy_with(range, wrong, other_count ? 0 : 99);
-    if (!other_count) copy->give([&](Mirror& mirror) { mirror.on_cluster(range.world.now(), 1); });
+    if (!other_count)
+      copy->give([&](PrefixFollower& follower) { follower.on_cluster(range.world.now(), 1); });
     range.pass(1s);
     EXPECT_FALSE(copy->resumed);
     EXPECT_EQ(copy->gaps, 1);
@@ -184,7 +189,7 @@ TEST(Mirror, KeysOfAnotherStoreAreReadAgain) {
   }
 }
 
-TEST(Mirror, GoesOnFromAKnownRevision) {
+TEST(PrefixFollower, GoesOnFromAKnownRevision) {
   Range range(1, {});
   for (int i = 0; i < 20; ++i) range.write();
   const auto copy = range.copy(10);
@@ -194,7 +199,7 @@ TEST(Mirror, GoesOnFromAKnownRevision) {
   EXPECT_EQ(copy->keys, range.present());
 }
 
-TEST(Mirror, SaysThatTheKnownRevisionWasCompacted) {
+TEST(PrefixFollower, SaysThatTheKnownRevisionWasCompacted) {
   Range range(1, {});
   for (int i = 0; i < 20; ++i) range.write();
   range.server.store().compact(15);
@@ -205,36 +210,154 @@ TEST(Mirror, SaysThatTheKnownRevisionWasCompacted) {
   EXPECT_EQ(copy->keys, range.present());
 }
 
-TEST(Mirror, ReadsAllPagesAtTheRevisionOfTheFirst) {
-  Mirror mirror({"r/", "r0", 0, 2});
-  mirror.start({});
-  const auto next_read = [&] { return std::get<SendGet>(mirror.take_actions().back()); };
+TEST(PrefixFollower, ReadsAllPagesAtTheRevisionOfTheFirst) {
+  PrefixFollower follower({"r/", "r0", 0, 2});
+  follower.start({});
+  const auto next_read = [&] { return std::get<SendGet>(follower.take_actions().back()); };
   const SendGet first = next_read();
   EXPECT_EQ(first.get.limit, 2);
   EXPECT_EQ(first.get.revision, 0);
-  mirror.on_get({}, first.request, GetResult{7, {{.key = "r/a"}, {.key = "r/b"}}, true, 3});
+  follower.on_get({}, first.request, GetResult{7, {{.key = "r/a"}, {.key = "r/b"}}, true, 3});
   const SendGet second = next_read();
   EXPECT_EQ(second.get.key, std::string("r/b\0", 4));
   EXPECT_EQ(second.get.revision, 7);
-  mirror.on_get({}, second.request, GetResult{9, {{.key = "r/c"}}, false, 1});
-  const auto actions = mirror.take_actions();
+  follower.on_get({}, second.request, GetResult{9, {{.key = "r/c"}}, false, 1});
+  const auto actions = follower.take_actions();
   EXPECT_EQ(std::get<Loaded>(actions.at(0)).kvs.size(), 3U);
   EXPECT_EQ(std::get<StartWatch>(actions.at(1)).watch.start_revision, 8);
 }
 
-TEST(Mirror, MissesNothingWhilePaused) {
+TEST(PrefixFollower, MissesNothingWhilePaused) {
   Range range(1, {});
   const auto copy = range.copy();
   range.pass(1s);
-  copy->give([](Mirror& mirror) { mirror.pause(); });
+  copy->give([](PrefixFollower& follower) { follower.pause(); });
   const Keys before = copy->keys;
   for (int i = 0; i < 20; ++i) range.write();
   range.pass(1s);
   EXPECT_EQ(copy->keys, before);
-  copy->give([](Mirror& mirror) { mirror.resume(); });
+  copy->give([](PrefixFollower& follower) { follower.resume(); });
   range.pass(1s);
   EXPECT_EQ(copy->keys, range.present());
   EXPECT_EQ(copy->loads, 1);
+}
+
+// A store with `count` keys, written one by one, so that all such stores have the same revisions.
+void fill(sim::ModelStore& store, int count, int odd_one = -1) {
+  for (int i = 0; i < count; ++i) {
+    const std::string value(100, i == odd_one ? 'b' : 'a');
+    ASSERT_TRUE(store.txn({.success = {Put{.key = "r/" + std::to_string(i), .value = value}}}));
+  }
+}
+
+// The store is replaced behind the client's back, so the watch goes on and notices nothing.
+TEST(PrefixFollower, ProbesFindAStoreThatWasReplaced) {
+  struct Case {
+    const char* what;
+    int keys;
+    int odd_one;
+    int other_writes;
+    bool compacted;
+    Duration found_within;
+  };
+  for (const Case& each : {Case{"an earlier revision", 100, -1, 0, false, 6s},
+                           Case{"fewer keys", 100, -1, 200, false, 6s},
+                           Case{"fewer keys, and no history", 100, -1, 200, true, 11s},
+                           Case{"another first value", 200, 0, 0, false, 6s},
+                           Case{"another last value", 200, 99, 0, false, 40s}}) {
+    Range range(1, {});
+    fill(range.server.store(), 200);
+    const auto copy = range.copy();
+    range.pass(100ms);
+    sim::ModelStore other;
+    fill(other, each.keys, each.odd_one);
+    for (int i = 0; i < each.other_writes; ++i) ASSERT_TRUE(other.txn({.success = {Put{"x"}}}));
+    if (each.compacted) other.compact(other.revision());
+    range.server.store() = other;
+    range.pass(each.found_within);
+    EXPECT_EQ(copy->keys, range.present()) << each.what;
+    range.pass(60s);
+    EXPECT_EQ(copy->gaps, 1) << each.what;
+  }
+}
+
+TEST(PrefixFollower, ProbesFindAReplacedStoreWhileEventsKeepComing) {
+  Range range(1, {});
+  fill(range.server.store(), 20);
+  const auto copy = range.copy();
+  range.pass(1s);
+  sim::ModelStore other;
+  fill(other, 20, 7);
+  other.on_change = range.server.store().on_change;
+  range.server.store() = other;
+  for (int i = 0; i < 3000; ++i) {
+    ASSERT_TRUE(range.server.store().txn({.success = {Put{"r/busy", std::to_string(i)}}}));
+    range.pass(2ms);
+  }
+  range.pass(100ms);
+  EXPECT_EQ(copy->gaps, 1);
+  EXPECT_EQ(copy->keys, range.present());
+}
+
+TEST(PrefixFollower, ProbesTakeNoEventInFlightForAReplacedStore) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    Range range(seed, {.usual_max = 300ms});
+    const auto copy = range.copy();
+    for (int i = 0; i < 500; ++i) {
+      range.write();
+      range.pass(range.world.between(0ms, i % 50 == 0 ? 12s : 300ms));
+    }
+    EXPECT_EQ(copy->loads, 1) << "seed " << seed;
+  }
+}
+
+TEST(PrefixFollower, ACountAloneFollowsEventsAndFindsAReplacedStore) {
+  Range range(1, {});
+  fill(range.server.store(), 20);
+  FollowOptions options = FollowOptions::of_prefix("r/");
+  options.detail = Detail::count;
+  const auto copy = std::make_shared<Copy>(range.client, options);
+  copy->start();
+  range.pass(1s);
+  EXPECT_TRUE(copy->keys.empty());
+  for (int i = 0; i < 50; ++i) range.write();
+  range.pass(30s);
+  EXPECT_EQ(copy->loads, 1);
+  sim::ModelStore other;
+  fill(other, 100);
+  range.server.store() = other;
+  range.pass(6s);
+  EXPECT_EQ(copy->gaps, 1);
+}
+
+TEST(BlockingFollower, ReportsKeysChangesAndAnOutageInOrder) {
+  Range range(1, {});
+  BlockingFollower follower(range.client, FollowOptions::of_prefix("r/"));
+  const auto updates = [&](Duration length) {
+    range.pass(length);
+    std::string kinds;
+    while (const auto update = follower.next({}, range.executor.now())) {
+      const auto* reachability = std::get_if<Reachability>(&*update);
+      kinds += reachability != nullptr && reachability->problem ? '!' : "LAR"[update->index()];
+    }
+    return kinds;
+  };
+  EXPECT_EQ(updates(1s), "L");
+  fill(range.server.store(), 2);
+  EXPECT_EQ(updates(1s), "AA");
+  range.server.go_away(20s);
+  EXPECT_EQ(updates(19s), "!");
+  EXPECT_EQ(updates(5s), "R");
+  follower.reload();
+  EXPECT_EQ(updates(1s), "L");
+
+  // A caller that is slow makes the watch pause, and misses nothing.
+  range.server.on_change = nullptr;
+  fill(range.server.store(), 10'000);
+  range.pass(1s);
+  fill(range.server.store(), 3);
+  EXPECT_EQ(updates(1s).size(), 10'000U);
+  EXPECT_EQ(updates(1s), "AAA");
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 
 #include "conclave/machine/wait_until.h"
 
-namespace conclave::rollout {
+namespace conclave::machine {
 
 // Carries values from the executor's tasks to a thread that waits for them. Share it between both.
 template <class T>
@@ -24,8 +24,8 @@ class Inbox {
   std::optional<T> pop(const Executor& executor, const std::stop_token& stop,
                        std::optional<Instant> deadline) {
     std::unique_lock lock(mutex_);
-    if (!machine::wait_until(executor, changed_, lock, stop, deadline,
-                             [this] { return !values_.empty(); })) {
+    if (!wait_until(executor, changed_, lock, stop, deadline,
+                    [this] { return !values_.empty(); })) {
       return std::nullopt;
     }
     T value = std::move(values_.front());
@@ -39,4 +39,4 @@ class Inbox {
   std::deque<T> values_;
 };
 
-}  // namespace conclave::rollout
+}  // namespace conclave::machine

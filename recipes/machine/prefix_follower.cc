@@ -1,0 +1,233 @@
+#include "conclave/machine/prefix_follower.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+
+namespace conclave::machine {
+namespace {
+
+// The pause after a refused request, and after a probe that has failed.
+constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
+// To count keys, the store walks all of them. So a range with n times this many keys is counted in
+// every n-th probe, unless there is a reason to distrust the watch.
+constexpr std::int64_t kKeysPerProbe = 10'000;
+
+}  // namespace
+
+FollowOptions FollowOptions::of_prefix(const std::string& prefix) {
+  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
+}
+
+PrefixFollower::PrefixFollower(FollowOptions options)
+    : options_(std::move(options)),
+      phase_(options_.after != 0 ? Phase::resuming : Phase::loading),
+      revision_(options_.after),
+      digest_(options_.key, options_.range_end, options_.detail) {}
+
+void PrefixFollower::assume(std::span<const KeyValue> kvs) {
+  assumes_keys_ = true;
+  digest_.assign(kvs, std::ssize(kvs));
+}
+
+void PrefixFollower::start(Instant now) {
+  read_page(now);
+}
+
+void PrefixFollower::on_cluster(Instant now, std::uint64_t cluster_id) {
+  if (cluster_id == 0 || cluster_id == options_.cluster_id) return;
+  if (std::exchange(options_.cluster_id, cluster_id) != 0) reload(now);
+}
+
+void PrefixFollower::reload(Instant now) {
+  if (phase_ == Phase::ended) return;
+  if (phase_ == Phase::watching) actions_.emplace_back(StopWatch{});
+  next_.gap = true;
+  load_present(now);
+}
+
+void PrefixFollower::load_present(Instant now) {
+  phase_ = Phase::loading;
+  revision_ = 0;
+  next_.kvs.clear();
+  probe_.reset();
+  read_page(now);
+}
+
+void PrefixFollower::read_page(Instant now) {
+  retry_at_ = Instant::max();
+  const bool counts =
+      options_.detail == Detail::count || (phase_ == Phase::resuming && assumes_keys_);
+  // A page begins with the first key after the last one of the page before.
+  Get get{.key = next_.kvs.empty() ? options_.key : next_.kvs.back().key + '\0',
+          .range_end = options_.range_end,
+          .limit = options_.page_size,
+          .revision = revision_,
+          .keys_only = options_.detail == Detail::keys,
+          .count_only = counts};
+  actions_.emplace_back(SendGet{++request_, std::move(get), now + kRequestTimeout});
+}
+
+void PrefixFollower::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
+  if (request != request_ || phase_ == Phase::ended) return;
+  if (phase_ != Phase::watching) return on_page(now, answer);
+  if (const auto sent = std::exchange(probe_, std::nullopt)) on_probe(now, *sent, answer);
+}
+
+void PrefixFollower::on_page(Instant now, const Result<GetResult>& answer) {
+  const bool resumes = phase_ == Phase::resuming;
+  if (!answer) {
+    if (revision_ != 0 && is_revision_gone(answer.error())) {
+      return resumes ? reload(now) : load_present(now);
+    }
+    problem_ = answer.error();
+    return retry_or_end(now, answer.error());
+  }
+  note_answer(now);
+  backoff_.reset();
+  if (resumes && assumes_keys_ && answer->count != digest_.size()) return reload(now);
+  if (revision_ == 0) revision_ = answer->revision;
+  next_.kvs.insert(next_.kvs.end(), answer->kvs.begin(), answer->kvs.end());
+  if (answer->more && !answer->kvs.empty()) return read_page(now);
+  if (!resumes || !assumes_keys_) {
+    digest_.assign(next_.kvs, next_.kvs.empty() ? answer->count : std::ssize(next_.kvs));
+  }
+  next_.revision = revision_;
+  next_.resumed = resumes;
+  actions_.emplace_back(std::exchange(next_, {}));
+  phase_ = Phase::watching;
+  schedule_probe(now);
+  start_watch();
+}
+
+void PrefixFollower::start_watch() {
+  if (!is_watching()) return;
+  // A new watch needs time to catch up, so earlier mismatches say nothing about it.
+  mismatch_revision_ = 0;
+  actions_.emplace_back(StartWatch{{},
+                                   {.key = options_.key,
+                                    .range_end = options_.range_end,
+                                    .start_revision = revision_ + 1,
+                                    .seen_revision = revision_}});
+}
+
+void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
+  if (!is_watching()) return;
+  if (notice.kind != WatchNotice::Kind::failed) note_answer(now);
+  switch (notice.kind) {
+    case WatchNotice::Kind::created:
+      return;
+    case WatchNotice::Kind::progress:
+      revision_ = std::max(revision_, notice.revision);
+      return;
+    case WatchNotice::Kind::events:
+      return advance(notice.events);
+    case WatchNotice::Kind::compacted:
+      return reload(now);
+    case WatchNotice::Kind::failed:
+      actions_.emplace_back(StopWatch{});
+      return retry_or_end(now, notice.error);
+  }
+}
+
+void PrefixFollower::advance(const std::vector<Event>& events) {
+  for (const Event& event : events) digest_.apply(event);
+  for (auto first = events.begin(); first != events.end();) {
+    const std::int64_t revision = first->kv.mod_revision;
+    const auto last = std::find_if(first, events.end(), [revision](const Event& event) {
+      return event.kv.mod_revision != revision;
+    });
+    revision_ = std::max(revision_, revision);
+    actions_.emplace_back(Advanced{revision_, {first, last}});
+    first = last;
+  }
+}
+
+void PrefixFollower::retry_or_end(Instant now, const Error& error) {
+  if (is_transient(error.code)) {
+    retry_at_ = now + backoff_.next();
+    return;
+  }
+  problem_ = error;
+  actions_.emplace_back(FollowFailed{error});
+  retry_at_ = options_.retries_refusals ? now + kPauseAfterFailure : Instant::max();
+  if (!options_.retries_refusals) phase_ = Phase::ended;
+}
+
+void PrefixFollower::note_answer(Instant when) {
+  answered_at_ = std::max(answered_at_, when);
+  if (std::exchange(problem_, std::nullopt)) probes_until_count_ = 0;
+}
+
+void PrefixFollower::schedule_probe(Instant now) {
+  if (options_.probe_interval > Duration(0)) probe_at_ = now + options_.probe_interval;
+}
+
+void PrefixFollower::send_probe(Instant now, Probe probe) {
+  probe_at_ = Instant::max();
+  actions_.emplace_back(SendGet{++request_, probe.get, now + kRequestTimeout});
+  probe_ = SentProbe{std::move(probe), revision_, now};
+}
+
+void PrefixFollower::sample_if_due(Instant now) {
+  if (options_.detail == Detail::count || now < sample_at_) return;
+  Probe sample = digest_.next_sample();
+  const Duration per_byte = Duration(std::chrono::seconds(1)) / options_.sampled_bytes_per_s;
+  sample_at_ = now + per_byte * static_cast<Duration::rep>(sample.bytes);
+  send_probe(now, std::move(sample));
+}
+
+void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<GetResult>& answer) {
+  schedule_probe(now);
+  if (!answer) {
+    if (is_future_revision(answer.error())) return reload(now);
+    if (answer.error().code == Errc::compacted) return;
+    problem_ = answer.error();
+    probe_at_ = now + kPauseAfterFailure;
+    return;
+  }
+  note_answer(sent.sent_at);
+  if (answer->revision < sent.revision) return reload(now);
+  const bool is_of_present = sent.probe.get.revision == 0;
+  if (sent.probe.matches(*answer)) {
+    if (is_of_present && sent.probe.get.count_only) sample_if_due(now);
+    return;
+  }
+  if (!is_of_present || mismatch_revision_ == revision_) return reload(now);
+  // Events may be on their way. The store's past cannot change, so the same probe of it decides.
+  mismatch_revision_ = sent.revision;
+  probes_until_count_ = 0;
+  Probe of_past = sent.probe;
+  of_past.get.revision = sent.revision;
+  send_probe(now, std::move(of_past));
+}
+
+void PrefixFollower::on_timer(Instant now) {
+  if (now >= retry_at_) {
+    retry_at_ = Instant::max();
+    phase_ == Phase::watching ? start_watch() : read_page(now);
+  }
+  if (!is_watching() || now < probe_at_) return;
+  const bool counts = --probes_until_count_ <= 0;
+  if (counts) probes_until_count_ = digest_.size() / kKeysPerProbe;
+  send_probe(now, counts ? digest_.count() : digest_.ping());
+}
+
+Instant PrefixFollower::timer() const {
+  return is_watching() ? std::min(retry_at_, probe_at_) : retry_at_;
+}
+
+void PrefixFollower::pause() {
+  if (phase_ != Phase::ended && !std::exchange(paused_, true)) actions_.emplace_back(StopWatch{});
+}
+
+void PrefixFollower::resume() {
+  if (std::exchange(paused_, false)) start_watch();
+}
+
+std::vector<FollowAction> PrefixFollower::take_actions() {
+  return std::exchange(actions_, {});
+}
+
+}  // namespace conclave::machine
