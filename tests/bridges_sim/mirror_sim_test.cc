@@ -1,7 +1,6 @@
 // A mirror through outages, compactions, restores, wiped and full stores, other writers, signals.
 
 #include <fstream>
-#include <iostream>
 #include <set>
 #include <string>
 #include <vector>
@@ -170,44 +169,31 @@ class MirrorRun {
   std::set<int> ended_lives_;
 };
 
+const std::vector<std::string> kMirrorMessages{
+    "is kept",      "is left as it is", "wiped or restored",
+    "is full",      "lost the copy",    "does not answer",
+    "goes on from", "gone back from",   "no longer has the changes"};
+
+SimReport run_mirror(std::uint64_t seed) {
+  MirrorRun run(seed);
+  run.run();
+  SimReport report = report_of_output(run.violations, run.said(), kMirrorMessages);
+  report.counts["deletions"] = run.deletions;
+  return report;
+}
+
 TEST(MirrorSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(150);
-  std::map<std::string, int> seen{
-      {"is kept", 0},      {"is left as it is", 0}, {"wiped or restored", 0},
-      {"is full", 0},      {"lost the copy", 0},    {"does not answer", 0},
-      {"goes on from", 0}, {"gone back from", 0},   {"no longer has the changes", 0}};
-  int deletions = 0;
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    MirrorRun run(seed);
-    run.run();
-    ASSERT_TRUE(run.violations.empty())
-        << run.said() << "seed " << seed << ": " << run.violations.front()
-        << "\nreplay: CONCLAVE_SIM_SEED=" << seed << " build/tests/bridges_sim_test";
-    for (auto& [text, count] : seen) count += run.said().find(text) != std::string::npos ? 1 : 0;
-    deletions += run.deletions;
-  }
-  if (last - first < 100) return;
-  // A run in which nothing happens proves nothing.
-  EXPECT_GT(deletions, 0);
-  for (const auto& [text, count] : seen) EXPECT_GT(count, 0) << text;
+  std::vector<std::string> must_happen = kMirrorMessages;
+  must_happen.emplace_back("deletions");
+  expect_no_violation(150, run_mirror, must_happen);
 }
 
 TEST(MirrorSimulation, FindsEachPlantedBug) {
-  for (const mirror::PlantedBugs bugs : {mirror::PlantedBugs{.trust_revision = true},
-                                         {.trust_compaction = true},
-                                         {.own_everything = true},
-                                         {.never_look_at_target = true}}) {
-    mirror::planted_bugs = bugs;
-    std::string found;
-    for (std::uint64_t seed = 1; seed <= 300 && found.empty(); ++seed) {
-      MirrorRun run(seed);
-      run.run();
-      if (!run.violations.empty()) found = std::to_string(seed) + ": " + run.violations.front();
-    }
-    mirror::planted_bugs = {};
-    std::cout << "seed " << found << "\n";
-    EXPECT_NE(found, "");
-  }
+  expect_bugs_found(300, run_mirror,
+                    {{PLANTED_BUG(mirror, trust_revision)},
+                     {PLANTED_BUG(mirror, trust_compaction)},
+                     {PLANTED_BUG(mirror, own_everything)},
+                     {PLANTED_BUG(mirror, never_look_at_target)}});
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
-#include <iostream>
 #include <map>
 #include <memory>
 #include <optional>
@@ -262,44 +261,31 @@ class RenderRun final : public render::Place, public render::Resolver {
   bool has_mark_ = false;
 };
 
+const std::vector<std::string> kRenderMessages{
+    "a copy is in",        "has a value there", "keeps its last",
+    "has no address",      "--check-installed", "keys begin with",
+    "is up to date again", "is new, but",       "its earlier text again"};
+
+SimReport run_render(std::uint64_t seed) {
+  RenderRun run(seed);
+  run.run();
+  return report_of_output(run.violations, run.said, kRenderMessages);
+}
+
 TEST(RenderSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(300);
-  std::map<std::string, int> seen{
-      {"a copy is in", 0},        {"has a value there", 0}, {"keeps its last", 0},
-      {"has no address", 0},      {"--check-installed", 0}, {"keys begin with", 0},
-      {"is up to date again", 0}, {"is new, but", 0},       {"its earlier text again", 0}};
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    RenderRun run(seed);
-    run.run();
-    ASSERT_TRUE(run.violations.empty())
-        << run.said << "seed " << seed << ": " << run.violations.front()
-        << "\nreplay: CONCLAVE_SIM_SEED=" << seed << " build/tests/bridges_sim_test";
-    for (auto& [text, count] : seen) count += run.said.find(text) != std::string::npos ? 1 : 0;
-  }
-  if (last - first < 100) return;
-  for (const auto& [text, count] : seen) EXPECT_GT(count, 0) << text;
+  expect_no_violation(300, run_render, kRenderMessages);
 }
 
 TEST(RenderSimulation, FindsEachPlantedBug) {
-  for (const render::PlantedBugs bugs : {render::PlantedBugs{.trust_any_record = true},
-                                         {.write_holes = true},
-                                         {.keep_dead_names = true},
-                                         {.forget_reload = true},
-                                         {.forget_fallback = true},
-                                         {.forget_late_reload = true},
-                                         {.forget_mark = true},
-                                         {.reload_only_news = true}}) {
-    render::planted_bugs = bugs;
-    std::string found;
-    for (std::uint64_t seed = 1; seed <= 300 && found.empty(); ++seed) {
-      RenderRun run(seed);
-      run.run();
-      if (!run.violations.empty()) found = std::to_string(seed) + ": " + run.violations.front();
-    }
-    render::planted_bugs = {};
-    std::cout << "seed " << found << "\n";
-    EXPECT_NE(found, "");
-  }
+  expect_bugs_found(300, run_render,
+                    {{PLANTED_BUG(render, trust_any_record)},
+                     {PLANTED_BUG(render, write_holes)},
+                     {PLANTED_BUG(render, keep_dead_names)},
+                     {PLANTED_BUG(render, forget_reload)},
+                     {PLANTED_BUG(render, forget_fallback)},
+                     {PLANTED_BUG(render, forget_late_reload)},
+                     {PLANTED_BUG(render, forget_mark)},
+                     {PLANTED_BUG(render, reload_only_news)}});
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
 file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standing/*.cc)
 conclave_test(election_sim_test
-  SOURCES candidate_process.cc election_checker.cc election_sim_test.cc election_simulation.cc
+  SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
           model_guardian.cc ${standing}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
   LINKS recipe_process

@@ -44,7 +44,7 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
     if (state_.term && !finished.demotion_due) {
       checker_.fail(state_.config.value + " ends and does not say that a demotion is due");
     }
-    ++checker_.tally["candidates finished"];
+    checker_.count("candidates finished");
     executor_.post([this] { kill(); });
   };
   core_->start(std::move(listener));

@@ -12,16 +12,11 @@ using election::Picture;
 using election::Place;
 using election::StopReason;
 
-ElectionChecker::ElectionChecker(ModelServer& server, bool smooth)
-    : server_(server), smooth_(smooth) {}
+ElectionChecker::ElectionChecker(Simulation& simulation, bool smooth)
+    : simulation_(simulation), server_(simulation.server), smooth_(smooth) {}
 
 ServiceState& ElectionChecker::add(election::CandidateConfig config) {
   return services_.emplace_back(ServiceState{.config = std::move(config)});
-}
-
-void ElectionChecker::fail(const std::string& what) {
-  const Duration at = server_.world().now().time_since_epoch() - 1h;
-  violations_.push_back("at " + std::to_string(at / 1ms) + " ms: " + what);
 }
 
 Picture ElectionChecker::picture_of(const ModelStore& store) const {
@@ -57,7 +52,7 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
   if (order.kind == Order::Kind::lead) return on_lead(service, order);
   if (order.value == who) fail(who + " follows itself");
   const bool is_foreign = strangers_.contains(order.key);
-  ++tally[is_foreign ? "foreign leaders followed" : "leaders followed"];
+  count(is_foreign ? "foreign leaders followed" : "leaders followed");
   if (!is_foreign && !promoted_.contains(order.key)) {
     fail(who + " follows " + order.value + ", whose promotion has not succeeded");
   }
@@ -72,7 +67,7 @@ void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
     fail(who + " is promoted without the turn");
   }
   const bool resumes = !led_.insert(order.key).second;
-  ++tally[resumes ? "terms resumed" : "terms"];
+  count(resumes ? "terms resumed" : "terms");
   if (resumes || given_.contains(order.key) || !checks_ranks) return;
   for (const auto& [key, rank] : rivals_[order.key]) {
     if (rank > service.config.rank) fail(who + " takes the turn although a better one waits");
@@ -83,7 +78,7 @@ void ElectionChecker::on_stop(const ServiceState& service, StopReason reason) {
   const std::string& who = service.config.value;
   if (!service.term) return fail(who + " is demoted without a term");
   const std::string& key = service.term->key;
-  ++tally["stops for reason " + std::to_string(static_cast<int>(reason))];
+  count("stops for reason " + std::to_string(static_cast<int>(reason)));
   if (reason == StopReason::hand_over) {
     if (!asked_.contains(key)) fail(who + " hands over unasked");
     stopped_for_[key] = picture_.request_revision;
@@ -109,13 +104,13 @@ void ElectionChecker::on_acting(const ServiceState& service, const std::string& 
 void ElectionChecker::on_hand_over(const std::string& successor, const Result<HandOver>& result) {
   if (!result) {
     const Errc code = result.error().code;
-    if (code == Errc::would_block) ++tally["hand-overs at once"];
-    if (code == Errc::mismatch) ++tally["hand-overs past a stranger"];
-    if (code == Errc::refused) ++tally["hand-overs cancelled"];
+    if (code == Errc::would_block) count("hand-overs at once");
+    if (code == Errc::mismatch) count("hand-overs past a stranger");
+    if (code == Errc::refused) count("hand-overs cancelled");
     if (smooth_ && code == Errc::timed_out) fail("a hand-over to " + successor + " does not end");
     return;
   }
-  ++tally["hand-overs"];
+  count("hand-overs");
   const Leader& leader = result->leader;
   const bool acts = strangers_.contains(leader.key) || promoted_.contains(leader.key);
   if (leader.value != successor || !acts) fail("the hand-over to " + successor + " is not true");
@@ -131,7 +126,7 @@ void ElectionChecker::on_restore(const ModelStore& backup) {
   if (before.queue.empty()) return;
   const KeyValue& head = before.queue.front().kv;
   if (picture_.is_head(head.key)) return;
-  ++tally["turns lost with the store"];
+  count("turns lost with the store");
   excuse(head.key);
   const Instant expiry = std::max(server_.store().expires_at(head.lease), server_.world().now());
   server_.world().at(expiry, [this, key = head.key] { check_stopped(key); });
@@ -220,7 +215,7 @@ void ElectionChecker::on_request(const Mark& request) {
     chosen_.erase(request.key);
     return;
   }
-  ++tally["preemptions"];
+  count("preemptions");
   if (chosen_.contains(request.key)) fail("a preemption undoes an operator's hand-over");
   const Place* asker = picture_.find(request.to);
   if (asker == nullptr || !asker->entry || !asker->entry->preempts) {
@@ -247,7 +242,7 @@ void ElectionChecker::on_new_head(const Picture& before) {
   if (before.queue.empty()) return;
   const Place& former = before.queue.front();
   if (is_marked && !led_.contains(former.kv.key) && !asked_.contains(former.kv.key)) {
-    ++tally["turns passed"];
+    count("turns passed");
     if (given_.contains(former.kv.key)) fail(former.kv.value + " passes on a turn it was given");
   }
   const Mark* request = before.pending_request();

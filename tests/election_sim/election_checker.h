@@ -12,7 +12,7 @@
 #include "conclave/election/election.h"
 #include "conclave/election/standing/candidate_machine.h"
 
-#include "tests/support/simulated/model_client.h"
+#include "tests/recipes_sim/simulation.h"
 
 namespace conclave::sim {
 
@@ -52,7 +52,7 @@ struct ServiceState {
 // pauses, so what a candidate gives up on after a time-out must succeed, too.
 class ElectionChecker {
  public:
-  ElectionChecker(ModelServer& server, bool smooth);
+  ElectionChecker(Simulation& simulation, bool smooth);
 
   ServiceState& add(election::CandidateConfig config);
   // Each before the service acts on it.
@@ -68,12 +68,10 @@ class ElectionChecker {
   void check();
   // Long after the last fault.
   void check_settled();
-  void fail(const std::string& what);
+  void fail(const std::string& what) { simulation_.fail(what); }
+  void count(const std::string& what) { simulation_.count(what); }
 
   const election::Picture& picture() const { return picture_; }
-  const std::vector<std::string>& violations() const { return violations_; }
-  // Counts that prove that a run has tested something.
-  std::map<std::string, int> tally;
   bool checks_ranks = true;
   int unused_sessions_lost = 0;  // for RecipeProcess; candidates open their own sessions
 
@@ -94,6 +92,7 @@ class ElectionChecker {
   bool is_announced(const election::Announcement& announcement) const;
   bool has_lease(LeaseId lease) const;
 
+  Simulation& simulation_;
   ModelServer& server_;
   bool smooth_;
   bool was_restored_ = false;
@@ -116,7 +115,6 @@ class ElectionChecker {
   int preemptions_in_a_row_ = 0;  // in which a changing rank took part
   Instant head_since_{};
   std::set<LeaseId> expired_;  // the store ends them within a second
-  std::vector<std::string> violations_;
 };
 
 }  // namespace conclave::sim

@@ -1,83 +1,321 @@
-#include <cstdint>
-#include <map>
-#include <string>
-#include <vector>
+#include <algorithm>
+#include <iostream>
+#include <memory>
+#include <utility>
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/election/planted_bugs.h"
+#include "conclave/election/standing/hand_over.h"
 #include "conclave/runner/planted_bugs.h"
 
-#include "tests/election_sim/election_simulation.h"
+#include "tests/election_sim/candidate_process.h"
 #include "tests/recipes_sim/seeds.h"
+#include "tests/recipes_sim/store_faults.h"
 
 namespace conclave::sim {
 namespace {
 
+using namespace std::chrono_literals;
+
+constexpr Duration kElectionFaults = 40s;
+// Longer than the longest rest after a failed promotion.
+constexpr Duration kElectionSettling = 60s;
+
+// The kinds of events that a run draws from. Those from `cut` on are not in a smooth run.
+enum class Mishap : std::uint8_t {
+  illness,
+  hand_over,
+  two_hand_overs,
+  stranger,
+  quit,
+  crash,
+  break_turn,
+  delete_announcement,
+  compaction,
+  cut,
+  pause,
+  outage,
+  restart,
+  full,
+  revoke,
+  restore,
+  wipe,
+};
+
+struct ElectionRun {
+  bool traces = false;       // prints each change of the store
+  bool settles = true;       // otherwise it ends with the faults
+  bool checks_ranks = true;  // that the best candidate takes the turn
+};
+
+// Candidates, operators and foreign contenders under faults, and then a time without any, in which
+// the election must settle.
+class ElectionSimulation final : public Simulation {
+ public:
+  ElectionSimulation(std::uint64_t seed, bool trace)
+      : Simulation(seed), smooth_(world.chance(1, 3)), checker_(*this, smooth_) {
+    if (trace) server.on_change = [this](const std::vector<Event>& events) { print(events); };
+    if (!smooth_) weather_ = draw_weather(world);
+    // A pass of the turn is one transaction among hundreds, and must often come late, too.
+    if (!smooth_ && world.chance(1, 4)) weather_.stray = 300;
+    const auto perhaps = [this](std::uint64_t most) {
+      return world.chance(1, 2) ? below(most + 1) : 0;
+    };
+    faults_ = {perhaps(30), perhaps(60), perhaps(30), perhaps(60)};
+    const auto last = static_cast<int>(smooth_ ? Mishap::compaction : Mishap::wipe);
+    // Many kinds of faults at once hide each other.
+    const std::uint64_t one_in = world.chance(1, 3) ? 2 : 5;
+    for (int kind = 0; kind <= last; ++kind) {
+      if (world.chance(1, one_in)) mishaps_.push_back(static_cast<Mishap>(kind));
+    }
+    const std::uint64_t changing = below(3);
+    const std::uint64_t preempting = below(3);
+    candidates_.resize(2 + below(4));
+    for (std::size_t i = 0; i < candidates_.size(); ++i) {
+      const std::string host = "host-" + std::to_string(i);
+      configs_.push_back({.name = kElectionName,
+                          .value = host,
+                          .process = {.label = "", .host = host},
+                          .rank = draw_rank(),
+                          .changing = world.chance(changing, 2),
+                          .preempts = world.chance(preempting, 2),
+                          .patience = world.between(100ms, 2s),
+                          .stays = !world.chance(1, 8),
+                          .follows = !world.chance(1, 5),
+                          .needs_entry = true,
+                          .as_leader = {kMaster, host},
+                          .as_follower = {kReplicas + host, host}});
+    }
+  }
+
+  SimReport run(const ElectionRun& how) {
+    checker_.checks_ranks = how.checks_ranks;
+    tend_candidates();
+    schedule_mishap();
+    advance(kElectionFaults);
+    if (!how.settles) return report;
+    ending = true;
+    faults_ = {};
+    weather_ = {};
+    for (const auto& process : processes_) process->client().set_weather({});
+    advance(kElectionSettling);
+    if (!failed()) checker_.check_settled();
+    return report;
+  }
+
+ private:
+  void check() override { checker_.check(); }
+
+  void print(const std::vector<Event>& events) {
+    for (const Event& event : events) {
+      std::string value = event.kv.value;
+      std::ranges::replace(value, '\n', ' ');
+      std::cout << (world.now().time_since_epoch() - 1h) / 1ms << " ms, r" << event.kv.mod_revision
+                << (event.type == Event::Type::put ? " put " : " delete ") << event.kv.key << ' '
+                << value << '\n';
+    }
+  }
+
+  election::Rank draw_rank() { return static_cast<std::int64_t>(below(5)); }
+
+  // Starts those that are not running, and moves the ranks that change.
+  void tend_candidates() {
+    for (std::size_t i = 0; i < candidates_.size(); ++i) {
+      CandidateProcess*& candidate = candidates_[i];
+      if (candidate != nullptr && !candidate->state().gone) {
+        if (configs_[i].changing && !ending && world.chance(1, 4)) {
+          candidate->set_rank(world.chance(1, 10) ? std::nullopt : draw_rank());
+        }
+      } else if (ending || world.chance(1, 2)) {
+        configs_[i].awaits_rank = configs_[i].changing;
+        auto process =
+            std::make_unique<CandidateProcess>(server, checker_, faults_, weather_, configs_[i]);
+        candidate = process.get();
+        processes_.push_back(std::move(process));
+      }
+    }
+    world.after(world.between(1ms, 1s), [this] { tend_candidates(); });
+  }
+
+  void schedule_mishap() {
+    world.after(world.between(1ms, world.chance(1, 3) ? 60ms : 3s), [this] {
+      if (ending || mishaps_.empty()) return;
+      CandidateProcess* victim = draw_victim();
+      if (victim != nullptr) befall(mishaps_[below(mishaps_.size())], *victim);
+      schedule_mishap();
+    });
+  }
+
+  // The leader, more often than not.
+  CandidateProcess* draw_victim() {
+    for (CandidateProcess* candidate : candidates_) {
+      if (candidate != nullptr && candidate->state().term && world.chance(1, 2)) return candidate;
+    }
+    return candidates_[below(candidates_.size())];
+  }
+
+  void befall(Mishap mishap, CandidateProcess& victim) {
+    const election::CandidateConfig& config = victim.state().config;
+    switch (mishap) {
+      case Mishap::illness:
+        victim.set_healthy(false);
+        return world.after(world.between(1ms, world.chance(1, 2) ? 50ms : 5s),
+                           [&victim] { victim.set_healthy(true); });
+      case Mishap::two_hand_overs:
+        world.after(world.between(0ms, 30ms), [this] { hand_over(); });
+        return hand_over();
+      case Mishap::hand_over:
+        return hand_over();
+      case Mishap::stranger:
+        return add_stranger();
+      case Mishap::quit:
+        return victim.quit();
+      case Mishap::crash:
+        return world.chance(1, 2) ? victim.kill() : victim.crash();
+      case Mishap::break_turn:
+        return take_turn_away(false);
+      case Mishap::revoke:
+        return take_turn_away(true);
+      case Mishap::delete_announcement:
+        return apply(
+            Delete{.key = world.chance(1, 2) ? config.as_leader.key : config.as_follower.key});
+      case Mishap::compaction:
+        return compact();
+      case Mishap::cut:
+        return victim.client().cut_off(world.between(50ms, world.chance(1, 2) ? 1s : 9s));
+      case Mishap::pause:
+        return victim.pause(world.between(10ms, world.chance(1, 2) ? 1s : 9s));
+      case Mishap::outage:
+        return server.go_away(world.between(50ms, 4s));
+      case Mishap::restart:
+        return restart_store(server, world.between(50ms, 8s));
+      case Mishap::full:
+        // Often in the middle of a hand-over.
+        if (world.chance(1, 2)) hand_over();
+        return world.after(world.between(0ms, 60ms),
+                           [this] { fill_store(server, world.between(50ms, 5s)); });
+      case Mishap::restore:
+        return restore(server.store());
+      case Mishap::wipe:
+        return wipe();
+    }
+  }
+
+  void hand_over() {
+    const std::vector<election::Place>& queue = checker_.picture().queue;
+    const std::string successor = queue.empty() || world.chance(1, 10)
+                                      ? configs_.front().value
+                                      : queue[below(queue.size())].kv.value;
+    RecipeProcess& process = *processes_.emplace_back(
+        std::make_unique<RecipeProcess>(server, weather_, false, checker_.unused_sessions_lost));
+    const election::HandOverConfig config{
+        .name = kElectionName, .successor = successor, .deadline = process.executor().now() + 40s};
+    operators_.push_back(std::make_shared<election::HandOverCore>(process.client(), config));
+    operators_.back()->start([this, successor](const Result<HandOver>& result) {
+      checker_.on_hand_over(successor, result);
+    });
+  }
+
+  // It stands as etcdctl does, until its lease ends.
+  void add_stranger() {
+    const LeaseId lease = ++strangers_;
+    if (!server.grant(world.between(1s, 6s), lease)) return;
+    apply(Put{.key = election::Keys(kElectionName).queue + hex(static_cast<std::uint64_t>(lease)),
+              .value = "foreign-" + std::to_string(lease),
+              .lease = lease});
+  }
+
+  void take_turn_away(bool with_lease) {
+    if (checker_.picture().queue.empty()) return;
+    const KeyValue head = checker_.picture().queue.front().kv;
+    checker_.excuse(head.key);
+    if (!with_lease) return apply(Delete{.key = head.key});
+    for (const election::Place& place : checker_.picture().queue) {
+      if (place.kv.lease == head.lease) checker_.excuse(place.kv.key);
+    }
+    static_cast<void>(server.store().revoke(head.lease));
+  }
+
+  // Another cluster soon takes the place of the store.
+  void restore(const ModelStore& state) {
+    if (!world.chance(1, 4)) return;
+    world.after(world.between(1ms, 3s), [this, state] {
+      checker_.on_restore(state);
+      restore_store(server, state, false);
+    });
+  }
+
+  void wipe() {
+    ModelStore empty;
+    empty.on_change = server.store().on_change;
+    restore(empty);
+  }
+
+  bool smooth_;
+  ElectionChecker checker_;
+  Weather weather_;
+  ServiceFaults faults_;
+  std::vector<Mishap> mishaps_;
+  LeaseId strangers_ = 0;
+  std::vector<election::CandidateConfig> configs_;
+  std::vector<CandidateProcess*> candidates_;  // the latest process of each host
+  std::vector<std::unique_ptr<RecipeProcess>> processes_;
+  std::vector<std::shared_ptr<election::HandOverCore>> operators_;
+};
+
 TEST(ElectionSimulation, HoldsUnderFaults) {
+  std::vector<std::string> must_happen{"terms",
+                                       "terms resumed",
+                                       "turns passed",
+                                       "preemptions",
+                                       "hand-overs",
+                                       "hand-overs at once",
+                                       "hand-overs cancelled",
+                                       "hand-overs past a stranger",
+                                       "leaders followed",
+                                       "foreign leaders followed",
+                                       "candidates finished",
+                                       "demotions left to the guardian",
+                                       "turns lost with the store"};
+  for (const char* reason : {"0", "1", "2", "3", "4", "5"}) {
+    must_happen.push_back(std::string("stops for reason ") + reason);
+  }
   const auto [first, last] = seeds(200);
-  std::map<std::string, int> sum;
-  int failures = 0;
-  for (std::uint64_t seed = first; seed <= last && failures < 20; ++seed) {
-    const ElectionOutcome outcome = run_election_simulation(seed, {.traces = first == last});
-    for (const auto& [what, count] : outcome.tally) sum[what] += count;
-    if (outcome.violations.empty()) continue;
-    ++failures;
-    ADD_FAILURE() << "seed " << seed << ": " << outcome.violations.front()
-                  << "\nreplay: CONCLAVE_SIM_SEED=" << seed << " build/tests/election_sim_test";
-  }
-  if (HasFailure() || last - first < 50) return;
-  // A run in which nothing happens proves nothing.
-  for (const char* what :
-       {"terms", "terms resumed", "turns passed", "preemptions", "hand-overs", "hand-overs at once",
-        "hand-overs cancelled", "hand-overs past a stranger", "leaders followed",
-        "foreign leaders followed", "candidates finished", "demotions left to the guardian",
-        "turns lost with the store"}) {
-    EXPECT_GT(sum[what], 0) << what;
-  }
-  for (int reason = 0; reason < 6; ++reason) {
-    EXPECT_GT(sum["stops for reason " + std::to_string(reason)], 0) << reason;
-  }
+  const ElectionRun how{.traces = first == last};
+  const auto run = [&](std::uint64_t seed) {
+    return ElectionSimulation(seed, how.traces).run(how);
+  };
+  expect_no_violation(200, run, must_happen);
 }
 
 TEST(ElectionSimulation, FindsEachPlantedBug) {
-  struct Case {
-    bool* bug;
-    std::string violation;
-    bool checks_ranks = true;  // false: that milder violation would mostly come first
-  };
-  const std::vector<Case> cases{
-      {&election::planted_bugs.ignores_priority, "a better one waits"},
-      {&election::planted_bugs.passes_given_turn, "passes on a turn it was given"},
-      {&election::planted_bugs.leads_after_unanswered_pass, "loses the turn before its demotion",
-       false},
-      {&election::planted_bugs.displaces_strangers, "though it takes no part"},
-      {&election::planted_bugs.preempts_operators_choice, "undoes an operator's hand-over"},
-      {&election::planted_bugs.preempts_without_end, "round and round"},
-      {&election::planted_bugs.hands_over_undemoted, "loses the turn before its demotion"},
-      {&election::planted_bugs.stands_undemoted, "stands before its demotion"},
-      {&election::planted_bugs.ill_leader_stays, "goes on leading"},
-      {&election::planted_bugs.follows_unpromoted, "whose promotion has not succeeded"},
-      {&election::planted_bugs.announces_unpromoted, "announced before its promotion"},
-      {&election::planted_bugs.demotes_announced, "demoted while it is announced"},
-      {&election::planted_bugs.ignores_inherited_demotion, "an inherited demotion due"},
-      {&election::planted_bugs.revokes_undemoted, "revokes its lease"},
-      {&runner::planted_bugs.failed_demotion_counts, "skips a demotion"},
-      {&runner::planted_bugs.demotes_on_order_only, "is too late"},
-      {&runner::planted_bugs.demotion_outlasts_deadline, "outlasts its deadline"}};
-  for (std::size_t i = 0; i < cases.size(); ++i) {
-    *cases[i].bug = true;
-    bool found = false;
-    for (std::uint64_t seed = 1; seed <= 2000 && !found; ++seed) {
-      const std::vector<std::string> violations =
-          run_election_simulation(seed, {.settles = false, .checks_ranks = cases[i].checks_ranks})
-              .violations;
-      found = !violations.empty() && violations[0].find(cases[i].violation) != std::string::npos;
-      if (found) RecordProperty("seed_of_bug_" + std::to_string(i), static_cast<int>(seed));
-    }
-    *cases[i].bug = false;
-    EXPECT_TRUE(found) << "bug " << i << ": " << cases[i].violation;
-  }
+  ElectionRun how{.settles = false};
+  const auto run = [&](std::uint64_t seed) { return ElectionSimulation(seed, false).run(how); };
+  expect_bugs_found(
+      2000, run,
+      {{PLANTED_BUG(election, ignores_priority), "a better one waits"},
+       {PLANTED_BUG(election, passes_given_turn), "passes on a turn it was given"},
+       {PLANTED_BUG(election, displaces_strangers), "though it takes no part"},
+       {PLANTED_BUG(election, preempts_operators_choice), "undoes an operator's hand-over"},
+       {PLANTED_BUG(election, preempts_without_end), "round and round"},
+       {PLANTED_BUG(election, hands_over_undemoted), "loses the turn before its demotion"},
+       {PLANTED_BUG(election, stands_undemoted), "stands before its demotion"},
+       {PLANTED_BUG(election, ill_leader_stays), "goes on leading"},
+       {PLANTED_BUG(election, follows_unpromoted), "whose promotion has not succeeded"},
+       {PLANTED_BUG(election, announces_unpromoted), "announced before its promotion"},
+       {PLANTED_BUG(election, demotes_announced), "demoted while it is announced"},
+       {PLANTED_BUG(election, ignores_inherited_demotion), "an inherited demotion due"},
+       {PLANTED_BUG(election, revokes_undemoted), "revokes its lease"},
+       {PLANTED_BUG(runner, failed_demotion_counts), "skips a demotion"},
+       {PLANTED_BUG(runner, demotes_on_order_only), "is too late"},
+       {PLANTED_BUG(runner, demotion_outlasts_deadline), "outlasts its deadline"}});
+  // That a better candidate waits is the milder violation, and would mostly come first.
+  how.checks_ranks = false;
+  expect_bugs_found(
+      2000, run,
+      {{PLANTED_BUG(election, leads_after_unanswered_pass), "loses the turn before its demotion"}});
 }
 
 }  // namespace

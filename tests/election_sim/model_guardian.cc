@@ -58,7 +58,7 @@ void ModelGuardian::adopt_demotion() {
 
 void ModelGuardian::abandon() {
   if (crashed_) return;
-  if (state_.undemoted) ++checker_.tally["demotions left to the guardian"];
+  if (state_.undemoted) checker_.count("demotions left to the guardian");
   machine_.abandon(clock_.now());
   act();
 }

@@ -10,15 +10,9 @@ std::string resource_of(const std::string& name) {
   return "resource:" + name;
 }
 
-Checker::Checker(ModelServer& server, std::vector<std::string> names)
-    : server_(server), names_(std::move(names)) {
+Checker::Checker(Simulation& of, std::vector<std::string> names)
+    : simulation(of), server_(of.server), names_(std::move(names)) {
   server_.on_change = [this](const std::vector<Event>& events) { changed(events); };
-}
-
-void Checker::fail(const std::string& what) {
-  const auto at = std::chrono::duration_cast<std::chrono::microseconds>(
-      server_.world().now().time_since_epoch() - std::chrono::hours(1));
-  violations_.push_back("at " + std::to_string(at.count()) + " us: " + what);
 }
 
 template <class Counts>
@@ -56,7 +50,7 @@ void Checker::changed(const std::vector<Event>& events) {
     for (const Event& event : events) {
       if (event.type != Event::Type::put || event.kv.key != resource_of(name)) continue;
       const std::int64_t fence = std::stoll(event.kv.value);
-      ++tally.writes;
+      simulation.count("writes");
       if (first == nullptr || first->create_revision != fence) {
         fail("a guarded write under fence " + event.kv.value + ", which is not the holder's of " +
              name);
@@ -70,7 +64,7 @@ void Checker::changed(const std::vector<Event>& events) {
 }
 
 void Checker::granted(const std::string& name, const std::shared_ptr<session::Claim>& turn) {
-  ++tally.granted;
+  simulation.count("granted");
   if (!were_head_.contains(turn->fence().revision)) {
     fail(turn->key() + " was granted and never had its turn");
   }

@@ -59,21 +59,14 @@ struct Racer {
   std::optional<Result<void>> outcome;
 };
 
-class Race {
+class Race final : public Simulation {
  public:
   Race(std::uint64_t seed, int count, Weather weather = {.usual_max = 200us})
-      : world(seed), server(world), checker(server, {"a"}) {
+      : Simulation(seed), checker(*this, {"a"}) {
     for (int i = 0; i < count; ++i) racers.emplace_back(server, weather);
     advance(2s);
   }
 
-  void advance(Duration length) {
-    const Instant end = world.now() + length;
-    while (checker.violations().empty() && world.step(end)) {
-      checker.check_held();
-      if (is_punctual) check_punctuality();
-    }
-  }
   void begin() {
     for (Racer& racer : racers) contend(racer);
   }
@@ -85,7 +78,7 @@ class Race {
     turns = 0;
     advance(200ms);
     EXPECT_GT(turns, 100);
-    EXPECT_EQ(checker.violations(), std::vector<std::string>());
+    EXPECT_EQ(report.violations, std::vector<std::string>());
     const ModelTraffic& all = server.traffic;
     const double each = turns;
     std::cout << racers.size() << ": writes " << all.writes / each << ", reads " << all.reads / each
@@ -109,11 +102,9 @@ class Race {
       txn.success.emplace_back(Delete{.key = queue[i].key});
     }
     static_cast<void>(server.store().txn(txn));
-    if (world.chance(1, 8)) server.store().compact(server.store().revision());
+    if (world.chance(1, 8)) compact();
   }
 
-  World world;
-  ModelServer server;
   Checker checker;
   std::list<Racer> racers;
   Duration longest_hold = 0s;
@@ -123,6 +114,11 @@ class Race {
   std::set<std::string> keys;
 
  private:
+  void check() override {
+    checker.check_held();
+    if (is_punctual) check_punctuality();
+  }
+
   void contend(Racer& racer) {
     if (!racer.session->valid()) return;
     racer.claim =
@@ -168,8 +164,7 @@ class Race {
   std::map<std::int64_t, Instant> deleted_at_;  // by create revision
 };
 
-// The first violation; empty: none.
-std::string run_race(std::uint64_t seed) {
+SimReport run_race(std::uint64_t seed) {
   const bool calm = seed % 2 == 0;
   const Weather faults{.request_lost = 2,
                        .reply_lost = 2,
@@ -185,31 +180,23 @@ std::string run_race(std::uint64_t seed) {
     race.advance(race.world.between(0ms, 100ms));
     race.disturb();
   }
-  if (!race.checker.violations().empty()) return race.checker.violations().front();
-  return calm && race.turns < 20 ? "hardly anybody has had a turn" : "";
+  if (calm && race.turns < 20) race.fail("hardly anybody has had a turn");
+  return race.report;
 }
 
 TEST(Handover, HoldsUnderFaults) {
-  const auto [first, last] = seeds(100);
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    ASSERT_EQ(run_race(seed), "") << "CONCLAVE_SIM_SEED=" << seed;
-  }
+  expect_no_violation(100, run_race, {});
 }
 
-TEST(Handover, PlantedBugsAreFound) {
-  session::PlantedBugs& bugs = session::planted_bugs;
-  int number = 0;
-  for (bool* bug :
-       {&bugs.predecessor_stands_for_all, &bugs.follows_part_of_queue, &bugs.judges_single_events,
-        &bugs.follower_overlooks_gap, &bugs.follower_gets_old_events, &bugs.holder_never_watches,
-        &bugs.reuses_uncertain_key}) {
-    *bug = true;
-    std::string found;
-    for (std::uint64_t seed = 1; seed <= 200 && found.empty(); ++seed) found = run_race(seed);
-    *bug = false;
-    std::cout << ++number << ": " << found << "\n";
-    EXPECT_NE(found, "") << "bug " << number;
-  }
+TEST(Handover, FindsEachPlantedBug) {
+  expect_bugs_found(200, run_race,
+                    {{PLANTED_BUG(session, predecessor_stands_for_all)},
+                     {PLANTED_BUG(session, follows_part_of_queue)},
+                     {PLANTED_BUG(session, judges_single_events)},
+                     {PLANTED_BUG(session, follower_overlooks_gap)},
+                     {PLANTED_BUG(session, follower_gets_old_events)},
+                     {PLANTED_BUG(session, holder_never_watches)},
+                     {PLANTED_BUG(session, reuses_uncertain_key)}});
 }
 
 TEST(Handover, ALockWithoutRivalsCostsTwoWritesOfOneKey) {

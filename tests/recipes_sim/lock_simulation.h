@@ -13,21 +13,9 @@
 #include "conclave/store/types.h"
 
 #include "tests/recipes_sim/recipe_process.h"
+#include "tests/recipes_sim/simulation.h"
 
 namespace conclave::sim {
-
-// Counts of a run, which prove that it has tested something.
-struct Tally {
-  int granted = 0;
-  int would_block = 0;
-  int timed_out = 0;
-  int cancelled = 0;
-  int taken = 0;  // not_held, session_lost: of waits and of turns
-  int failed = 0;
-  int writes = 0;
-  int writes_refused = 0;
-  int sessions_lost = 0;
-};
 
 // Compares what the processes believe with the true state of the store.
 //
@@ -41,14 +29,14 @@ struct Tally {
 // - A release that was acknowledged left no key.
 class Checker {
  public:
-  Checker(ModelServer& server, std::vector<std::string> names);
+  Checker(Simulation& simulation, std::vector<std::string> names);
 
   void granted(const std::string& name, const std::shared_ptr<session::Claim>& turn);
   void released(const session::Claim& turn, const Result<void>& result);
   void check_held();
   void operator_deletes(const KeyValue& kv);
   void operator_revokes(LeaseId id);
-  void fail(const std::string& what);
+  void fail(const std::string& what) { simulation.fail(what); }
 
   // The contender with the lowest create revision; nullptr: none. One whose key was overwritten
   // without its lease counts until the key is removed: its guard holds.
@@ -56,8 +44,8 @@ class Checker {
   // The key that etcdctl and Go's concurrency take for the holder's, which can be any key; nullptr:
   // none.
   const KeyValue* oldest_key(const std::string& name) const;
-  const std::vector<std::string>& violations() const { return violations_; }
-  Tally tally;
+
+  Simulation& simulation;
 
  private:
   void changed(const std::vector<Event>& events);
@@ -70,7 +58,6 @@ class Checker {
   std::set<std::int64_t> were_head_;  // create revisions
   std::set<std::int64_t> broken_;     // create revisions
   std::map<std::string, std::int64_t> last_fence_;
-  std::vector<std::string> violations_;
 };
 
 // The key that guarded writes under a name go to; their value is the fence.
@@ -83,7 +70,7 @@ struct Setting {
   Checker& checker;
   std::vector<std::string> names;
   bool calm = false;
-  bool ending = false;  // nothing new is begun
+  const bool& ending;  // nothing new is begun
 };
 
 // One process, and the contenders that share its session.
@@ -133,13 +120,5 @@ class ForeignContender {
   std::string name_;
   bool dead_ = false;
 };
-
-struct Outcome {
-  std::vector<std::string> violations;
-  Tally tally;
-};
-
-// A whole run. `calm`: no faults at all, and then no session may be lost and no write refused.
-Outcome run_lock_simulation(std::uint64_t seed, bool calm = false);
 
 }  // namespace conclave::sim

@@ -14,7 +14,8 @@ using namespace std::chrono_literals;
 }  // namespace
 
 Process::Process(Setting& setting, Weather weather)
-    : RecipeProcess(setting.server, weather, setting.calm, setting.checker.tally.sessions_lost),
+    : RecipeProcess(setting.server, weather, setting.calm,
+                    setting.checker.simulation.report.counts["sessions lost"]),
       setting_(setting) {
   const std::uint64_t count = 1 + world_.random().below(3);
   for (std::uint64_t i = 0; i < count; ++i) workers_.push_back(std::make_unique<Worker>());
@@ -60,7 +61,7 @@ void Process::act(Worker& worker) {
 }
 
 void Process::on_result(Worker& worker, const Result<void>& result) {
-  Tally& tally = setting_.checker.tally;
+  Simulation& simulation = setting_.checker.simulation;
   if (result) {
     setting_.checker.granted(worker.name, worker.turn);
     worker.writes_left = static_cast<int>(world_.random().below(4));
@@ -68,20 +69,20 @@ void Process::on_result(Worker& worker, const Result<void>& result) {
   }
   switch (result.error().code) {
     case Errc::would_block:
-      ++tally.would_block;
+      simulation.count("would block");
       break;
     case Errc::timed_out:
-      ++tally.timed_out;
+      simulation.count("timed out");
       break;
     case Errc::cancelled:
-      ++tally.cancelled;
+      simulation.count("cancelled");
       break;
     case Errc::not_held:
     case Errc::session_lost:
-      ++tally.taken;
+      simulation.count("taken");
       break;
     case Errc::unavailable:
-      ++tally.failed;
+      simulation.count("failed");
       break;
     default:
       setting_.checker.fail("a wait ended with " + std::string(name_of(result.error().code)) +
@@ -108,7 +109,7 @@ void Process::write(Worker& worker) {
   client_.txn(txn.build(), executor_.now() + 2s, [this, txn, &worker](Result<TxnResult> answer) {
     const Result<TxnResult> result = txn.read(std::move(answer));
     if (!result && result.error().code == Errc::not_held) {
-      ++setting_.checker.tally.writes_refused;
+      setting_.checker.simulation.count("writes refused");
       return release(worker);
     }
     work(worker);
@@ -119,7 +120,8 @@ void Process::release(Worker& worker) {
   const auto turn = worker.turn;
   turn->release(executor_.now() + 2s, [this, turn, &worker](const Result<void>& result) {
     setting_.checker.released(*turn, result);
-    if (!result && result.error().code != Errc::unknown_outcome) ++setting_.checker.tally.taken;
+    if (!result && result.error().code != Errc::unknown_outcome)
+      setting_.checker.simulation.count("taken");
     pause_then_act(worker);
   });
 }

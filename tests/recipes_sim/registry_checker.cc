@@ -24,9 +24,8 @@ bool is_instance(const std::string& key) {
 
 }  // namespace
 
-RegistryChecker::RegistryChecker(ModelServer& server,
-                                 std::function<void(const std::string&)> report)
-    : server_(server), report_(std::move(report)), histories_(1) {
+RegistryChecker::RegistryChecker(Simulation& simulation)
+    : server_(simulation.server), simulation_(simulation), histories_(1) {
   histories_.back()[0] = {};
 }
 
@@ -75,20 +74,20 @@ void RegistryChecker::changed(const std::vector<Event>& events) {
 }
 
 void RegistryChecker::restored() {
-  ++tally.restored;
+  simulation_.count("restored");
   keys_ = server_.store().keys();
   histories_.push_back({{0, keys_}});
 }
 
 void RegistryChecker::check_put(const Event& event, const KeyValue* before) {
   if (before == nullptr) {
-    ++tally.announced;
+    simulation_.count("announced");
     return;
   }
   const Announcer writer = announcer_of(event.kv);
   const Announcer owner = announcer_of(*before);
   if (writer.nonce == owner.nonce) return;
-  ++tally.taken_over;
+  simulation_.count("taken over");
   if (writer < owner) fail(event.kv.key + " was taken back from a process that began later");
 }
 
@@ -99,7 +98,7 @@ void RegistryChecker::check_erase(const KeyValue& before) {
   if (!leaving_.contains(announcer_of(before).nonce)) {
     return fail(before.key + " was deleted by somebody else");
   }
-  ++tally.withdrawn;
+  simulation_.count("withdrawn");
   const auto instance = registry::decode_instance(*parse_key(before.key), before);
   if (instance && instance->status == InstanceStatus::up) {
     fail(before.key + " left without a word");
@@ -140,7 +139,7 @@ bool RegistryChecker::fits(const Shown& shown, const DirectoryView& view,
 }
 
 void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> view) {
-  ++tally.views;
+  simulation_.count("views");
   trace_view(shown, *view);
   // After a restore, a directory may still show views of an earlier cluster for a while.
   std::size_t cluster = shown.cluster;
@@ -153,7 +152,7 @@ void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> v
     return std::ranges::any_of(service.second->instances(), &KnownInstance::missing,
                                [](const InstancePointer& known) { return *known; });
   });
-  if (keeps) ++tally.kept;
+  if (keeps) simulation_.count("kept");
   // Skips the check if the last view is old, as after a pause: the directory may have kept and then
   // dropped missing instances in between. The factor 9/10 allows for a fast clock.
   const Instant now = server_.world().now();

@@ -12,22 +12,9 @@
 #include "conclave/registry/directory_view.h"
 #include "conclave/store/types.h"
 
-#include "tests/support/simulated/model_client.h"
+#include "tests/recipes_sim/simulation.h"
 
 namespace conclave::sim {
-
-// Counts of a run, which prove that it has tested something.
-struct RegistryTally {
-  int announced = 0;
-  int taken_over = 0;  // by a process that began later
-  int withdrawn = 0;
-  int views = 0;
-  int kept = 0;  // views with missing instances
-  int resumed = 0;
-  int restored = 0;
-  int wiped = 0;
-  int filled = 0;
-};
 
 // The last view of a directory.
 struct Shown {
@@ -48,7 +35,7 @@ struct Shown {
 //   the store.
 class RegistryChecker {
  public:
-  RegistryChecker(ModelServer& server, std::function<void(const std::string&)> report);
+  explicit RegistryChecker(Simulation& simulation);
 
   // Takes what one revision has changed; revisions come in order, from the first on.
   void changed(const std::vector<Event>& events);
@@ -60,13 +47,13 @@ class RegistryChecker {
   void shows(Shown& shown, std::shared_ptr<const DirectoryView> view);
   // How long directories keep showing a missing instance.
   static constexpr Duration kKeepFor = std::chrono::seconds(5);
-  void fail(const std::string& what) { report_(what); }
+  void fail(const std::string& what) { simulation_.fail(what); }
   // Called for each instance that the store deletes because its lease has ended.
   std::function<void(const KeyValue&)> on_expired;
 
   // One line for each decodable instance in the store, with the operator's overrides applied.
   std::set<std::string> in_store(const std::string& service) const;
-  RegistryTally tally;
+  bool was_restored() const { return histories_.size() > 1; }
   std::int64_t keep_min = 1;  // of all directories
   // A full store takes no goodbye, and an instance that is to get no requests deletes its key.
   bool was_full = false;
@@ -87,7 +74,7 @@ class RegistryChecker {
   bool said_goodbye(const Instance& instance, std::int64_t after) const;
 
   ModelServer& server_;
-  std::function<void(const std::string&)> report_;
+  Simulation& simulation_;
   Keys keys_;
   std::vector<History> histories_;  // of each cluster
   // By the prefix of an instance's keys: the cluster and the revision of their last change.

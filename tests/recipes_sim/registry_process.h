@@ -18,7 +18,7 @@ namespace conclave::sim {
 struct RegistrySetting {
   ModelServer& server;
   RegistryChecker& checker;
-  bool ending = false;  // nothing new is begun
+  const bool& ending;  // nothing new is begun
   int sessions_lost = 0;
 };
 

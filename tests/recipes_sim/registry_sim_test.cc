@@ -1,51 +1,327 @@
-#include <cstdint>
-#include <iostream>
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include <gtest/gtest.h>
 
-#include "tests/recipes_sim/registry_simulation.h"
+#include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/planted_bugs.h"
+
+#include "tests/recipes_sim/registry_process.h"
 #include "tests/recipes_sim/seeds.h"
+#include "tests/recipes_sim/store_faults.h"
+#include "tests/support/registry_lines.h"
 
 namespace conclave::sim {
 namespace {
 
-TEST(RegistrySimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(1000);
-  RegistryTally sum;
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const RegistryOutcome outcome = run_registry_simulation(seed);
-    for (const std::string& violation : outcome.violations) {
-      ADD_FAILURE() << "seed " << seed << ": " << violation
-                    << "\nreplay: CONCLAVE_SIM_SEED=" << seed << " build/tests/registry_sim_test";
+using namespace std::chrono_literals;
+
+// Processes announce instances, others follow them in directories, and everything
+// fails that can, the store included. Afterwards the store must have what the processes want, and
+// the directories what the store has.
+class RegistrySimulation final : public Simulation {
+ public:
+  explicit RegistrySimulation(std::uint64_t seed)
+      : Simulation(seed),
+        checker_(*this),
+        setting_{server, checker_, ending},
+        is_harsh_(seed % 2 == 1),
+        ends_full_(seed % 4 == 1) {
+    if (is_harsh_) checker_.keep_min = 3;
+    server.on_change = [this](const std::vector<Event>& events) { checker_.changed(events); };
+    checker_.on_expired = [this](const KeyValue& kv) { check_expired(kv); };
+    weather_ = draw_weather(world);
+    restores_ = world.chance(1, 2);
+    keeps_id_ = restores_ && world.chance(1, 2);
+    const std::uint64_t count = 2 + below(3);
+    for (std::uint64_t i = 1; i <= count; ++i) add_announcer("host-" + std::to_string(i));
+    add_observer("", {});
+    add_observer("a", {});
+  }
+
+  SimReport run() {
+    repeat(100ms, 2500ms, [this] { fault(); });
+    advance(40s);
+    heal();
+    advance(30s);
+    check_end();
+    if (ends_full_) restart_full();
+    return report;
+  }
+
+ private:
+  void add_announcer(std::string host) {
+    announcers_.push_back(std::make_unique<AnnouncingProcess>(setting_, weather_, std::move(host)));
+    announcers_.back()->start();
+  }
+
+  void add_observer(std::string service, std::optional<registry::DirectoryCopy> copy) {
+    if (copy) count("resumed");
+    observers_.push_back(std::make_unique<ObservingProcess>(setting_, weather_, std::move(service),
+                                                            std::move(copy)));
+    observers_.back()->start();
+  }
+
+  void check() override {
+    for (const auto& observer : observers_) observer->look();
+  }
+
+  void fault() {
+    switch (below(is_harsh_ ? 15 : 12)) {
+      case 0:
+      case 1:
+        return any_of(announcers_)->strike();
+      case 2:
+      case 3:
+        return any_of(observers_)->strike();
+      case 4:
+        return server.go_away(world.between(50ms, 8s));
+      case 5:
+        return compact();
+      case 6:
+        return decide();
+      case 7:
+        return erase_any();
+      case 8:
+        return replace_announcer();
+      case 9:
+        return replace_observer();
+      case 10:
+        return end_all_leases();
+      case 11:
+      case 12:
+        if (restores_ && back_up_or_restore(keeps_id_)) checker_.restored();
+        return;
+      case 13:
+        return wipe();
+      case 14:
+        return fill(world.between(100ms, 8s));
     }
-    if (HasFailure()) return;
-    sum.announced += outcome.tally.announced;
-    sum.taken_over += outcome.tally.taken_over;
-    sum.withdrawn += outcome.tally.withdrawn;
-    sum.views += outcome.tally.views;
-    sum.kept += outcome.tally.kept;
-    sum.resumed += outcome.tally.resumed;
-    sum.restored += outcome.tally.restored;
-    sum.wiped += outcome.tally.wiped;
-    sum.filled += outcome.tally.filled;
   }
-  std::cout << "announced " << sum.announced << ", taken over " << sum.taken_over << ", withdrawn "
-            << sum.withdrawn << ", views " << sum.views << ", with missing instances " << sum.kept
-            << ", directories with a copy " << sum.resumed << ", restored " << sum.restored
-            << ", wiped " << sum.wiped << ", filled " << sum.filled << "\n";
-  if (last - first < 100) return;
-  // A run in which nothing happens proves nothing.
-  for (const int count : {sum.announced, sum.taken_over, sum.withdrawn, sum.views, sum.kept,
-                          sum.resumed, sum.restored, sum.wiped, sum.filled}) {
-    EXPECT_GT(count, 0);
+
+  void wipe() {
+    if (!restores_) return;
+    backup.reset();
+    wipe_store(server, keeps_id_);
+    checker_.restored();
+    count("wiped");
   }
+
+  void fill(Duration length) {
+    fill_store(server, length);
+    checker_.was_full = true;
+    count("filled");
+  }
+
+  // The store restarts while it is full, so that all sessions are lost and none can be opened. Then
+  // the health check of one instance fails.
+  void restart_full() {
+    std::vector<std::pair<AnnouncingProcess*, std::size_t>> serving;
+    const auto stored = [this](const AnnouncingProcess& process, std::size_t offer) {
+      const Instance& wanted = process.offers()[offer].wanted;
+      return server.store().find(registry::instance_key(wanted.service, wanted.id));
+    };
+    for (const auto& process : announcers_) {
+      for (std::size_t i = 0; i < process->offers().size() && !process->executor().crashed(); ++i) {
+        const auto& [wanted, registration] = process->offers()[i];
+        const auto standing = registration->standing();
+        if (standing.state == RegistrationState::registered && !standing.decided &&
+            wanted.status == InstanceStatus::up && wanted.weight > 0) {
+          serving.emplace_back(process.get(), i);
+        }
+      }
+    }
+    if (serving.empty()) return;
+    const Instant full_until = world.now() + 20s;
+    fill(20s);
+    restart_store(server, 7s);
+    advance(world.between(0s, 12s));
+    const auto [failing, offer] = serving.back();
+    serving.pop_back();
+    failing->set_status(offer, InstanceStatus::down);
+    advance(full_until - 1s - world.now());
+    if (const KeyValue* kv = stored(*failing, offer)) fail(kv->key + " still gets requests");
+    for (const auto& [process, i] : serving) {
+      if (stored(*process, i) == nullptr) fail("a full store has lost a living instance");
+    }
+    advance(15s);
+    check_end();
+  }
+
+  // An operator sets or removes an override of an instance's status.
+  void decide() {
+    const std::string key = registry::override_key(world.chance(2, 3) ? "a" : "b", "host-1");
+    if (!world.chance(1, 2)) return apply(Delete{.key = key});
+    const InstanceOverride decided{.status = static_cast<InstanceStatus>(below(4))};
+    apply(Put{.key = key, .value = registry::encode(decided)});
+  }
+
+  void erase_any() {
+    const auto& keys = server.store().keys();
+    if (!keys.empty()) checker_.erase(std::string(any_of(keys).first));
+  }
+
+  void replace_announcer() {
+    AnnouncingProcess& process = *any_of(announcers_);
+    if (process.executor().crashed()) return;
+    // Now and then the former process lives on beside the new one.
+    if (world.chance(3, 4)) process.executor().crash();
+    add_announcer(process.host());
+  }
+
+  void replace_observer() {
+    ObservingProcess& process = *any_of(observers_);
+    if (process.executor().crashed()) return;
+    std::optional<registry::DirectoryCopy> copy;
+    // Without a new cluster id, a copy cannot tell that the store was restored.
+    if (process.live() && !keeps_id_ && world.chance(3, 4)) copy = process.copy();
+    const std::string service = process.shown().service;
+    process.executor().crash();
+    // The store may be restored during this delay, so the copy may come from an earlier cluster.
+    world.after(world.between(0ms, 8s), [this, service, copy] { add_observer(service, copy); });
+  }
+
+  // Revokes all leases at once, as if the store or a whole rack had failed.
+  void end_all_leases() {
+    const auto leases = server.store().leases();
+    for (const auto& [id, expires_at] : leases) static_cast<void>(server.store().revoke(id));
+  }
+
+  void heal() {
+    ending = true;
+    for (const auto& process : announcers_) process->heal();
+    for (const auto& process : observers_) process->heal();
+  }
+
+  // Once a process reports its instance as registered, the key must be on its current lease, not on
+  // an earlier one. The check is off after a restore, which brings earlier leases back.
+  void check_expired(const KeyValue& kv) {
+    if (checker_.was_restored()) return;
+    for (const auto& process : announcers_) {
+      if (process->executor().crashed() || process->lease() == kv.lease) continue;
+      for (const auto& offer : process->offers()) {
+        if (offer.registration->announcer().nonce == registry::announcer_of(kv).nonce &&
+            offer.registration->standing().state == RegistrationState::registered) {
+          fail(kv.key + " was left on a former lease");
+        }
+      }
+    }
+  }
+
+  void check_end() {
+    if (failed()) return;
+    // By service and id: the registration that was begun last.
+    std::map<std::string, const AnnouncingProcess::Offer*> wanted;
+    for (const auto& process : announcers_) {
+      if (process->executor().crashed()) continue;
+      for (const auto& offer : process->offers()) {
+        auto& newest = wanted[registry::instance_key(offer.wanted.service, offer.wanted.id)];
+        if (newest == nullptr ||
+            newest->registration->announcer() < offer.registration->announcer()) {
+          newest = &offer;
+        }
+      }
+    }
+    for (const auto& [key, offer] : wanted) check_registered(key, *offer);
+    for (const auto& [key, kv] : server.store().keys()) {
+      const auto name = registry::parse_key(key);
+      if (name->kind == registry::EntryName::Kind::instance && !wanted.contains(key) &&
+          !came_back(kv)) {
+        fail(key + " was left behind");
+      }
+    }
+    for (const auto& process : observers_) check_observer(*process);
+  }
+
+  // A restore under the same cluster id may go unnoticed. It brings back instances that were
+  // withdrawn after the backup, and they stay for as long as their process renews the lease.
+  bool came_back(const KeyValue& kv) const {
+    return keeps_id_ && checker_.was_restored() &&
+           std::ranges::any_of(announcers_, [&](const auto& process) {
+             return !process->executor().crashed() && process->lease() == kv.lease;
+           });
+  }
+
+  void check_registered(const std::string& key, const AnnouncingProcess::Offer& offer) {
+    const KeyValue* kv = server.store().find(key);
+    if (kv == nullptr) return fail(key + " is not announced again");
+    // An instance that a restore brought back still wins over older registrations of its id.
+    if (came_back(*kv) && offer.registration->announcer() < registry::announcer_of(*kv)) return;
+    const auto stored = registry::decode_instance(*registry::parse_key(key), *kv);
+    if (!stored || *stored != offer.wanted) {
+      return fail(key + " should have " + offer.wanted.address + " " +
+                  std::string(name_of(offer.wanted.status)) + " " +
+                  std::to_string(offer.wanted.weight) + " of the process " +
+                  hex(offer.registration->announcer().nonce));
+    }
+    if (offer.registration->standing().state != RegistrationState::registered) {
+      fail(key + " does not know that it is registered");
+    }
+  }
+
+  void check_observer(ObservingProcess& process) {
+    if (process.executor().crashed()) return;
+    const Shown& shown = process.shown();
+    if (!process.live()) return fail("a directory has not found the store");
+    if (instance_lines(*shown.view) != checker_.in_store(shown.service)) {
+      fail("a directory does not show what the store has");
+    }
+    for (const auto& [name, service] : shown.view->services()) {
+      for (const InstancePointer& known : service->instances()) {
+        if (known->missing) fail("a directory still shows " + known->instance.id);
+      }
+    }
+  }
+
+  RegistryChecker checker_;
+  RegistrySetting setting_;
+  const bool is_harsh_;  // the store is also wiped and filled, and directories have their defaults
+  const bool ends_full_;
+  Weather weather_;
+  bool restores_ = false;
+  bool keeps_id_ = false;  // a restored store has the id of the former one
+  std::vector<std::unique_ptr<AnnouncingProcess>> announcers_;
+  std::vector<std::unique_ptr<ObservingProcess>> observers_;
+};
+
+SimReport run_registry(std::uint64_t seed) {
+  return RegistrySimulation(seed).run();
+}
+
+TEST(RegistrySimulation, HoldsUnderFaults) {
+  expect_no_violation(1000, run_registry,
+                      {"announced", "taken over", "withdrawn", "views", "kept", "resumed",
+                       "restored", "wiped", "filled"});
+}
+
+TEST(RegistrySimulation, FindsEachPlantedBug) {
+  expect_bugs_found(600, run_registry,
+                    {{PLANTED_BUG(registry, take_back)},
+                     {PLANTED_BUG(registry, withdraw_anybody)},
+                     {PLANTED_BUG(registry, forget_late_requests)},
+                     {PLANTED_BUG(registry, stay_on_old_lease)},
+                     {PLANTED_BUG(registry, withdraw_in_silence)},
+                     {PLANTED_BUG(registry, keep_after_gap)},
+                     {PLANTED_BUG(registry, believe_emptiness)},
+                     {PLANTED_BUG(registry, keep_for_ever)},
+                     {PLANTED_BUG(registry, trust_old_copy)},
+                     {PLANTED_BUG(registry, forget_override)},
+                     {PLANTED_BUG(registry, believe_restore)},
+                     {PLANTED_BUG(registry, believe_backup)},
+                     {PLANTED_BUG(registry, stay_up_when_full)},
+                     {PLANTED_BUG(registry, expire_when_full)}});
 }
 
 // In this seed the store answers an announcement, and goes back to a backup before the watch of the
 // announcing process has seen it.
 TEST(RegistrySimulation, AnAnnouncementThatARestoreUndoesIsRepeated) {
-  for (const std::string& violation : run_registry_simulation(15248).violations) {
+  for (const std::string& violation : run_registry(15248).violations) {
     ADD_FAILURE() << violation;
   }
 }

@@ -1,24 +1,39 @@
 #pragma once
 
 #include <cstdint>
-#include <cstdlib>
+#include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "tests/recipes_sim/simulation.h"
+
+// Runs a simulation on many seeds, within a test case.
 namespace conclave::sim {
+
+using SeedRun = std::function<SimReport(std::uint64_t seed)>;
 
 // The first and the last seed to run: CONCLAVE_SIM_SEED=n runs that one alone, CONCLAVE_SIM_SEEDS=n
 // runs 1 to n.
-inline std::pair<std::uint64_t, std::uint64_t> seeds(std::uint64_t usually) {
-  const auto from_environment = [](const char* name) -> std::uint64_t {
-    const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): before any thread
-    return value == nullptr ? 0 : std::stoull(value);
-  };
-  if (const std::uint64_t only = from_environment("CONCLAVE_SIM_SEED"); only != 0) {
-    return {only, only};
-  }
-  const std::uint64_t last = from_environment("CONCLAVE_SIM_SEEDS");
-  return {1, last != 0 ? last : usually};
-}
+std::pair<std::uint64_t, std::uint64_t> seeds(std::uint64_t usually);
+
+// Runs seeds(usually), and fails the test at the first violation, with the command that repeats it.
+// A run in which nothing happens proves nothing, so each of `must_happen` must have been counted,
+// unless the environment asks for only a few seeds.
+void expect_no_violation(std::uint64_t usually, const SeedRun& run,
+                         const std::vector<std::string>& must_happen);
+
+struct PlantedBug {
+  std::string name;
+  bool* is_on;
+  std::string violation{};  // if set, a run counts only if its first violation has this text
+};
+// For a list of bugs: {PLANTED_BUG(session, ignore_expiry)}, or {PLANTED_BUG(…), "its violation"}.
+#define PLANTED_BUG(room, bug) #bug, &::conclave::room::planted_bugs.bug
+
+// Turns on each bug in turn, and fails the test unless one of the first `seeds_max` seeds finds it.
+// That seed must pass without the bug.
+void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
+                       const std::vector<PlantedBug>& bugs);
 
 }  // namespace conclave::sim

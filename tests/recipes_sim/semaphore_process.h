@@ -15,7 +15,7 @@ namespace conclave::sim {
 struct SemaphoreSetting {
   ModelServer& server;
   SemaphoreChecker& checker;
-  bool ending = false;        // nothing new is begun
+  const bool& ending;         // nothing new is begun
   bool runs_succeed = false;  // else some fail
 };
 

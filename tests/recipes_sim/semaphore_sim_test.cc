@@ -1,43 +1,229 @@
-#include <cstdint>
-#include <iostream>
+#include <memory>
+#include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include <gtest/gtest.h>
 
+#include "conclave/semaphore/permit_machine.h"
+#include "conclave/semaphore/planted_bugs.h"
+
 #include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/semaphore_simulation.h"
+#include "tests/recipes_sim/semaphore_process.h"
 
 namespace conclave::sim {
 namespace {
 
-TEST(SemaphoreSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(1000);
-  SemaphoreTally sum;
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const SemaphoreOutcome outcome = run_semaphore_simulation(seed);
-    for (const std::string& violation : outcome.violations) {
-      ADD_FAILURE() << "seed " << seed << ": " << violation
-                    << "\nreplay: CONCLAVE_SIM_SEED=" << seed << " build/tests/semaphore_sim_test";
-    }
-    if (HasFailure()) return;
-    sum.granted += outcome.tally.granted;
-    sum.ended += outcome.tally.ended;
-    sum.too_heavy += outcome.tally.too_heavy;
-    sum.failures += outcome.tally.failures;
-    sum.freezes += outcome.tally.freezes;
-    sum.new_limits += outcome.tally.new_limits;
-    sum.taken_up += outcome.tally.taken_up;
-    sum.sessions_lost += outcome.tally.sessions_lost;
+using namespace std::chrono_literals;
+
+// Processes share one semaphore, while an operator changes its limit, and everything fails that
+// can. Afterwards nothing may be left, and everybody must get in.
+class SemaphoreSimulation final : public Simulation {
+ public:
+  explicit SemaphoreSimulation(std::uint64_t seed)
+      : Simulation(seed),
+        checker_(
+            "s", [this] { return world.now(); }, [this](const std::string& what) { fail(what); }),
+        setting_{server, checker_, ending} {
+    server.on_change = [this](const std::vector<Event>& events) { checker_.changed(events); };
+    weather_ = draw_weather(world);
+    set_limit(draw_limit());
+    const std::uint64_t count = 2 + below(3);
+    for (std::uint64_t i = 1; i <= count; ++i) add_process("host-" + std::to_string(i));
   }
-  std::cout << "granted " << sum.granted << ", ended " << sum.ended << ", too heavy "
-            << sum.too_heavy << ", failures " << sum.failures << ", freezes " << sum.freezes
-            << ", new limits " << sum.new_limits << ", taken up " << sum.taken_up
-            << ", sessions lost " << sum.sessions_lost << "\n";
-  if (last - first < 100) return;
-  // A run in which nothing happens proves nothing.
-  for (const int count : {sum.granted, sum.ended, sum.too_heavy, sum.failures, sum.freezes,
-                          sum.new_limits, sum.taken_up, sum.sessions_lost}) {
-    EXPECT_GT(count, 0);
+
+  SimReport run() {
+    repeat(100ms, 2500ms, [this] { fault(); });
+    advance(40s);
+    heal();
+    advance(40s);
+    check_nothing_left();
+    check_progress();
+    const SemaphoreTally& tally = checker_.tally;
+    report.counts = {{"granted", tally.granted},     {"ended", tally.ended},
+                     {"too heavy", tally.too_heavy}, {"failures", tally.failures},
+                     {"freezes", tally.freezes},     {"new limits", tally.new_limits},
+                     {"taken up", tally.taken_up},   {"sessions lost", tally.sessions_lost}};
+    return report;
+  }
+
+ private:
+  void add_process(std::string host) {
+    processes_.push_back(std::make_unique<SemaphoreProcess>(setting_, weather_, std::move(host)));
+    processes_.back()->start();
+  }
+
+  void check() override { checker_.check_held(); }
+
+  void fault() {
+    SemaphoreProcess& process = *any_of(processes_);
+    switch (below(9)) {
+      case 0:
+      case 1:
+      case 2:
+        return process.strike();
+      case 3:
+        return server.go_away(world.between(50ms, 4s));
+      case 4:
+        return compact();
+      case 5:
+      case 6:
+        ++checker_.tally.new_limits;
+        return set_limit(draw_limit());
+      case 7:
+        return take_a_permit();
+      case 8:
+        if (process.executor().crashed()) return;
+        process.executor().crash();
+        return add_process(process.host());
+    }
+  }
+
+  semaphore::StoredLimit draw_limit() {
+    semaphore::StoredLimit stored;
+    stored.limit.total.value = 1 + static_cast<std::int64_t>(below(4));
+    if (world.chance(1, 2)) stored.limit.zone = Share{1 + world.chance(1, 2)};
+    if (world.chance(2, 3)) stored.limit.failure_budget = 4;
+    stored.frozen = world.chance(1, 8);
+    return stored;
+  }
+
+  void set_limit(const semaphore::StoredLimit& limit) {
+    apply(Put{.key = checker_.keys().limit, .value = limit.encode()});
+  }
+
+  void take_a_permit() {
+    if (checker_.holders().empty()) return;
+    take(semaphore::Holder(any_of(checker_.holders()).second));
+  }
+
+  void heal() {
+    ending = true;
+    setting_.runs_succeed = true;
+    set_limit({.limit = {.total = {3}}});
+    for (const auto& process : processes_) process->heal();
+    release_abandoned({});
+  }
+
+  // An operator releases abandoned durable permits: their processes have crashed, or got no
+  // response to the release, and do not come back.
+  void release_abandoned(const std::set<std::int64_t>& before) {
+    std::set<std::int64_t> durable;
+    std::vector<semaphore::Holder> abandoned;
+    for (const auto& [key, holder] : checker_.holders()) {
+      if (!holder.durable) continue;
+      durable.insert(holder.create_revision);
+      if (before.contains(holder.create_revision)) abandoned.push_back(holder);
+    }
+    for (const semaphore::Holder& holder : abandoned) take(holder);
+    world.after(10s, [this, durable] {
+      if (ending) release_abandoned(durable);
+    });
+  }
+
+  void take(const semaphore::Holder& holder) {
+    checker_.no_longer_held(holder.create_revision);
+    apply(Delete{.key = holder.key});
+  }
+
+  // Only the limit and the records of unfinished runs may remain in the store.
+  void check_nothing_left() {
+    if (failed()) return;
+    const semaphore::Keys& keys = checker_.keys();
+    for (const auto& [key, kv] : server.store().keys()) {
+      if (key == keys.limit || key.starts_with(keys.runs)) continue;
+      fail(key + " was left behind");
+    }
+    for (const auto& process : processes_) {
+      if (!process->idle()) fail("somebody still waits, and nobody holds");
+    }
+  }
+
+  void check_progress() {
+    if (failed()) return;
+    set_limit({.limit = {.total = {3}, .failure_budget = 1000}});
+    ending = false;
+    weather_ = {};
+    const int before = checker_.tally.granted;
+    add_process("host-9");
+    advance(20s);
+    if (failed()) return;
+    if (checker_.tally.granted == before) return fail("nobody gets in any more");
+    for (const std::string& run : checker_.uncounted()) {
+      fail("the failure of " + run + " was never counted");
+    }
+  }
+
+  SemaphoreChecker checker_;
+  SemaphoreSetting setting_;
+  Weather weather_;
+  std::vector<std::unique_ptr<SemaphoreProcess>> processes_;
+};
+
+SimReport run_semaphore(std::uint64_t seed) {
+  return SemaphoreSimulation(seed).run();
+}
+
+TEST(SemaphoreSimulation, HoldsUnderFaults) {
+  expect_no_violation(1000, run_semaphore,
+                      {"granted", "ended", "too heavy", "failures", "freezes", "new limits",
+                       "taken up", "sessions lost"});
+}
+
+TEST(SemaphoreSimulation, FindsEachPlantedBug) {
+  expect_bugs_found(600, run_semaphore,
+                    {{PLANTED_BUG(semaphore, overlook_newer_holders)},
+                     {PLANTED_BUG(semaphore, overlook_new_limit)},
+                     {PLANTED_BUG(semaphore, sleep_through_new_limit)},
+                     {PLANTED_BUG(semaphore, forget_own_permit)},
+                     {PLANTED_BUG(semaphore, enter_beside_own_permit)},
+                     {PLANTED_BUG(semaphore, zone_checked_once)},
+                     {PLANTED_BUG(semaphore, overtake_at_gate)},
+                     {PLANTED_BUG(semaphore, leave_keys)},
+                     {PLANTED_BUG(semaphore, forget_late_requests)},
+                     {PLANTED_BUG(semaphore, forget_the_dead)}});
+}
+
+class TwoPermits final : public RecipeProcess {
+ public:
+  using RecipeProcess::RecipeProcess;
+
+  // Whether a waiter gets in after the death of a holder has spent the failure budget.
+  bool is_admitted_after_a_death(ModelServer& server) {
+    has_session();
+    pass_time();
+    const auto holder = ask();
+    const auto waiter = ask();
+    EXPECT_TRUE(holder->valid());
+    EXPECT_TRUE(server.store().txn({.success = {Delete{.key = holder->key()}}}));
+    pass_time();
+    return waiter->valid();
+  }
+
+ private:
+  void pass_time() {
+    const Instant end = world_.now() + std::chrono::milliseconds(200);
+    while (world_.step(end)) {
+    }
+  }
+  std::shared_ptr<session::Claim> ask() {
+    const SemaphoreLimit limit{.total = {1}, .failure_budget = 1};
+    auto permit = semaphore::make_permit(session_, {.demand = {.name = "s", .limit = limit}});
+    permit->start([](const Result<void>&) {}, nullptr);
+    pass_time();
+    return permit;
+  }
+};
+
+TEST(SemaphoreBugs, AdmitBeforeCounting) {
+  for (const bool planted : {true, false}) {
+    semaphore::planted_bugs = {.admit_before_counting = planted};
+    World world(1);
+    ModelServer server(world);
+    int sessions_lost = 0;
+    TwoPermits process(server, {}, /*calm=*/true, sessions_lost);
+    EXPECT_EQ(process.is_admitted_after_a_death(server), planted);
   }
 }
 

@@ -1,5 +1,3 @@
-#include "tests/recipes_sim/lock_modes/modes_simulation.h"
-
 #include <algorithm>
 #include <list>
 #include <memory>
@@ -7,12 +5,18 @@
 #include <set>
 #include <utility>
 
+#include <gtest/gtest.h>
+
 #include "conclave/election/election.h"
+#include "conclave/lock/planted_bugs.h"
 #include "conclave/lock/token_call.h"
+#include "conclave/machine/planted_bugs.h"
+#include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn_key.h"
 
 #include "tests/recipes_sim/recipe_process.h"
+#include "tests/recipes_sim/seeds.h"
 
 namespace conclave::sim {
 namespace {
@@ -32,10 +36,8 @@ struct ModesHold {
 using HoldPointer = std::shared_ptr<ModesHold>;
 
 // What the processes of a run share, and the checks against the true state of the store.
-struct ModesWorld {
-  explicit ModesWorld(std::uint64_t seed) : world(seed), server(world) {}
-
-  void fail(const std::string& what) { outcome.violations.push_back(what); }
+struct ModesWorld final : Simulation {
+  using Simulation::Simulation;
 
   bool has_writer_or_anybody_ahead(const KeyValue& own, bool shared) {
     const std::string prefix = own.key.substr(0, own.key.rfind('/') + 1);
@@ -46,7 +48,7 @@ struct ModesWorld {
     });
   }
 
-  void check_holders() {
+  void check() override {
     for (const HoldPointer& hold : holds) {
       const session::Claim& turn = *hold->turn;
       const Instant until = hold->detached ? hold->token_valid_until : turn.session().valid_until();
@@ -88,11 +90,6 @@ struct ModesWorld {
     });
   }
 
-  void change(Op op) { static_cast<void>(server.store().txn({.success = {std::move(op)}})); }
-
-  World world;
-  ModelServer server;
-  ModesOutcome outcome;
   std::list<HoldPointer> holds;
   std::set<std::string> broken;  // keys that an operator has deleted
   // A waiter may take a second to notice that one of its keys is gone, and keeps the others.
@@ -100,7 +97,6 @@ struct ModesWorld {
   std::set<std::int64_t> granted;
   std::set<std::int64_t> could_hold;
   int sessions_lost = 0;
-  bool ending = false;
 };
 
 class ModesProcess final : public RecipeProcess {
@@ -146,7 +142,7 @@ class ModesProcess final : public RecipeProcess {
         }
         leader_ = change->leader;
         seen_leader_ = true;
-        ++all_.outcome.counts["changes"];
+        all_.count("changes");
       }
       later(20ms, [this] { observe(); });
     });
@@ -169,13 +165,13 @@ class ModesProcess final : public RecipeProcess {
       if (++hold->answers > 1) return all_.fail("a handler is called twice");
       --waits_;
       if (!turn) {
-        ++all_.outcome.counts[std::string(name_of(turn.error().code))];
+        all_.count(std::string(name_of(turn.error().code)));
         return rest();
       }
       hold->turn = *turn;
       all_.holds.push_back(hold);
       all_.granted.insert(hold->turn->fence().revision);
-      ++all_.outcome.counts[hold->names.size() > 1 ? "sets" : hold->shared ? "readers" : "writers"];
+      all_.count(hold->names.size() > 1 ? "sets" : hold->shared ? "readers" : "writers");
       later(200ms, [this, hold] { work(hold); });
     });
   }
@@ -195,7 +191,7 @@ class ModesProcess final : public RecipeProcess {
     if (hold->shared || world_.chance(1, 2)) return release(hold);
     hold->shared = true;
     call(hold, TokenVerb::downgrade, [this, hold](const Result<Instant>& done) {
-      if (done) ++all_.outcome.counts["downgrades"];
+      if (done) all_.count("downgrades");
       later(1s, [this, hold] { release(hold); });
     });
   }
@@ -210,7 +206,7 @@ class ModesProcess final : public RecipeProcess {
     call(hold, TokenVerb::detach, [this, hold](const Result<Instant>& until) {
       if (!until) return release(hold);
       hold->token_valid_until = *until;
-      ++all_.outcome.counts["detached"];
+      all_.count("detached");
       // Some tokens are used only after their locks have expired.
       later(world_.chance(1, 8) ? 12s : 500ms, [this, hold] { renew_and_unlock(hold); });
     });
@@ -219,7 +215,7 @@ class ModesProcess final : public RecipeProcess {
   void renew_and_unlock(const HoldPointer& hold) {
     const bool stale = all_.lacks_a_key(*hold);
     call(hold, TokenVerb::renew, [this, hold, stale](const Result<Instant>& until) {
-      if (stale) ++all_.outcome.counts["stale tokens"];
+      if (stale) all_.count("stale tokens");
       if (until && stale) all_.fail("a stale token was renewed");
       if (until) hold->token_valid_until = *until;
       later(300ms, [this, hold] {
@@ -249,48 +245,91 @@ void disturb_modes(ModesWorld& all, std::list<ModesProcess>& processes, bool cal
   const std::uint64_t kind = random.below(calm ? 2 : 6);
   if (kind == 0) {
     const auto lease = static_cast<LeaseId>(random.next() >> 1);
-    if (all.server.grant(2s, lease)) all.change(Put{.key = "a/" + hex(lease), .lease = lease});
+    if (all.server.grant(2s, lease)) all.apply(Put{.key = "a/" + hex(lease), .lease = lease});
   } else if (kind <= 2 && !store.keys().empty()) {
-    const auto place = static_cast<std::ptrdiff_t>(random.below(store.keys().size()));
-    const std::string key = std::next(store.keys().begin(), place)->first;
+    const std::string key = all.any_of(store.keys()).first;
     all.broken.insert(key);
     all.may_overlook_break_until[store.find(key)->create_revision] = all.world.now() + 1s;
-    all.change(Delete{.key = key});
+    all.apply(Delete{.key = key});
   } else if (kind == 3) {
-    std::next(processes.begin(), static_cast<std::ptrdiff_t>(random.below(processes.size())))
-        ->strike();
+    all.any_of(processes).strike();
   } else if (kind == 4) {
     all.server.go_away(all.world.between(50ms, 2s));
   } else if (kind == 5) {
-    store.compact(store.revision());
+    all.compact();
   }
 }
 
-}  // namespace
-
-ModesOutcome run_modes_simulation(std::uint64_t seed, bool calm) {
+// Readers, writers, contenders for several names, detached locks and foreign writers, all waiting
+// by completion handlers, beside observers. Checked:
+//
+// - Whoever holds, by a valid handle or a token, has its keys, and only readers are ahead of a
+//   reader and nobody is ahead of a writer. That is exclusion and fairness.
+// - A handle keeps its keys until it is released, also after one of them was taken away.
+// - A token frees no key but its own, is not renewed once stale, and no key of it comes back.
+// - Each handler is called once; an observer misses no change.
+// - Without faults (`calm`), nobody waits for long who could hold. After the faults no key is left,
+//   and nobody waits: there is no deadlock.
+SimReport run_lock_modes(std::uint64_t seed) {
+  const bool calm = seed % 3 == 0;
   ModesWorld all(seed);
   const Weather weather = calm ? Weather() : draw_weather(all.world);
   std::list<ModesProcess> processes;
   for (int i = 0; i < 4; ++i) processes.emplace_back(all, weather, calm);
+  const auto check_nobody_leads = [&] {
+    for (const ModesProcess& process : processes) {
+      if (process.leader()) all.fail("an observer has not heard that nobody leads");
+    }
+  };
+  int steps_without_leader = 0;
   // A step is 250 ms: 30 s of work, then 90 s for the queues to empty.
-  for (int step = 0; step < 480 && all.outcome.violations.empty(); ++step) {
+  for (int step = 0; step < 480 && !all.failed(); ++step) {
     if (step == 120) {
       all.ending = true;
       for (ModesProcess& process : processes) process.heal();
     }
     if (!all.ending && all.world.chance(1, 6)) disturb_modes(all, processes, calm);
-    const Instant end = all.world.now() + 250ms;
-    while (all.outcome.violations.empty() && all.world.step(end)) all.check_holders();
-    if (calm) all.check_waiters();
+    all.advance(250ms);
+    if (!calm) continue;
+    all.check_waiters();
+    // An observer's probes would soon make up for a missed change, so the end is too late to look.
+    const bool leads = all.server.store().get({.key = "a/", .range_end = "a0"}).value().count > 0;
+    steps_without_leader = leads ? 0 : steps_without_leader + 1;
+    if (steps_without_leader == 3) check_nobody_leads();
   }
-  if (!all.outcome.violations.empty()) return all.outcome;
+  if (all.failed()) return all.report;
   for (const auto& [key, kv] : all.server.store().keys()) all.fail(key + " was left behind");
   for (const ModesProcess& process : processes) {
     if (process.waits() != 0) all.fail("a handler was never called");
-    if (process.leader()) all.fail("an observer has not heard that nobody leads");
   }
-  return all.outcome;
+  check_nobody_leads();
+  return all.report;
 }
 
+TEST(LockModes, HoldUnderFaults) {
+  expect_no_violation(120, run_lock_modes,
+                      {"readers", "writers", "sets", "downgrades", "detached", "stale tokens",
+                       "changes", "cancelled", "timed_out", "would_block"});
+}
+
+TEST(LockModes, FindsEachPlantedBug) {
+  expect_bugs_found(300, run_lock_modes,
+                    {{PLANTED_BUG(session, reader_passes_foreigners)},
+                     {PLANTED_BUG(session, reader_passes_waiting_writer)},
+                     {PLANTED_BUG(session, reader_reads_one_page)},
+                     {PLANTED_BUG(session, reader_misses_downgrade)},
+                     {PLANTED_BUG(session, set_waits_for_first)},
+                     {PLANTED_BUG(session, set_waits_for_younger)},
+                     {PLANTED_BUG(session, set_leaves_keys)},
+                     {PLANTED_BUG(session, set_drops_all_on_loss)},
+                     {PLANTED_BUG(session, cancel_only_answers)},
+                     {PLANTED_BUG(locks, stale_token_takes_head)},
+                     {PLANTED_BUG(locks, detach_keeps_lease)},
+                     {PLANTED_BUG(locks, renew_ignores_missing)},
+                     {PLANTED_BUG(locks, rewrite_unguarded)},
+                     {PLANTED_BUG(machine, wait_misses_earlier_change)},
+                     {PLANTED_BUG(machine, failed_wait_stays)}});
+}
+
+}  // namespace
 }  // namespace conclave::sim

@@ -1,0 +1,77 @@
+#include "tests/recipes_sim/seeds.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <iostream>
+#include <map>
+
+#include <gtest/gtest.h>
+
+namespace conclave::sim {
+namespace {
+
+std::uint64_t number_from_environment(const char* name) {
+  const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): before any thread
+  return value == nullptr ? 0 : std::stoull(value);
+}
+
+std::string replay_command(std::uint64_t seed) {
+  const testing::TestInfo& test = *testing::UnitTest::GetInstance()->current_test_info();
+  return "CONCLAVE_SIM_SEED=" + std::to_string(seed) + " " +
+         std::filesystem::read_symlink("/proc/self/exe").string() +
+         " --gtest_filter=" + test.test_suite_name() + "." + test.name();
+}
+
+// The first seed that finds the bug; 0: none.
+std::uint64_t seed_that_finds(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
+  for (std::uint64_t seed = 1; seed <= seeds_max; ++seed) {
+    const std::vector<std::string> violations = run(seed).violations;
+    if (violations.empty() || violations[0].find(bug.violation) == std::string::npos) continue;
+    const std::string line = violations[0].substr(0, violations[0].find('\n'));
+    std::cout << bug.name << ": seed " << seed << ": " << line << "\n";
+    return seed;
+  }
+  return 0;
+}
+
+}  // namespace
+
+std::pair<std::uint64_t, std::uint64_t> seeds(std::uint64_t usually) {
+  if (const std::uint64_t only = number_from_environment("CONCLAVE_SIM_SEED"); only != 0) {
+    return {only, only};
+  }
+  const std::uint64_t last = number_from_environment("CONCLAVE_SIM_SEEDS");
+  return {1, last != 0 ? last : usually};
+}
+
+void expect_no_violation(std::uint64_t usually, const SeedRun& run,
+                         const std::vector<std::string>& must_happen) {
+  const auto [first, last] = seeds(usually);
+  std::map<std::string, int> sums;
+  for (std::uint64_t seed = first; seed <= last; ++seed) {
+    const SimReport report = run(seed);
+    ASSERT_TRUE(report.violations.empty())
+        << "seed " << seed << ": " << report.violations[0] << "\nreplay: " << replay_command(seed);
+    for (const auto& [what, count] : report.counts) sums[what] += count;
+  }
+  for (const auto& [what, sum] : sums) std::cout << what << ": " << sum << "\n";
+  if (last - first + 1 < std::min<std::uint64_t>(usually, 101)) return;
+  for (const std::string& what : must_happen) EXPECT_GT(sums[what], 0) << what;
+}
+
+void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
+                       const std::vector<PlantedBug>& bugs) {
+  for (const PlantedBug& bug : bugs) {
+    *bug.is_on = true;
+    const std::uint64_t seed = seed_that_finds(bug, seeds_max, run);
+    *bug.is_on = false;
+    if (seed == 0) {
+      ADD_FAILURE() << "no seed finds " << bug.name;
+    } else {
+      EXPECT_TRUE(run(seed).violations.empty()) << "seed " << seed << " fails without " << bug.name;
+    }
+  }
+}
+
+}  // namespace conclave::sim
