@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -318,12 +319,36 @@ TEST(RegistrySimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(registry, expire_when_full)}});
 }
 
-// In this seed the store answers an announcement, and goes back to a backup before the watch of the
-// announcing process has seen it.
+// The store answers an announcement, and goes back to a backup before the watch of the announcing
+// process has seen it.
 TEST(RegistrySimulation, AnAnnouncementThatARestoreUndoesIsRepeated) {
-  for (const std::string& violation : run_registry(15248).violations) {
-    ADD_FAILURE() << violation;
-  }
+  Instant now{1h};
+  ModelStore store;
+  ASSERT_TRUE(store.grant(1h, 7, now));
+  const ModelStore backup = store;
+  registry::RegistrationMachine machine({.service = "a", .id = "b", .address = "b:80"}, 1, {});
+  const auto answer_without_watch = [&] {
+    for (auto all = machine.take_actions(); !all.empty(); all = machine.take_actions()) {
+      for (const registry::RegistrationAction& action : all) {
+        if (const auto* read = std::get_if<machine::SendGet>(&action)) {
+          machine.on_get(now, read->request, store.get(read->get));
+        } else if (const auto* write = std::get_if<machine::SendTxn>(&action)) {
+          machine.on_txn(now, write->request, store.txn(write->txn));
+        }
+      }
+    }
+  };
+  const std::string key = registry::instance_key("a", "b");
+  machine.start(now);
+  machine.on_lease(now, 7);
+  answer_without_watch();
+  ASSERT_NE(store.find(key), nullptr);
+  store = backup;
+  ASSERT_LE(machine.timer(), now + 30s);
+  now = machine.timer();
+  machine.on_timer(now);
+  answer_without_watch();
+  EXPECT_NE(store.find(key), nullptr);
 }
 
 }  // namespace
