@@ -41,7 +41,8 @@ struct CandidateOptions {
 // Caveats. When the store stops answering, `over` fires and on_demote is due a fifth of the TTL
 // before the session's validity ends; the library cannot make a callback return, nor run one in a
 // process that is paused. After an operator's break on_demote runs late. Only the fence excludes a
-// former leader for sure (session/holding.h).
+// former leader for sure (session/holding.h). A candidate that has lost its session waits half
+// the TTL, 5 s at most, before it campaigns again, so that the leader of a wiped store stops first.
 //
 // Rights: to read and write "<name>/" and "+elect/<name>/".
 //

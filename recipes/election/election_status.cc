@@ -57,29 +57,29 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
   if (!own && own.error().code == Errc::compacted) return status(store, name);
   if (!own && own.error().code == Errc::permission_denied) own = GetResult{};
   if (!own) return own.error();
-  const auto picture = election::Picture::of(keys, queue->revision, queue->kvs, own->kvs);
+  const auto snapshot = election::Snapshot::of(keys, queue->revision, queue->kvs, own->kvs);
   QueueState state = session::queue_state(name, *queue);
 
   ElectionStatus status{.name = name, .revision = queue->revision};
   status.strays = std::move(state.strays);
-  status.leader_acts = picture.acting_leader() != nullptr;
-  if (const election::Mark* request = picture.pending_request()) {
-    if (const election::Place* to = picture.find(request->to)) status.successor = to->kv.value;
+  status.leader_acts = snapshot.acting_leader() != nullptr;
+  if (const election::Mark* request = snapshot.pending_request()) {
+    if (const election::Place* to = snapshot.find(request->to)) status.successor = to->kv.value;
   }
   status.candidates.reserve(state.contenders.size());
   // Both have the contenders of the same read, in its order.
   for (std::size_t i = 0; i < state.contenders.size(); ++i) {
-    const std::optional<election::Entry>& entry = picture.queue.at(i).entry;
+    const std::optional<election::Entry>& entry = snapshot.queue.at(i).entry;
     if (!entry) {
       status.candidates.push_back({.contender = std::move(state.contenders[i])});
       continue;
     }
     const std::int64_t since_ms =
-        i == 0 && picture.ready ? picture.ready->since_ms : entry->process.since_ms;
+        i == 0 && snapshot.ready ? snapshot.ready->since_ms : entry->process.since_ms;
     status.candidates.push_back(candidate_status(std::move(state.contenders[i]), *entry, since_ms));
   }
-  status.aside.reserve(picture.aside.size());
-  for (const election::Entry& entry : picture.aside) {
+  status.aside.reserve(snapshot.ineligible.size());
+  for (const election::Entry& entry : snapshot.ineligible) {
     Contender contender;
     contender.position = 0;
     contender.value = entry.process.label;

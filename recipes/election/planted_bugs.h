@@ -14,15 +14,15 @@ struct PlantedBugs {
   bool passes_given_turn = false;
   // A candidate leads after all although its passing of the turn may still arrive.
   bool leads_after_unanswered_pass = false;
-  // The keys of clients that take no part are deleted, too.
-  bool displaces_strangers = false;
+  // The keys of foreign candidates are deleted, too.
+  bool displaces_foreigners = false;
   // A better candidate displaces the leader whom an operator has chosen.
   bool preempts_operators_choice = false;
   // Numbers that change displace leaders without a limit.
   bool preempts_without_end = false;
   // The turn is handed over although the demotion has failed.
   bool hands_over_undemoted = false;
-  // A candidate stands while its demotion is being repeated.
+  // A candidate campaigns while its demotion is being repeated.
   bool stands_undemoted = false;
   // A leader that fails its check goes on.
   bool ill_leader_stays = false;
@@ -32,10 +32,12 @@ struct PlantedBugs {
   bool announces_unpromoted = false;
   // The demotion begins while the leader is still announced.
   bool demotes_announced = false;
-  // A candidate stands while the demotion that an earlier process has left is still due.
+  // A candidate campaigns while the demotion that an earlier process has left is still due.
   bool ignores_inherited_demotion = false;
   // The lease of a lost session is revoked before the demotion.
   bool revokes_undemoted = false;
+  // A candidate that has lost its session campaigns again without a delay.
+  bool requeues_at_once = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -8,8 +8,8 @@ namespace conclave::sim {
 using namespace std::chrono_literals;
 using election::Mark;
 using election::Order;
-using election::Picture;
 using election::Place;
+using election::Snapshot;
 using election::StopReason;
 
 ElectionChecker::ElectionChecker(Simulation& simulation, bool smooth)
@@ -19,7 +19,7 @@ ServiceState& ElectionChecker::add(election::CandidateConfig config) {
   return services_.emplace_back(ServiceState{.config = std::move(config)});
 }
 
-Picture ElectionChecker::picture_of(const ModelStore& store) const {
+Snapshot ElectionChecker::snapshot_of(const ModelStore& store) const {
   std::vector<KeyValue> queue;
   std::vector<KeyValue> own;
   for (const auto& [key, kv] : store.keys()) {
@@ -27,7 +27,7 @@ Picture ElectionChecker::picture_of(const ModelStore& store) const {
     if (key.starts_with(keys_.root)) own.push_back(kv);
   }
   std::ranges::sort(queue, {}, &KeyValue::create_revision);
-  return Picture::of(keys_, store.revision(), queue, own);
+  return Snapshot::of(keys_, store.revision(), queue, own);
 }
 
 const ServiceState* ElectionChecker::in_term(const std::string& key) const {
@@ -51,7 +51,7 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
   }
   if (order.kind == Order::Kind::lead) return on_lead(service, order);
   if (order.value == who) fail(who + " follows itself");
-  const bool is_foreign = strangers_.contains(order.key);
+  const bool is_foreign = foreigners_.contains(order.key);
   count(is_foreign ? "foreign leaders followed" : "leaders followed");
   if (!is_foreign && !promoted_.contains(order.key)) {
     fail(who + " follows " + order.value + ", whose promotion has not succeeded");
@@ -63,7 +63,7 @@ void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
   if (!service.config.healthy) fail(who + " is promoted although it is not healthy");
   if (service.config.awaits_rank) fail(who + " is promoted before its priority is known");
   if (service.config.inherits_demotion) fail(who + " is promoted with an inherited demotion due");
-  if (!picture_.is_head(order.key) && !excused_.contains(order.key)) {
+  if (!snapshot_.is_head(order.key) && !excused_.contains(order.key)) {
     fail(who + " is promoted without the turn");
   }
   const bool resumes = !led_.insert(order.key).second;
@@ -81,7 +81,7 @@ void ElectionChecker::on_stop(const ServiceState& service, StopReason reason) {
   count("stops for reason " + std::to_string(static_cast<int>(reason)));
   if (reason == StopReason::hand_over) {
     if (!asked_.contains(key)) fail(who + " hands over unasked");
-    stopped_for_[key] = picture_.request_revision;
+    stopped_for_[key] = snapshot_.request_revision;
   }
   if (!smooth_ || excused_.contains(key)) return;
   if (reason >= StopReason::out_of_time) return fail(who + " loses its term without a fault");
@@ -94,7 +94,7 @@ void ElectionChecker::on_stop(const ServiceState& service, StopReason reason) {
 
 void ElectionChecker::on_acting(const ServiceState& service, const std::string& key) {
   if (excused_.contains(key)) return;
-  if (!picture_.is_head(key)) fail(service.config.value + " acts as leader without the turn");
+  if (!snapshot_.is_head(key)) fail(service.config.value + " acts as leader without the turn");
   for (const ServiceState& other : services_) {
     if (other.acts_on.empty() || excused_.contains(other.acts_on)) continue;
     fail(service.config.value + " acts as leader beside " + other.config.value);
@@ -105,31 +105,48 @@ void ElectionChecker::on_hand_over(const std::string& successor, const Result<Ha
   if (!result) {
     const Errc code = result.error().code;
     if (code == Errc::would_block) count("hand-overs at once");
-    if (code == Errc::mismatch) count("hand-overs past a stranger");
+    if (code == Errc::mismatch) count("hand-overs past a foreigner");
     if (code == Errc::refused) count("hand-overs cancelled");
     if (smooth_ && code == Errc::timed_out) fail("a hand-over to " + successor + " does not end");
     return;
   }
   count("hand-overs");
   const Leader& leader = result->leader;
-  const bool acts = strangers_.contains(leader.key) || promoted_.contains(leader.key);
+  const bool acts = foreigners_.contains(leader.key) || promoted_.contains(leader.key);
   if (leader.value != successor || !acts) fail("the hand-over to " + successor + " is not true");
 }
 
 // Nobody can warn a leader whose turn the backup does not have, so another may lead beside it: but
 // no longer than its lease would have lasted.
 void ElectionChecker::on_restore(const ModelStore& backup) {
-  const Picture before = std::exchange(picture_, picture_of(backup));
+  const Snapshot before = std::exchange(snapshot_, snapshot_of(backup));
   note_request(backup);
   rivals_.clear();
   was_restored_ = true;
+  restored_leases_ = backup.leases();
+  for (const ServiceState& service : services_) {
+    if (service.terms == 0) continue;  // it may never have had a session
+    // A process's clock may run a little fast.
+    requeue_at_[&service] = server_.world().now() + service.config.requeue_delay * 9 / 10;
+  }
   if (before.queue.empty()) return;
   const KeyValue& head = before.queue.front().kv;
-  if (picture_.is_head(head.key)) return;
+  if (snapshot_.is_head(head.key)) return;
   count("turns lost with the store");
   excuse(head.key);
   const Instant expiry = std::max(server_.store().expires_at(head.lease), server_.world().now());
   server_.world().at(expiry, [this, key = head.key] { check_stopped(key); });
+}
+
+void ElectionChecker::check_requeueing() {
+  for (const auto& [service, earliest] : requeue_at_) {
+    if (service->gone || server_.world().now() >= earliest) continue;
+    for (const Place& place : snapshot_.queue) {
+      if (place.kv.value != service->config.value) continue;
+      if (restored_leases_.contains(place.kv.lease)) continue;
+      fail(place.kv.value + " campaigns before a former leader can have noticed the restore");
+    }
+  }
 }
 
 void ElectionChecker::check_stopped(const std::string& key) {
@@ -146,28 +163,29 @@ void ElectionChecker::check() {
   for (const auto& [lease, expires_at] : server_.store().leases()) {
     if (expires_at <= server_.world().now()) expired_.insert(lease);
   }
-  if (server_.store().revision() == picture_.revision) return;
+  if (server_.store().revision() == snapshot_.revision) return;
   on_revision();
   check_registry();
 }
 
 void ElectionChecker::on_revision() {
-  const Picture before = std::exchange(picture_, picture_of(server_.store()));
-  for (const Place& place : picture_.queue) {
+  const Snapshot before = std::exchange(snapshot_, snapshot_of(server_.store()));
+  for (const Place& place : snapshot_.queue) {
     if (place.kv.value.starts_with("foreign")) {
-      strangers_.insert(place.kv.key);
+      foreigners_.insert(place.kv.key);
     } else if (!place.entry) {
       fail(place.kv.value + " has a key without an entry");
     }
   }
   for (const Place& place : before.queue) {
-    if (picture_.find(place.kv.key) == nullptr) on_removed(place, before);
+    if (snapshot_.find(place.kv.key) == nullptr) on_removed(place, before);
   }
-  if (!picture_.queue.empty() && !before.is_head(picture_.queue.front().kv.key)) {
+  if (!snapshot_.queue.empty() && !before.is_head(snapshot_.queue.front().kv.key)) {
     on_new_head(before);
   }
   note_rivals();
-  if (picture_.request_revision == before.request_revision) return;
+  check_requeueing();
+  if (snapshot_.request_revision == before.request_revision) return;
   note_request(server_.store());
   if (request_) on_request(*request_);
 }
@@ -180,7 +198,7 @@ void ElectionChecker::note_request(const ModelStore& store) {
 
 // A key goes under a service that may still be the master only if nothing else is left: its lease
 // has ended after the order to stop, or its demotion has failed outside a hand-over.
-void ElectionChecker::on_removed(const Place& place, const Picture& before) {
+void ElectionChecker::on_removed(const Place& place, const Snapshot& before) {
   const std::string& key = place.kv.key;
   const std::string& who = place.kv.value;
   if (excused_.contains(key)) return;
@@ -204,7 +222,7 @@ void ElectionChecker::on_removed(const Place& place, const Picture& before) {
   }
   const Mark* request = before.is_head(key) ? before.pending_request() : nullptr;
   if (smooth_ && request != nullptr && stopped_for_[key] == before.request_revision &&
-      picture_.find(request->to) != nullptr && !picture_.is_head(request->to)) {
+      snapshot_.find(request->to) != nullptr && !snapshot_.is_head(request->to)) {
     fail(who + " has stopped for a hand-over, and the successor does not get the turn");
   }
 }
@@ -217,26 +235,26 @@ void ElectionChecker::on_request(const Mark& request) {
   }
   count("preemptions");
   if (chosen_.contains(request.key)) fail("a preemption undoes an operator's hand-over");
-  const Place* asker = picture_.find(request.to);
+  const Place* asker = snapshot_.find(request.to);
   if (asker == nullptr || !asker->entry || !asker->entry->preempts) {
     return fail("a candidate preempts that was not told to");
   }
-  const std::optional<election::Entry>& leader = picture_.queue.front().entry;
+  const std::optional<election::Entry>& leader = snapshot_.queue.front().entry;
   if (!leader) return fail("a stranger is asked to hand over");
   if (!leader->changing && !asker->entry->changing && asker->entry->rank <= leader->rank) {
     fail(asker->kv.value + " preempts a leader that is no worse");
   }
 }
 
-void ElectionChecker::on_new_head(const Picture& before) {
-  const Place& head = picture_.queue.front();
+void ElectionChecker::on_new_head(const Snapshot& before) {
+  const Place& head = snapshot_.queue.front();
   const std::string& key = head.kv.key;
   head_since_ = server_.world().now();
-  for (std::size_t i = 1; i < picture_.queue.size() && picture_.queue[i].entry; ++i) {
-    rivals_[key][picture_.queue[i].kv.key] = picture_.queue[i].entry.value().rank;
+  for (std::size_t i = 1; i < snapshot_.queue.size() && snapshot_.queue[i].entry; ++i) {
+    rivals_[key][snapshot_.queue[i].kv.key] = snapshot_.queue[i].entry.value().rank;
   }
   const KeyValue* mark = server_.store().find(keys_.given);
-  const bool is_marked = mark != nullptr && mark->mod_revision == picture_.revision;
+  const bool is_marked = mark != nullptr && mark->mod_revision == snapshot_.revision;
   if (is_marked || (request_ && request_->to == key)) given_.insert(key);
   const int in_a_row = std::exchange(preemptions_in_a_row_, 0);
   if (before.queue.empty()) return;
@@ -256,9 +274,9 @@ void ElectionChecker::on_new_head(const Picture& before) {
 }
 
 void ElectionChecker::note_rivals() {
-  if (picture_.queue.empty()) return;
-  for (auto& [key, rank] : rivals_[picture_.queue.front().kv.key]) {
-    const Place* place = picture_.find(key);
+  if (snapshot_.queue.empty()) return;
+  for (auto& [key, rank] : rivals_[snapshot_.queue.front().kv.key]) {
+    const Place* place = snapshot_.find(key);
     const bool stands = place != nullptr && place->entry && place->entry->hindrance.empty();
     rank = stands ? std::min(rank, place->entry.value().rank) : std::nullopt;
   }
@@ -273,23 +291,23 @@ bool ElectionChecker::is_announced(const election::Announcement& announcement) c
 // is that a former leader takes that key back.
 void ElectionChecker::check_registry() {
   const KeyValue* master = server_.store().find(kMaster);
-  if (master == nullptr || master->mod_revision != picture_.revision) return;
+  if (master == nullptr || master->mod_revision != snapshot_.revision) return;
   const std::string& who = master->value;
-  if (picture_.queue.empty() || picture_.queue[0].kv.value != who) {
+  if (snapshot_.queue.empty() || snapshot_.queue[0].kv.value != who) {
     return fail(who + " is announced without the turn");
   }
-  if (!promoted_.contains(picture_.queue[0].kv.key)) {
+  if (!promoted_.contains(snapshot_.queue[0].kv.key)) {
     fail(who + " is announced before its promotion has succeeded");
   }
 }
 
 void ElectionChecker::check_settled() {
-  if (picture_.queue.empty()) return fail("nobody stands any more");
-  const std::string& key = picture_.queue.front().kv.key;
+  if (snapshot_.queue.empty()) return fail("nobody stands any more");
+  const std::string& key = snapshot_.queue.front().kv.key;
   const ServiceState* leader = in_term(key);
   if (leader == nullptr || !leader->promoted || leader->stop) return fail("nobody leads any more");
   if (server_.world().now() - head_since_ < 5s) return fail("the turn does not come to rest");
-  if (picture_.pending_request() != nullptr) fail("a request is never answered");
+  if (snapshot_.pending_request() != nullptr) fail("a request is never answered");
   std::size_t alive = 0;
   for (const ServiceState& service : services_) {
     if (service.gone && service.undemoted) fail(service.config.value + " is left undemoted");
@@ -304,14 +322,14 @@ void ElectionChecker::check_settled() {
       fail("the registry is wrong about " + config.value);
     }
   }
-  if (picture_.queue.size() != alive) fail("the queue does not have each candidate once");
-  if (!picture_.aside.empty()) fail("an entry was left behind");
+  if (snapshot_.queue.size() != alive) fail("the queue does not have each candidate once");
+  if (!snapshot_.ineligible.empty()) fail("an entry was left behind");
   check_preemptors(*leader);
 }
 
 void ElectionChecker::check_preemptors(const ServiceState& leader) {
-  if (!picture_.ready) return fail("the leader does not say that it is ready");
-  if (picture_.ready->by_operator || picture_.request || leader.config.changing) return;
+  if (!snapshot_.ready) return fail("the leader does not say that it is ready");
+  if (snapshot_.ready->by_operator || snapshot_.request || leader.config.changing) return;
   for (const ServiceState& service : services_) {
     const election::CandidateConfig& config = service.config;
     // One that has led may be waiting out a penalty.

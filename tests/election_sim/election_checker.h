@@ -71,7 +71,7 @@ class ElectionChecker {
   void fail(const std::string& what) { simulation_.fail(what); }
   void count(const std::string& what) { simulation_.count(what); }
 
-  const election::Picture& picture() const { return picture_; }
+  const election::Snapshot& snapshot() const { return snapshot_; }
   bool checks_ranks = true;
   int unused_sessions_lost = 0;  // for RecipeProcess; candidates open their own sessions
 
@@ -80,13 +80,14 @@ class ElectionChecker {
   void on_stop(const ServiceState& service, election::StopReason reason);
   void on_revision();
   void on_request(const election::Mark& request);
-  void on_new_head(const election::Picture& before);
-  void on_removed(const election::Place& place, const election::Picture& before);
+  void on_new_head(const election::Snapshot& before);
+  void on_removed(const election::Place& place, const election::Snapshot& before);
   void note_rivals();
+  void check_requeueing();
   void check_registry();
   void check_preemptors(const ServiceState& leader);
   void check_stopped(const std::string& key);
-  election::Picture picture_of(const ModelStore& store) const;
+  election::Snapshot snapshot_of(const ModelStore& store) const;
   void note_request(const ModelStore& store);
   const ServiceState* in_term(const std::string& key) const;
   bool is_announced(const election::Announcement& announcement) const;
@@ -98,11 +99,11 @@ class ElectionChecker {
   bool was_restored_ = false;
   election::Keys keys_{kElectionName};
   std::deque<ServiceState> services_;
-  election::Picture picture_;
+  election::Snapshot snapshot_;
   std::optional<election::Mark> request_;  // pending, to whichever leader
   // Sets of keys in the queue.
   std::set<std::string> excused_;
-  std::set<std::string> strangers_;
+  std::set<std::string> foreigners_;
   std::set<std::string> led_;
   std::set<std::string> promoted_;
   std::set<std::string> asked_;   // to hand over
@@ -112,6 +113,9 @@ class ElectionChecker {
   std::map<std::string, std::int64_t> stopped_for_;
   // For each head: who could be given the turn all the while, with the lowest rank it has shown.
   std::map<std::string, std::map<std::string, election::Rank>> rivals_;
+  // Of the last restore: its leases, and until when those who have lost a session by it must wait.
+  std::map<LeaseId, Instant> restored_leases_;
+  std::map<const ServiceState*, Instant> requeue_at_;
   int preemptions_in_a_row_ = 0;  // in which a changing rank took part
   Instant head_since_{};
   std::set<LeaseId> expired_;  // the store ends them within a second

@@ -28,7 +28,7 @@ enum class Mishap : std::uint8_t {
   illness,
   hand_over,
   two_hand_overs,
-  stranger,
+  foreigner,
   quit,
   crash,
   break_turn,
@@ -85,6 +85,7 @@ class ElectionSimulation final : public Simulation {
                           .stays = !world.chance(1, 8),
                           .follows = !world.chance(1, 5),
                           .needs_entry = true,
+                          .requeue_delay = i % 2 == 0 ? 1s : 0s,
                           .as_leader = {kMaster, host},
                           .as_follower = {kReplicas + host, host}});
     }
@@ -168,8 +169,8 @@ class ElectionSimulation final : public Simulation {
         return hand_over();
       case Mishap::hand_over:
         return hand_over();
-      case Mishap::stranger:
-        return add_stranger();
+      case Mishap::foreigner:
+        return add_foreigner();
       case Mishap::quit:
         return victim.quit();
       case Mishap::crash:
@@ -204,7 +205,7 @@ class ElectionSimulation final : public Simulation {
   }
 
   void hand_over() {
-    const std::vector<election::Place>& queue = checker_.picture().queue;
+    const std::vector<election::Place>& queue = checker_.snapshot().queue;
     const std::string successor = queue.empty() || world.chance(1, 10)
                                       ? configs_.front().value
                                       : queue[below(queue.size())].kv.value;
@@ -219,8 +220,8 @@ class ElectionSimulation final : public Simulation {
   }
 
   // It stands as etcdctl does, until its lease ends.
-  void add_stranger() {
-    const LeaseId lease = ++strangers_;
+  void add_foreigner() {
+    const LeaseId lease = ++foreigners_;
     if (!server.grant(world.between(1s, 6s), lease)) return;
     apply(Put{.key = election::Keys(kElectionName).queue + hex(static_cast<std::uint64_t>(lease)),
               .value = "foreign-" + std::to_string(lease),
@@ -228,11 +229,11 @@ class ElectionSimulation final : public Simulation {
   }
 
   void take_turn_away(bool with_lease) {
-    if (checker_.picture().queue.empty()) return;
-    const KeyValue head = checker_.picture().queue.front().kv;
+    if (checker_.snapshot().queue.empty()) return;
+    const KeyValue head = checker_.snapshot().queue.front().kv;
     checker_.excuse(head.key);
     if (!with_lease) return apply(Delete{.key = head.key});
-    for (const election::Place& place : checker_.picture().queue) {
+    for (const election::Place& place : checker_.snapshot().queue) {
       if (place.kv.lease == head.lease) checker_.excuse(place.kv.key);
     }
     static_cast<void>(server.store().revoke(head.lease));
@@ -258,7 +259,7 @@ class ElectionSimulation final : public Simulation {
   Weather weather_;
   ServiceFaults faults_;
   std::vector<Mishap> mishaps_;
-  LeaseId strangers_ = 0;
+  LeaseId foreigners_ = 0;
   std::vector<election::CandidateConfig> configs_;
   std::vector<CandidateProcess*> candidates_;  // the latest process of each host
   std::vector<std::unique_ptr<RecipeProcess>> processes_;
@@ -273,7 +274,7 @@ TEST(ElectionSimulation, HoldsUnderFaults) {
                                        "hand-overs",
                                        "hand-overs at once",
                                        "hand-overs cancelled",
-                                       "hand-overs past a stranger",
+                                       "hand-overs past a foreigner",
                                        "leaders followed",
                                        "foreign leaders followed",
                                        "candidates finished",
@@ -297,7 +298,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
       2000, run,
       {{PLANTED_BUG(election, ignores_priority), "a better one waits"},
        {PLANTED_BUG(election, passes_given_turn), "passes on a turn it was given"},
-       {PLANTED_BUG(election, displaces_strangers), "though it takes no part"},
+       {PLANTED_BUG(election, displaces_foreigners), "though it takes no part"},
        {PLANTED_BUG(election, preempts_operators_choice), "undoes an operator's hand-over"},
        {PLANTED_BUG(election, preempts_without_end), "round and round"},
        {PLANTED_BUG(election, hands_over_undemoted), "loses the turn before its demotion"},
@@ -308,6 +309,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(election, demotes_announced), "demoted while it is announced"},
        {PLANTED_BUG(election, ignores_inherited_demotion), "an inherited demotion due"},
        {PLANTED_BUG(election, revokes_undemoted), "revokes its lease"},
+       {PLANTED_BUG(election, requeues_at_once), "can have noticed the restore"},
        {PLANTED_BUG(runner, failed_demotion_counts), "skips a demotion"},
        {PLANTED_BUG(runner, demotes_on_order_only), "is too late"},
        {PLANTED_BUG(runner, demotion_outlasts_deadline), "outlasts its deadline"}});

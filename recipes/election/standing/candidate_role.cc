@@ -1,235 +1,168 @@
-// The half of CandidateMachine that steers the service, and makes and answers requests.
+#include "conclave/election/standing/candidate_role.h"
 
+#include <cstddef>
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
-#include "conclave/election/standing/candidate_machine.h"
 
 namespace conclave::election {
 namespace {
 
 // How long a demotion waits for the store to take the leader out of the registry.
 constexpr Duration kWithdrawalTimeout = std::chrono::milliseconds(500);
-// How long a leader that stops for its own reasons reads whether somebody has asked for the turn.
-constexpr Duration kLastLookTimeout = std::chrono::seconds(1);
+// Enough of a value to tell who a candidate is that is not in the queue.
+constexpr std::size_t kLabelBytesMax = 200;
 
 }  // namespace
 
-void CandidateMachine::set_healthy(Moment moment, bool healthy) {
+CandidateRole::CandidateRole(CandidateContext& context)
+    : context_(context),
+      health_(context.config.healthy ? Health::passing : Health::unchecked),
+      entry_{.process = context.config.process,
+             .rank = context.config.rank,
+             .changing = context.config.changing,
+             .preempts = context.config.preempts},
+      awaits_rank_(context.config.awaits_rank),
+      inherits_demotion_(context.config.inherits_demotion),
+      preemption_(context.config.patience) {
+  entry_.process.label = context.config.value.substr(0, kLabelBytesMax);
+}
+
+void CandidateRole::set_healthy(bool healthy) {
   // A service that comes back may have forgotten whom it follows.
-  if (healthy && was_ill_) {
-    followed_.reset();
-    is_follower_ = false;
+  if (healthy && health_ == Health::failing) forget_leader();
+  health_ = healthy ? Health::passing : Health::failing;
+}
+
+void CandidateRole::set_rank(Rank rank) {
+  if (std::exchange(entry_.rank, rank) != rank) entry_.changing = true;
+  awaits_rank_ = false;
+}
+
+void CandidateRole::lift_penalty_if_due(Instant now) {
+  if (ranks_last_until_ && context_.is_due(now, *ranks_last_until_)) ranks_last_until_.reset();
+}
+
+bool CandidateRole::may_lead() const {
+  const bool inherits = inherits_demotion_ && !CONCLAVE_PLANTED(ignores_inherited_demotion);
+  return is_healthy() && !awaits_rank_ && !inherits;
+}
+
+Entry CandidateRole::entry() const {
+  Entry entry = entry_;
+  entry.rank = rank();
+  if (state_ == State::demotion_failed || inherits_demotion_) {
+    entry.hindrance = "its demotion fails";
+  } else if (!is_healthy()) {
+    entry.hindrance = "not healthy";
+  } else if (awaits_rank_) {
+    entry.hindrance = "its priority is not known yet";
   }
-  was_ill_ = !healthy;
-  config_.healthy = healthy;
-  advance(moment);
+  return entry;
 }
 
-void CandidateMachine::lead(Moment moment) {
-  seat_ = Seat::holding;
-  role_ = Role::promoting;
-  ready_.since_ms = moment.wall_clock_ms;
-  followed_.reset();
-  is_follower_ = false;
-  config_.deadline = Instant::max();
-  config_.only_if_free = false;
-  has_come(moment.now, moment.valid_until - config_.stop_margin);
-  actions_.emplace_back(
-      Order{.kind = Order::Kind::lead, .key = key_, .value = config_.value, .fence = fence_});
+void CandidateRole::promote(const std::string& key, Fence fence) {
+  state_ = State::promoting;
+  forget_leader();
+  context_.actions.emplace_back(
+      Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
 }
 
-// Whether a request is pending that can be met.
-bool CandidateMachine::is_asked() const {
-  const Picture* picture = own_picture();
-  const Mark* request = picture != nullptr ? picture->pending_request() : nullptr;
-  return request != nullptr && picture->request_revision != dismissed_request_ &&
-         request->to != key_ && picture->find(request->to) != nullptr &&
-         obstacle_before(*picture, request->to) == nullptr;
-}
-
-// The most urgent one.
-std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
-  if (seat_ != Seat::holding || went_back_) return StopReason::lost;
-  if (!moment.session_valid() || has_come(moment.now, moment.valid_until - config_.stop_margin)) {
-    return StopReason::out_of_time;
-  }
-  if (!config_.healthy && !CONCLAVE_PLANTED(ill_leader_stays)) return StopReason::ill;
-  if (ending_) return StopReason::quit;
-  if (role_ == Role::leading && is_asked()) return StopReason::hand_over;
-  return std::nullopt;
-}
-
-void CandidateMachine::steer_role(Moment moment) {
-  if (role_ == Role::idle) return;
-  const std::optional<StopReason> reason = reason_to_stop(moment);
-  if (!reason) return;
-  if (role_ == Role::promoting || role_ == Role::leading) return begin_stop(moment.now, *reason);
-  // A candidate that has given its key up has not lost it.
-  if (*reason <= reason_ || (role_ == Role::failing && seat_ != Seat::holding)) return;
-  if (reason_ == StopReason::promotion_failed && *reason == StopReason::out_of_time) return;
-  reason_ = *reason;
-  if (role_ != Role::withdrawing) {
-    actions_.emplace_back(Order{.kind = Order::Kind::stop, .reason = reason_});
-  }
-}
-
-void CandidateMachine::begin_stop(Instant now, StopReason reason) {
-  const bool is_announced = role_ == Role::leading && !config_.as_leader.key.empty() &&
-                            !CONCLAVE_PLANTED(demotes_announced);
-  role_ = Role::withdrawing;
-  reason_ = reason;
-  withdraw_by_ = is_announced ? now + kWithdrawalTimeout : now;
-  if (reason == StopReason::ill || reason == StopReason::out_of_time) {
-    preemption_.on_broken_term(now);
-  }
-}
-
-void CandidateMachine::finish_withdrawal(Instant now) {
-  if (role_ != Role::withdrawing) return;
-  const bool is_urgent = reason_ >= StopReason::out_of_time;
-  if (!is_urgent && writer_ && !writer_->is_hidden() && !has_come(now, withdraw_by_)) return;
-  role_ = Role::stopping;
-  actions_.emplace_back(Order{.kind = Order::Kind::stop, .reason = reason_});
-}
-
-void CandidateMachine::on_report(Moment moment, Report report) {
-  const Instant now = moment.now;
-  const bool acts = role_ == Role::promoting || role_ == Role::leading;
-  switch (report) {
-    case Report::promoted:
-      if (role_ != Role::promoting) break;
-      role_ = Role::leading;
-      rests_.reset();
-      demerit_until_.reset();
-      preemption_.on_promoted(now);
-      break;
-    case Report::promotion_failed:
-      if (acts) begin_stop(now, StopReason::promotion_failed);
-      demerit_until_ = now + Preemption::kCalm;
-      preemption_.on_failed_promotion();
-      break;
-    case Report::out_of_time:
-      if (acts) begin_stop(now, StopReason::out_of_time);
-      break;
-    case Report::work_ended:
-      return quit(moment);
-    case Report::demotion_failed:
-      if (role_ == Role::idle) break;
-      role_ = Role::failing;
-      last_term_ = reason_;
-      if (reason_ == StopReason::hand_over && CONCLAVE_PLANTED(hands_over_undemoted)) {
-        seat_ = Seat::giving;
-      }
-      break;
-    case Report::demoted:
-      config_.inherits_demotion = false;
-      if (role_ != Role::idle) on_demoted(now);
-      break;
-    case Report::followed:
-    case Report::following_failed:
-      is_follower_ = report == Report::followed && role_ == Role::idle;
-      break;
-  }
-  advance(moment);
-}
-
-void CandidateMachine::on_demoted(Instant now) {
-  const bool had_failed = std::exchange(role_, Role::idle) == Role::failing;
-  last_term_ = reason_;
-  if (had_failed && seat_ == Seat::holding && reason_ == StopReason::hand_over) {
-    seat_ = Seat::deciding;
-    resumes_ = true;
-    last_term_.reset();
+void CandidateRole::demote(Instant now, StopReason reason) {
+  if (state_ == State::promoting || state_ == State::leading) {
+    const bool is_announced = state_ == State::leading && !context_.config.as_leader.key.empty() &&
+                              !CONCLAVE_PLANTED(demotes_announced);
+    state_ = State::withdrawing;
+    stop_reason_ = reason;
+    withdraw_by_ = is_announced ? now + kWithdrawalTimeout : now;
+    if (reason == StopReason::ill || reason == StopReason::out_of_time) {
+      preemption_.on_broken_term(now);
+    }
     return;
   }
-  if (reason_ == StopReason::promotion_failed) enter_at_ = now + rests_.next();
-  if (!config_.stays) end(std::nullopt);
-  if (seat_ != Seat::holding) return;
-  if (reason_ != StopReason::hand_over && !is_asked()) return leave();
-  if (reason_ == StopReason::quit) last_term_ = StopReason::hand_over;
-  seat_ = Seat::giving;
-  passes_ = false;
-  give_by_ = reason_ == StopReason::hand_over ? Instant::max() : now + kLastLookTimeout;
-  reader_.refresh(now);
+  if (reason <= stop_reason_) return;
+  if (stop_reason_ == StopReason::promotion_failed && reason == StopReason::out_of_time) return;
+  stop_reason_ = reason;
+  if (state_ != State::withdrawing) order_stop();
 }
 
-// Tells the asker why nothing comes of a request, and clears away those to earlier leaders.
-void CandidateMachine::answer_request(Instant now) {
-  const Picture* picture = own_picture();
-  if (picture == nullptr || seat_ != Seat::holding || picture->request_revision == 0) return;
-  const Mark* request = picture->pending_request();
-  if (request != nullptr && role_ == Role::failing) dismissed_request_ = picture->request_revision;
-  const bool is_dismissed = picture->request_revision == dismissed_request_;
-  const bool is_due =
-      !picture->request ||
-      (request != nullptr && (is_dismissed || (role_ == Role::leading && !is_asked())));
-  if (!is_due || !may_send(now)) return;
-  Txn txn;
-  txn.compares = {created_at(key_, fence_.revision),
-                  modified_at(keys_.request, picture->request_revision)};
-  if (request == nullptr || is_full_) {
-    txn.success.emplace_back(Delete{.key = keys_.request});
-  } else {
-    Mark answer = *request;
-    answer.outcome = is_dismissed ? kRequestCancelled : kRequestRefused;
-    txn.success.emplace_back(Put{.key = keys_.request, .value = answer.encode()});
+void CandidateRole::finish_withdrawal(Instant now, bool is_withdrawn) {
+  if (state_ != State::withdrawing) return;
+  const bool is_urgent = stop_reason_ >= StopReason::out_of_time;
+  if (!is_urgent && !is_withdrawn && !context_.is_due(now, withdraw_by_)) return;
+  state_ = State::demoting;
+  order_stop();
+}
+
+void CandidateRole::order_stop() {
+  context_.actions.emplace_back(Order{.kind = Order::Kind::stop, .reason = stop_reason_});
+}
+
+void CandidateRole::on_report(Instant now, Report report) {
+  const bool acts = state_ == State::promoting || state_ == State::leading;
+  switch (report) {
+    case Report::promoted:
+      if (state_ != State::promoting) return;
+      state_ = State::leading;
+      rests_.reset();
+      ranks_last_until_.reset();
+      return preemption_.on_promoted(now);
+    case Report::promotion_failed:
+      if (acts) demote(now, StopReason::promotion_failed);
+      ranks_last_until_ = now + Preemption::kCalm;
+      return preemption_.on_failed_promotion();
+    case Report::out_of_time:
+      if (acts) demote(now, StopReason::out_of_time);
+      return;
+    case Report::demotion_failed:
+      if (state_ != State::idle) state_ = State::demotion_failed;
+      return;
+    case Report::demoted:
+      inherits_demotion_ = false;
+      if (std::exchange(state_, State::idle) == State::idle) return;
+      if (stop_reason_ == StopReason::promotion_failed) rests_until_ = now + rests_.next();
+      return;
+    case Report::followed:
+    case Report::following_failed:
+      has_followed_ = report == Report::followed && state_ == State::idle;
+      return;
+    case Report::work_ended:
+      return;
   }
-  send(now, std::move(txn));
 }
 
-void CandidateMachine::follow() {
-  const Picture* picture = reader_.picture();
-  if (!config_.follows || picture == nullptr || role_ != Role::idle || ending_) return;
-  if (went_back_) return;
-  const Place* leader = picture->acting_leader();
+void CandidateRole::forget_leader() {
+  follow_order_.reset();
+  has_followed_ = false;
+}
+
+void CandidateRole::follow(const Snapshot& snapshot, const std::string& own_key) {
+  const CandidateConfig& config = context_.config;
+  if (!config.follows || state_ != State::idle) return;
+  const Place* leader = snapshot.acting_leader();
   // The key of its own last session, or of the process that ran here before it, is no leader.
-  const bool is_self = leader != nullptr && leader->kv.value == config_.value &&
-                       (leader->kv.key == key_ ||
-                        (leader->entry ? leader->entry->process.host == config_.process.host
-                                       : !keys_.entry_of(leader->kv.key).empty()));
+  const bool is_self = leader != nullptr && leader->kv.value == config.value &&
+                       (leader->kv.key == own_key ||
+                        (leader->entry ? leader->entry->process.host == config.process.host
+                                       : !context_.keys.entry_of(leader->kv.key).empty()));
   // If it was started twice, the other process has promoted its service.
-  if (is_self) is_follower_ = false;
+  if (is_self) has_followed_ = false;
   if (leader == nullptr || is_self) {
-    if (std::exchange(followed_, std::nullopt)) actions_.emplace_back(Order{});
+    if (std::exchange(follow_order_, std::nullopt)) context_.actions.emplace_back(Order{});
     return;
   }
   const KeyValue& kv = leader->kv;
   // A client that campaigns again in the same session has the same key, and a new fence.
-  if (followed_ && followed_->key == kv.key && followed_->value == kv.value &&
-      followed_->fence.revision == kv.create_revision) {
+  if (follow_order_ && follow_order_->key == kv.key && follow_order_->value == kv.value &&
+      follow_order_->fence.revision == kv.create_revision) {
     return;
   }
-  const Order order{.kind = Order::Kind::follow,
-                    .key = kv.key,
-                    .value = kv.value,
-                    .fence = {kv.create_revision},
-                    .lease = kv.lease,
-                    .mod_revision = kv.mod_revision};
-  followed_ = order;
-  actions_.emplace_back(order);
-}
-
-void CandidateMachine::preempt(Instant now) {
-  const Picture* picture = reader_.picture();
-  if (!config_.preempts || picture == nullptr) return;
-  const std::optional<Mark> request =
-      preemption_.consider(now, *picture, seat_ == Seat::waiting ? key_ : std::string());
-  has_come(now, preemption_.timer());
-  if (request && may_send(now)) {
-    send(now, request_txn(keys_, *picture, *picture->find(key_), *request));
-  }
-}
-
-Shown CandidateMachine::shown() const {
-  const bool leads = role_ == Role::leading ||
-                     (role_ == Role::promoting && CONCLAVE_PLANTED(announces_unpromoted));
-  if (leads && seat_ == Seat::holding) {
-    return {.role = Shown::Role::leader, .key = key_, .fence = fence_, .ready = ready_.encode()};
-  }
-  const bool serves = role_ == Role::idle && is_follower_ && is_fit();
-  if (serves && !config_.as_follower.key.empty()) return {.role = Shown::Role::follower};
-  return {};
+  context_.actions.emplace_back(follow_order_.emplace(Order{.kind = Order::Kind::follow,
+                                                            .key = kv.key,
+                                                            .value = kv.value,
+                                                            .fence = {kv.create_revision},
+                                                            .lease = kv.lease,
+                                                            .mod_revision = kv.mod_revision}));
 }
 
 }  // namespace conclave::election

@@ -17,9 +17,9 @@ namespace {
 
 constexpr std::string_view kCandidateTag = "+elect-";
 
-std::optional<Mark> mark_about(const Picture& picture, const KeyValue& kv) {
+std::optional<Mark> mark_about(const Snapshot& snapshot, const KeyValue& kv) {
   std::optional<Mark> mark = Mark::decode(kv.value);
-  if (mark && picture.is_head(mark->key)) return mark;
+  if (mark && snapshot.is_head(mark->key)) return mark;
   return std::nullopt;
 }
 
@@ -105,53 +105,54 @@ std::optional<Mark> Mark::decode(std::string_view value) {
               .since_ms = fields->number("since_ms").value_or(0)};
 }
 
-Picture Picture::of(const Keys& keys, std::int64_t revision, const std::vector<KeyValue>& queue_kvs,
-                    const std::vector<KeyValue>& own_kvs) {
+Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
+                      const std::vector<KeyValue>& queue_kvs,
+                      const std::vector<KeyValue>& own_kvs) {
   std::map<std::string, Entry> entries;
   for (const KeyValue& kv : own_kvs) {
     if (!kv.key.starts_with(keys.entries)) continue;
     if (std::optional<Entry> entry = Entry::decode(kv.value)) entries[kv.key] = std::move(*entry);
   }
-  Picture picture;
-  picture.revision = revision;
+  Snapshot snapshot;
+  snapshot.revision = revision;
   std::set<std::string> standing;
   for (const KeyValue& kv : queue_kvs) {
     if (!session::is_contender(keys.queue, kv.key, kv.lease)) continue;
-    Place& place = picture.queue.emplace_back(Place{.kv = kv});
+    Place& place = snapshot.queue.emplace_back(Place{.kv = kv});
     if (const auto entry = entries.find(keys.entry_of(kv.key)); entry != entries.end()) {
       place.entry = entry->second;
       standing.insert(entry->first);
     }
   }
   for (auto& [key, entry] : entries) {
-    if (!standing.contains(key)) picture.aside.push_back(std::move(entry));
+    if (!standing.contains(key)) snapshot.ineligible.push_back(std::move(entry));
   }
   for (const KeyValue& kv : own_kvs) {
-    if (kv.key == keys.ready) picture.ready = mark_about(picture, kv);
-    if (kv.key == keys.given) picture.given = mark_about(picture, kv);
+    if (kv.key == keys.ready) snapshot.ready = mark_about(snapshot, kv);
+    if (kv.key == keys.given) snapshot.given = mark_about(snapshot, kv);
     if (kv.key != keys.request) continue;
-    picture.request = mark_about(picture, kv);
-    picture.request_revision = kv.mod_revision;
+    snapshot.request = mark_about(snapshot, kv);
+    snapshot.request_revision = kv.mod_revision;
     // The former leader has died over the request, or the store was too full for the mark.
     const std::optional<Mark> met = Mark::decode(kv.value);
-    if (!picture.given && met && met->outcome.empty() && picture.is_head(met->to)) {
-      picture.given = Mark{.key = met->to, .by_operator = met->by_operator, .round = met->round};
+    if (!snapshot.given && met && met->outcome.empty() && snapshot.is_head(met->to)) {
+      snapshot.given = Mark{.key = met->to, .by_operator = met->by_operator, .round = met->round};
     }
   }
-  return picture;
+  return snapshot;
 }
 
-const Place* Picture::find(std::string_view key) const {
+const Place* Snapshot::find(std::string_view key) const {
   const auto found =
       std::ranges::find_if(queue, [key](const Place& place) { return place.kv.key == key; });
   return found == queue.end() ? nullptr : &*found;
 }
 
-const Mark* Picture::pending_request() const {
+const Mark* Snapshot::pending_request() const {
   return request && request->outcome.empty() ? &*request : nullptr;
 }
 
-const Place* Picture::acting_leader() const {
+const Place* Snapshot::acting_leader() const {
   if (queue.empty()) return nullptr;
   const bool acts = ready || !queue.front().entry || CONCLAVE_PLANTED(follows_unpromoted);
   return acts ? &queue.front() : nullptr;

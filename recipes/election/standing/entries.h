@@ -14,7 +14,7 @@ namespace conclave::election {
 // The keys of an election beside its queue (session/turn/turn_key.h). Their values have one
 // "name=value" a line; in <name> the characters / + % stand as %2f %2b %25.
 //
-//   +elect/<name>/c/<lease>-<id>   a candidate that takes part, on its lease: an Entry
+//   +elect/<name>/c/<lease>-<id>   a native candidate, on its lease: an Entry
 //   +elect/<name>/s/ready          the leader's promotion has succeeded, on its lease: a Mark
 //   +elect/<name>/s/request        somebody asks the leader to hand over: a Mark
 //   +elect/<name>/s/given          the turn was passed or handed over: a Mark
@@ -23,7 +23,10 @@ namespace conclave::election {
 // Each names the key of one term, so it means nothing afterwards; the next leader deletes it.
 //
 // <id> is the upper half of the nonce in each queue key of that candidate. So the entry exists
-// before the first of these keys and after the last, and none of them is taken for a stranger's.
+// before the first of these keys and after the last, and none of them is taken for a foreign one.
+//
+// A *foreign* candidate, such as etcdctl, has a key in the queue but no entry. It knows nothing of
+// priorities and hand-overs, so it is never displaced.
 inline constexpr std::string_view kElectionsRoot = "+elect/";
 
 struct Keys {
@@ -53,7 +56,7 @@ struct Entry {
   Rank rank = 0;
   bool changing = false;  // the rank is not fixed
   bool preempts = false;
-  std::string hindrance{};  // why it does not stand; empty: it does
+  std::string hindrance{};  // why it may not lead; empty: it may
 
   std::string encode() const;
   static std::optional<Entry> decode(std::string_view value);
@@ -78,14 +81,14 @@ inline constexpr std::string_view kRequestCancelled = "cancelled";
 
 struct Place {
   KeyValue kv{};
-  std::optional<Entry> entry{};  // nullopt: this client takes no part, and is never displaced
+  std::optional<Entry> entry{};  // nullopt: a foreign candidate
 };
 
 // An election at one revision.
-struct Picture {
+struct Snapshot {
   std::int64_t revision = 0;
-  std::vector<Place> queue{};  // the head leads
-  std::vector<Entry> aside{};  // candidates that do not stand
+  std::vector<Place> queue{};       // the head leads
+  std::vector<Entry> ineligible{};  // candidates that are not in the queue
   // Each is set only if it is about the head's term.
   std::optional<Mark> ready{};
   std::optional<Mark> given{};
@@ -93,14 +96,14 @@ struct Picture {
   std::int64_t request_revision = 0;  // of the request's key, whatever it says; 0: there is none
 
   // `queue_kvs`: the keys below "<name>/" by create revision. `own_kvs`: those below Keys::root.
-  static Picture of(const Keys& keys, std::int64_t revision, const std::vector<KeyValue>& queue_kvs,
-                    const std::vector<KeyValue>& own_kvs);
+  static Snapshot of(const Keys& keys, std::int64_t revision,
+                     const std::vector<KeyValue>& queue_kvs, const std::vector<KeyValue>& own_kvs);
 
   bool is_head(std::string_view key) const { return !queue.empty() && queue.front().kv.key == key; }
   // Null: none.
   const Place* find(std::string_view key) const;
   const Mark* pending_request() const;
-  // The head, if others may act on it: its promotion has succeeded, or it takes no part.
+  // The head, if others may act on it: its promotion has succeeded, or it is foreign.
   const Place* acting_leader() const;
 };
 

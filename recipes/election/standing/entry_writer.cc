@@ -5,28 +5,26 @@
 namespace conclave::election {
 
 EntryWriter::EntryWriter(Keys keys, std::string entry_key, LeaseId lease, Announcement as_leader,
-                         Announcement as_follower, std::uint64_t last_request)
+                         Announcement as_follower)
     : keys_(std::move(keys)),
       entry_key_(std::move(entry_key)),
       lease_(lease),
       as_leader_(std::move(as_leader)),
-      as_follower_(std::move(as_follower)),
-      request_(last_request) {}
+      as_follower_(std::move(as_follower)) {}
 
-std::optional<machine::SendTxn> EntryWriter::keep(Instant now, std::string entry,
-                                                  const Shown& shown) {
-  if (shown != wanted_) {
-    wanted_ = shown;
+std::optional<Txn> EntryWriter::keep(Instant now, std::string entry, const PublishedRole& role) {
+  if (role != wanted_) {
+    wanted_ = role;
     ++wanted_serial_;
     retry_at_ = Instant::max();
   }
   if (now >= retry_at_) retry_at_ = Instant::max();
   if (pending_ || retry_at_ != Instant::max()) return std::nullopt;
-  if (is_shown() && entry == stored_entry_) return std::nullopt;
+  if (is_published() && entry == stored_entry_) return std::nullopt;
   Txn txn;
-  only_removes_ = is_full_ && !is_hidden();
-  // The first write has all removals, too, so a missing right shows before the candidate stands.
-  if (!is_shown()) add_removals(txn);
+  only_removes_ = is_full_ && !is_withdrawn();
+  // The first write has all removals, too, so a missing right shows before the campaign.
+  if (!is_published()) add_removals(txn);
   if (!only_removes_) {
     txn.compares.push_back(modified_at(entry_key_, entry_revision_));
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
@@ -35,13 +33,12 @@ std::optional<machine::SendTxn> EntryWriter::keep(Instant now, std::string entry
     for (const Announcement* what : {&as_leader_, &as_follower_}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
-    if (!is_shown()) add_announcements(txn);
+    if (!is_published()) add_announcements(txn);
   }
   sent_entry_ = std::move(entry);
   sent_serial_ = wanted_serial_;
   pending_ = true;
-  request_ += 2;
-  return machine::SendTxn{request_, std::move(txn), now + machine::kRequestTimeout};
+  return txn;
 }
 
 // Another process may have written the key since, so each removal compares the lease.
@@ -53,11 +50,11 @@ void EntryWriter::add_removals(Txn& txn) const {
     own.success.emplace_back(Delete{.key = key});
     txn.success.emplace_back(std::move(own));
   };
-  if (wanted_.role != Shown::Role::leader) {
+  if (wanted_.kind != PublishedRole::Kind::leader) {
     remove(keys_.ready);
     remove(as_leader_.key);
   }
-  if (wanted_.role != Shown::Role::follower) remove(as_follower_.key);
+  if (wanted_.kind != PublishedRole::Kind::follower) remove(as_follower_.key);
 }
 
 void EntryWriter::add_announcements(Txn& txn) const {
@@ -65,8 +62,8 @@ void EntryWriter::add_announcements(Txn& txn) const {
     if (what.key.empty()) return;
     to.success.emplace_back(Put{.key = what.key, .value = what.value, .lease = lease_});
   };
-  if (wanted_.role == Shown::Role::follower) announce(txn, as_follower_);
-  if (wanted_.role != Shown::Role::leader) return;
+  if (wanted_.kind == PublishedRole::Kind::follower) announce(txn, as_follower_);
+  if (wanted_.kind != PublishedRole::Kind::leader) return;
   Txn guarded;
   guarded.compares.push_back(created_at(wanted_.key, wanted_.fence.revision));
   announce(guarded, {keys_.ready, wanted_.ready});
@@ -75,20 +72,19 @@ void EntryWriter::add_announcements(Txn& txn) const {
   txn.success.emplace_back(std::move(guarded));
 }
 
-Result<void> EntryWriter::on_txn(Instant now, std::uint64_t request,
-                                 const Result<TxnResult>& answer) {
-  if (!pending_ || request != request_) return {};
+Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
   pending_ = false;
   if (!answer) {
     const Error& error = answer.error();
     // It may have been carried out all the same.
     stored_entry_.clear();
     is_full_ = machine::is_store_full(error) && !only_removes_;
-    if (!is_full_ || is_hidden()) retry_at_ = now + backoff_.next();
+    if (!is_full_ || is_withdrawn()) retry_at_ = now + backoff_.next();
     // The session finds out by itself that its lease is gone.
     if (machine::is_transient(error.code) || error.code == Errc::not_found) return {};
     return error;
   }
+  is_answered_ = true;
   if (!answer->succeeded) {
     // An attempt whose answer was lost has written the entry, or somebody has deleted it.
     const auto* read =
@@ -97,11 +93,11 @@ Result<void> EntryWriter::on_txn(Instant now, std::uint64_t request,
     stored_entry_.clear();
     return {};
   }
-  hidden_serial_ = sent_serial_;
+  withdrawn_serial_ = sent_serial_;
   if (only_removes_) return {};
   is_full_ = false;
   backoff_.reset();
-  shown_serial_ = sent_serial_;
+  published_serial_ = sent_serial_;
   stored_entry_ = std::move(sent_entry_);
   entry_revision_ = answer->revision;
   return {};

@@ -22,38 +22,39 @@ struct Announcement {
 };
 
 // What a candidate tells others of its role.
-struct Shown {
-  enum class Role : std::uint8_t { none, leader, follower };
-  Role role = Role::none;
+struct PublishedRole {
+  enum class Kind : std::uint8_t { none, leader, follower };
+  Kind kind = Kind::none;
   // Of a leader: its key in the queue, and the value of Keys::ready.
   std::string key{};
   Fence fence{};
   std::string ready{};
 
-  friend bool operator==(const Shown&, const Shown&) = default;
+  friend bool operator==(const PublishedRole&, const PublishedRole&) = default;
 };
 
 // The part of a candidate's machine that keeps its entry and its announcements in the store, for
 // one session. Every write also rewrites the entry and compares the entry's revision, so a delayed
-// one cannot undo a later one. Its requests have odd ids, from after `last_request` on.
+// one cannot undo a later one.
 class EntryWriter {
  public:
   EntryWriter(Keys keys, std::string entry_key, LeaseId lease, Announcement as_leader,
-              Announcement as_follower, std::uint64_t last_request);
+              Announcement as_follower);
 
   // Returns the transaction to send, if the store has something else and none is under way.
-  std::optional<machine::SendTxn> keep(Instant now, std::string entry, const Shown& shown);
-  // Somebody may have deleted one of the keys.
-  void doubt() { ++wanted_serial_; }
+  std::optional<Txn> keep(Instant now, std::string entry, const PublishedRole& role);
+  // Somebody may have deleted one of the keys, so the next write has them all.
+  void invalidate() { ++wanted_serial_; }
   // Errors: the store has refused; the writer tries again all the same.
-  Result<void> on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  Result<void> on_txn(Instant now, const Result<TxnResult>& answer);
 
   const std::string& entry_key() const { return entry_key_; }
+  bool is_answered() const { return is_answered_; }  // has the store answered any write?
   bool has_entry() const { return entry_revision_ != 0; }
   // Whether the store has the role that was last given to keep(), as of revision().
-  bool is_shown() const { return shown_serial_ == wanted_serial_; }
+  bool is_published() const { return published_serial_ == wanted_serial_; }
   // Whether it has no other role at least; a full store takes only that half.
-  bool is_hidden() const { return hidden_serial_ == wanted_serial_; }
+  bool is_withdrawn() const { return withdrawn_serial_ == wanted_serial_; }
   std::int64_t revision() const { return entry_revision_; }
   Instant timer() const { return retry_at_; }
 
@@ -66,15 +67,17 @@ class EntryWriter {
   LeaseId lease_;
   Announcement as_leader_;
   Announcement as_follower_;
-  Shown wanted_;
+  PublishedRole wanted_;
+  // Counts the changes of `wanted_`. The other three say which of them was last sent, is in the
+  // store, and has had its removals carried out.
   std::uint64_t wanted_serial_ = 1;
   std::uint64_t sent_serial_ = 0;
-  std::uint64_t shown_serial_ = 0;
-  std::uint64_t hidden_serial_ = 0;
+  std::uint64_t published_serial_ = 0;
+  std::uint64_t withdrawn_serial_ = 0;
   std::string sent_entry_;
   std::string stored_entry_;
   std::int64_t entry_revision_ = 0;
-  std::uint64_t request_;
+  bool is_answered_ = false;
   bool pending_ = false;
   bool only_removes_ = false;  // the request that is under way
   bool is_full_ = false;

@@ -23,19 +23,19 @@ std::string who_is(const Place& place) {
 
 // Of several keys with that value the newest: the others may be of a process that was killed, and
 // the turn would rest with them until their leases end.
-const Place* successor_in(const Picture& picture, const std::string& value) {
+const Place* successor_in(const Snapshot& snapshot, const std::string& value) {
   const Place* newest = nullptr;
-  for (const Place& place : picture.queue) {
+  for (const Place& place : snapshot.queue) {
     if (place.kv.value != value) continue;
-    if (newest != nullptr && obstacle_before(picture, place.kv.key) != nullptr) break;
+    if (newest != nullptr && obstacle_before(snapshot, place.kv.key) != nullptr) break;
     newest = &place;
-    if (picture.is_head(place.kv.key)) break;
+    if (snapshot.is_head(place.kv.key)) break;
   }
   return newest;
 }
 
-std::string why_absent(const Picture& picture, const std::string& value) {
-  for (const Entry& entry : picture.aside) {
+std::string why_absent(const Snapshot& snapshot, const std::string& value) {
+  for (const Entry& entry : snapshot.ineligible) {
     if (entry.process.label == value && !entry.hindrance.empty()) return ": " + entry.hindrance;
   }
   return {};
@@ -49,17 +49,17 @@ HandOverMachine::HandOverMachine(HandOverConfig config)
 void HandOverMachine::start(Instant now) {
   if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
   answer_by_ = now + kFirstAnswerTimeout;
-  reader_.want(now, PictureReader::Interest::queue);
+  reader_.want(now, SnapshotReader::Interest::queue);
   advance(now);
 }
 
 void HandOverMachine::advance(Instant now) {
   if (ended_) return;
   if (now >= send_at_) send_at_ = Instant::max();
-  const Picture* picture = reader_.picture();
-  if (picture != nullptr && !sending_) {
+  const Snapshot* snapshot = reader_.snapshot();
+  if (snapshot != nullptr && !sending_) {
     answer_by_ = Instant::max();
-    may_be_stored_ ? judge(now, *picture) : ask(now, *picture);
+    may_be_stored_ ? judge(now, *snapshot) : ask(now, *snapshot);
   }
   if (now >= std::min(answer_by_, config_.deadline)) {
     if (is_stored_) {
@@ -73,35 +73,35 @@ void HandOverMachine::advance(Instant now) {
   if (!ended_) reader_.move_actions(actions_);
 }
 
-void HandOverMachine::ask(Instant now, const Picture& picture) {
-  if (!config_.own_key.empty() && !picture.is_head(config_.own_key)) {
+void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
+  if (!config_.own_key.empty() && !snapshot.is_head(config_.own_key)) {
     return fail(Errc::not_held, config_.own_key + " does not lead any more");
   }
-  const Place* successor = successor_in(picture, config_.successor);
+  const Place* successor = successor_in(snapshot, config_.successor);
   if (successor == nullptr) {
     return fail(Errc::not_found, config_.successor + " is not standing for " + config_.name +
-                                     why_absent(picture, config_.successor));
+                                     why_absent(snapshot, config_.successor));
   }
-  const Place& head = picture.queue.front();
-  const Mark* pending = picture.pending_request();
+  const Place& head = snapshot.queue.front();
+  const Mark* pending = snapshot.pending_request();
   if (pending != nullptr && pending->to != successor->kv.key &&
       (pending->by_operator || successor == &head)) {
-    const Place* other = picture.find(pending->to);
+    const Place* other = snapshot.find(pending->to);
     return fail(Errc::would_block, "another hand-over is under way" +
                                        (other != nullptr ? ", to " + who_is(*other) : ""));
   }
-  if (successor != &head && config_.own_key.empty() && picture.given &&
-      picture.given->by_operator && picture.acting_leader() == nullptr) {
+  if (successor != &head && config_.own_key.empty() && snapshot.given &&
+      snapshot.given->by_operator && snapshot.acting_leader() == nullptr) {
     return fail(Errc::would_block, "another hand-over is under way, to " + who_is(head));
   }
   successor_key_ = successor->kv.key;
   if (successor == &head) {
-    if (picture.acting_leader() != nullptr || !config_.own_key.empty()) {
+    if (snapshot.acting_leader() != nullptr || !config_.own_key.empty()) {
       end(HandOver{.former = leader_at(head), .leader = leader_at(head)});
     }
     return;
   }
-  if (const Place* obstacle = obstacle_before(picture, successor_key_)) {
+  if (const Place* obstacle = obstacle_before(snapshot, successor_key_)) {
     const std::string who = obstacle == &head ? "the leader " + who_is(head)
                                               : who_is(*obstacle) + ", which stands ahead,";
     return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
@@ -109,52 +109,52 @@ void HandOverMachine::ask(Instant now, const Picture& picture) {
   }
   if (send_at_ != Instant::max()) return;
   former_ = leader_at(head);
-  earlier_request_ = picture.request_revision;
+  earlier_request_ = snapshot.request_revision;
   if (pending != nullptr && pending->by_operator) {
     may_be_stored_ = is_stored_ = true;
-    return judge(now, picture);
+    return judge(now, snapshot);
   }
   sending_ = true;
   actions_.emplace_back(
-      machine::SendTxn{++request_, request_txn(keys_, picture, *successor, {.by_operator = true}),
+      machine::SendTxn{++request_, request_txn(keys_, snapshot, *successor, {.by_operator = true}),
                        now + machine::kRequestTimeout});
 }
 
-void HandOverMachine::judge(Instant now, const Picture& picture) {
+void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
   const Leader former = former_.value();
-  if (picture.is_head(successor_key_)) {
+  if (snapshot.is_head(successor_key_)) {
     is_stored_ = successor_had_turn_ = true;
-    if (const Place* leader = picture.acting_leader()) {
+    if (const Place* leader = snapshot.acting_leader()) {
       end(HandOver{.former = former, .leader = leader_at(*leader)});
     }
     return;
   }
-  if (!picture.is_head(former.key)) {
+  if (!snapshot.is_head(former.key)) {
     const std::string what =
         successor_had_turn_ ? " was given the turn and has not kept it: its promotion has failed"
                               ", or its term has ended at once"
                             : " does not lead: it or the leader has left the queue meanwhile";
     const std::string next =
-        picture.queue.empty() ? "nobody leads" : "the turn is with " + who_is(picture.queue[0]);
+        snapshot.queue.empty() ? "nobody leads" : "the turn is with " + who_is(snapshot.queue[0]);
     return end(Error{Errc::refused, config_.successor + what + "; " + next});
   }
-  const std::optional<Mark>& request = picture.request;
+  const std::optional<Mark>& request = snapshot.request;
   const bool is_ours = request && request->by_operator && request->to == successor_key_;
   if (is_ours && request->outcome.empty()) {
     is_stored_ = true;
     if (!config_.own_key.empty()) end(HandOver{.former = former, .leader = former});
     return;
   }
-  if (!is_stored_ && (!is_ours || picture.request_revision == earlier_request_)) {
+  if (!is_stored_ && (!is_ours || snapshot.request_revision == earlier_request_)) {
     // The request has not arrived, though it still may if nothing has changed.
-    if (picture.request_revision != earlier_request_) may_be_stored_ = false;
-    return ask(now, picture);
+    if (snapshot.request_revision != earlier_request_) may_be_stored_ = false;
+    return ask(now, snapshot);
   }
   const bool was_refused = is_ours && request->outcome == kRequestRefused;
   end(Error{Errc::refused,
             "the hand-over is cancelled: " +
                 (was_refused ? config_.successor + " has left the queue; the leader stays"
-                             : "the demotion of " + who_is(picture.queue.front()) +
+                             : "the demotion of " + who_is(snapshot.queue.front()) +
                                    " has failed; it keeps the turn, and repeats the demotion")});
 }
 

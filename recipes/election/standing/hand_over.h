@@ -10,7 +10,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/election/election.h"
-#include "conclave/election/standing/picture_reader.h"
+#include "conclave/election/standing/snapshot_reader.h"
 #include "conclave/machine/driver.h"
 
 namespace conclave::election {
@@ -48,14 +48,14 @@ class HandOverMachine {
 
  private:
   void advance(Instant now);
-  void ask(Instant now, const Picture& picture);
-  void judge(Instant now, const Picture& picture);
+  void ask(Instant now, const Snapshot& snapshot);
+  void judge(Instant now, const Snapshot& snapshot);
   void fail(Errc code, const std::string& why);
   void end(Result<HandOver> result);
 
   HandOverConfig config_;
   Keys keys_;
-  PictureReader reader_;
+  SnapshotReader reader_;
   std::vector<Action> actions_;
   Instant answer_by_ = Instant::max();  // of the first read
   std::uint64_t request_ = 0;

@@ -11,62 +11,62 @@ namespace {
 // A store takes 128 operations in a transaction, unless it was told otherwise.
 constexpr std::ptrdiff_t kDisplacedAtOnceMax = 100;
 
-bool takes_part(const Place& place) {
-  return place.entry.has_value() || CONCLAVE_PLANTED(displaces_strangers);
+bool is_native(const Place& place) {
+  return place.entry.has_value() || CONCLAVE_PLANTED(displaces_foreigners);
 }
 
-Txn while_unchanged(const Keys& keys, const Picture& picture, const Place& successor) {
-  const KeyValue& head = picture.queue.front().kv;
+Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& successor) {
+  const KeyValue& head = snapshot.queue.front().kv;
   Txn txn;
   txn.compares = {created_at(head.key, head.create_revision),
                   created_at(successor.kv.key, successor.kv.create_revision),
-                  modified_at(keys.request, picture.request_revision)};
+                  modified_at(keys.request, snapshot.request_revision)};
   return txn;
 }
 
 }  // namespace
 
-const Place* obstacle_before(const Picture& picture, std::string_view key) {
-  for (const Place& place : picture.queue) {
+const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
+  for (const Place& place : snapshot.queue) {
     const bool is_last = place.kv.key == key;
-    // A stranger can be given the turn: nothing is asked of it, and it loses nothing.
-    if (is_last && &place != &picture.queue.front()) break;
-    if (!takes_part(place)) return &place;
+    // A foreign candidate can be given the turn: nothing is asked of it, and it loses nothing.
+    if (is_last && &place != &snapshot.queue.front()) break;
+    if (!is_native(place)) return &place;
     if (is_last) break;
   }
   return nullptr;
 }
 
-const Place* better_than(const Picture& picture, const Rank& rank) {
+const Place* better_than(const Snapshot& snapshot, const Rank& rank) {
   if (CONCLAVE_PLANTED(ignores_priority)) return nullptr;
   const Place* best = nullptr;
   Rank highest = rank;
-  for (std::size_t i = 1; i < picture.queue.size() && takes_part(picture.queue[i]); ++i) {
-    const std::optional<Entry>& entry = picture.queue[i].entry;
+  for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
+    const std::optional<Entry>& entry = snapshot.queue[i].entry;
     if (!entry || !entry->hindrance.empty() || entry->rank <= highest) continue;
-    best = &picture.queue[i];
+    best = &snapshot.queue[i];
     highest = entry->rank;
   }
   return best;
 }
 
-Txn request_txn(const Keys& keys, const Picture& picture, const Place& successor, Mark request) {
-  request.key = picture.queue.front().kv.key;
+Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Mark request) {
+  request.key = snapshot.queue.front().kv.key;
   request.to = successor.kv.key;
-  Txn txn = while_unchanged(keys, picture, successor);
+  Txn txn = while_unchanged(keys, snapshot, successor);
   txn.success.emplace_back(Put{.key = keys.request, .value = request.encode()});
   return txn;
 }
 
-Txn giving_txn(const Keys& keys, const Picture& picture, const Place& successor,
+Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
                std::optional<Mark> mark) {
-  Txn txn = while_unchanged(keys, picture, successor);
-  const std::ptrdiff_t between = &successor - picture.queue.data() - 1;
+  Txn txn = while_unchanged(keys, snapshot, successor);
+  const std::ptrdiff_t between = &successor - snapshot.queue.data() - 1;
   for (std::ptrdiff_t i = 1; i <= std::min(between, kDisplacedAtOnceMax); ++i) {
-    txn.success.emplace_back(Delete{.key = picture.queue[static_cast<std::size_t>(i)].kv.key});
+    txn.success.emplace_back(Delete{.key = snapshot.queue[static_cast<std::size_t>(i)].kv.key});
   }
   if (between > kDisplacedAtOnceMax) return txn;
-  txn.success.emplace_back(Delete{.key = picture.queue.front().kv.key});
+  txn.success.emplace_back(Delete{.key = snapshot.queue.front().kv.key});
   if (mark) {
     txn.success.emplace_back(Delete{.key = keys.request});
     const Mark given{
@@ -76,13 +76,13 @@ Txn giving_txn(const Keys& keys, const Picture& picture, const Place& successor,
   return txn;
 }
 
-std::optional<Mark> Preemption::consider(Instant now, const Picture& picture,
+std::optional<Mark> Preemption::consider(Instant now, const Snapshot& snapshot,
                                          const std::string& key) {
   ask_at_ = Instant::max();
-  const Place* own = picture.find(key);
-  const Place* leader = picture.acting_leader();
+  const Place* own = snapshot.find(key);
+  const Place* leader = snapshot.acting_leader();
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
-      !picture.ready) {
+      !snapshot.ready) {
     higher_since_.reset();
     return std::nullopt;
   }
@@ -101,13 +101,13 @@ std::optional<Mark> Preemption::consider(Instant now, const Picture& picture,
   const Instant higher_since = higher_since_.value_or(now);
   higher_since_ = higher_since;
 
-  if (barred_ || obstacle_before(picture, key) != nullptr) return std::nullopt;
-  if (picture.ready->by_operator && !CONCLAVE_PLANTED(preempts_operators_choice)) {
+  if (barred_ || obstacle_before(snapshot, key) != nullptr) return std::nullopt;
+  if (snapshot.ready->by_operator && !CONCLAVE_PLANTED(preempts_operators_choice)) {
     return std::nullopt;
   }
-  if (picture.request && picture.request->outcome != kRequestRefused) return std::nullopt;
+  if (snapshot.request && snapshot.request->outcome != kRequestRefused) return std::nullopt;
   const bool changing = own->entry->changing || leader->entry->changing;
-  const std::int64_t round = (was_calm_ ? 0 : picture.ready->round) + (changing ? 1 : 0);
+  const std::int64_t round = (was_calm_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
   if (round > kRoundsMax && !CONCLAVE_PLANTED(preempts_without_end)) return std::nullopt;
   const Instant due = higher_since + std::max(penalty_, changing ? patience_ : Duration(0));
   if (now >= due) return Mark{.round = round};

@@ -14,22 +14,22 @@ namespace conclave::election {
 
 // Who follows a leader, and the transactions that bring it about. Pure.
 
-// The first client, from the head up to and with the one that has `key`, that takes no part. Null:
+// The first foreign candidate ahead of `key`, or `key` itself if that is a foreign head. Null:
 // there is none, so the turn can be given to `key`.
-const Place* obstacle_before(const Picture& picture, std::string_view key);
+const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
 // The waiter with the highest rank above `rank` that can be given the turn; of equals the first.
 // Null: none.
-const Place* better_than(const Picture& picture, const Rank& rank);
+const Place* better_than(const Snapshot& snapshot, const Rank& rank);
 
-// Asks the head to hand over, if it still leads, the successor still stands, and no other request
-// has come since the picture.
-Txn request_txn(const Keys& keys, const Picture& picture, const Place& successor, Mark request);
+// Asks the head to hand over, if it still leads, the successor is still queued, and no other
+// request has come since the snapshot.
+Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Mark request);
 
 // The head's transaction that deletes its key and all others ahead of the successor's. With very
 // many ahead it deletes only some of those, and has to be made again. `mark` tells the successor
 // that it keeps the turn; a full store takes none, and the request then stays in its place.
-Txn giving_txn(const Keys& keys, const Picture& picture, const Place& successor,
+Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
                std::optional<Mark> mark);
 
 // Decides when a candidate asks a working leader of a lower rank for the turn.
@@ -47,7 +47,7 @@ class Preemption {
   explicit Preemption(Duration patience) : patience_(patience) {}
 
   // The request to make now, if any. `key`: this candidate's in the queue.
-  std::optional<Mark> consider(Instant now, const Picture& picture, const std::string& key);
+  std::optional<Mark> consider(Instant now, const Snapshot& snapshot, const std::string& key);
   Instant timer() const { return ask_at_; }
 
   void on_promoted(Instant now);

@@ -20,9 +20,12 @@ namespace conclave::election {
 // has changed. Events only wake it, since those of several watches come in no common order. It
 // reads without a transaction, which a full etcd would refuse.
 //
+// A PrefixFollower cannot serve here. The queue and the entries have different prefixes, a user may
+// have no right to the keys between them, and a decision needs both at the same revision.
+//
 // The machine forwards all answers to SendGet, the notices of the watches below kWatches, and
 // on_timer().
-class PictureReader {
+class SnapshotReader {
  public:
   using Action = std::variant<machine::SendGet, machine::StartWatch, machine::StopWatch>;
   static constexpr std::size_t kWatches = 3;
@@ -30,13 +33,13 @@ class PictureReader {
   // What wakes it; each includes those before.
   enum class Interest : std::uint8_t { none, signals, queue, entries };
 
-  explicit PictureReader(const std::string& name) : name_(name), keys_(name) {}
+  explicit SnapshotReader(const std::string& name) : name_(name), keys_(name) {}
 
-  // More interest than before brings a new picture.
+  // More interest than before brings a new snapshot.
   void want(Instant now, Interest interest);
-  // Forgets the picture. The next one is from a read that begins now.
+  // Forgets the snapshot. The next one is from a read that begins now.
   void refresh(Instant now);
-  // From now on it reads the queue alone, and every candidate looks like a stranger.
+  // From now on it reads the queue alone, and every candidate looks foreign.
   void do_without_entries() { with_entries_ = false; }
 
   // Errors: the store has refused; the reader tries again all the same.
@@ -45,7 +48,7 @@ class PictureReader {
   void on_timer(Instant now);
 
   // Null: there is none yet.
-  const Picture* picture() const { return picture_ ? &*picture_ : nullptr; }
+  const Snapshot* snapshot() const { return snapshot_ ? &*snapshot_ : nullptr; }
   Instant timer() const { return retry_at_; }
 
   template <class To>
@@ -66,11 +69,11 @@ class PictureReader {
   bool with_entries_ = true;
   Interest interest_ = Interest::none;
   std::array<bool, kWatches> watching_{};
-  std::optional<Picture> picture_;
+  std::optional<Snapshot> snapshot_;
   std::uint64_t request_ = 0;
   bool reading_ = false;
-  std::optional<GetResult> queue_;  // the first half of the read
-  std::int64_t heard_ = 0;          // the latest revision that a watch has told of
+  std::optional<GetResult> queue_;     // the first half of the read
+  std::int64_t watched_revision_ = 0;  // the latest revision that a watch has reported
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
   std::vector<Action> actions_;

@@ -1,4 +1,4 @@
-#include "conclave/election/standing/picture_reader.h"
+#include "conclave/election/standing/snapshot_reader.h"
 
 #include <algorithm>
 #include <utility>
@@ -10,7 +10,7 @@ namespace conclave::election {
 
 using machine::WatchId;
 
-void PictureReader::want(Instant now, Interest interest) {
+void SnapshotReader::want(Instant now, Interest interest) {
   if (!with_entries_ && interest != Interest::none) interest = Interest::queue;
   const Interest before = std::exchange(interest_, interest);
   if (interest > before) return refresh(now);
@@ -20,28 +20,28 @@ void PictureReader::want(Instant now, Interest interest) {
     actions_.emplace_back(machine::StopWatch{static_cast<WatchId>(i)});
   }
   if (interest != Interest::none) return;
-  picture_.reset();
+  snapshot_.reset();
   reading_ = false;
   retry_at_ = Instant::max();
 }
 
-void PictureReader::refresh(Instant now) {
-  picture_.reset();
+void SnapshotReader::refresh(Instant now) {
+  snapshot_.reset();
   read(now);
 }
 
-void PictureReader::read(Instant now) {
+void SnapshotReader::read(Instant now) {
   reading_ = true;
   retry_at_ = Instant::max();
   queue_.reset();
-  heard_ = 0;
+  watched_revision_ = 0;
   actions_.emplace_back(machine::SendGet{++request_,
                                          session::read_queue(name_, SortOrder::ascending, 0),
                                          now + machine::kRequestTimeout});
 }
 
-Result<void> PictureReader::on_get(Instant now, std::uint64_t request,
-                                   const Result<GetResult>& answer) {
+Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
+                                    const Result<GetResult>& answer) {
   if (!reading_ || request != request_) return {};
   if (!answer) {
     reading_ = false;
@@ -66,9 +66,9 @@ Result<void> PictureReader::on_get(Instant now, std::uint64_t request,
   return {};
 }
 
-void PictureReader::finish(Instant now, const std::vector<KeyValue>& own_kvs) {
+void SnapshotReader::finish(Instant now, const std::vector<KeyValue>& own_kvs) {
   const std::int64_t revision = queue_.value().revision;
-  picture_ = Picture::of(keys_, revision, queue_.value().kvs, own_kvs);
+  snapshot_ = Snapshot::of(keys_, revision, queue_.value().kvs, own_kvs);
   reading_ = false;
   const std::array<const std::string*, kWatches> prefixes{&keys_.signals, &keys_.queue,
                                                           &keys_.entries};
@@ -81,17 +81,17 @@ void PictureReader::finish(Instant now, const std::vector<KeyValue>& own_kvs) {
                                                .start_revision = revision + 1,
                                                .seen_revision = revision}});
   }
-  if (heard_ > revision) read(now);
+  if (watched_revision_ > revision) read(now);
 }
 
-Result<void> PictureReader::on_watch(Instant now, WatchId watch, const WatchNotice& notice) {
+Result<void> SnapshotReader::on_watch(Instant now, WatchId watch, const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (notice.kind == Kind::created) backoff_.reset();
   if (notice.kind == Kind::created || notice.kind == Kind::progress) return {};
   if (notice.kind == Kind::events) {
     if (notice.events.empty()) return {};
-    heard_ = std::max(heard_, notice.events.back().kv.mod_revision);
-    if (!reading_ && (!picture_ || heard_ > picture_->revision)) read(now);
+    watched_revision_ = std::max(watched_revision_, notice.events.back().kv.mod_revision);
+    if (!reading_ && (!snapshot_ || watched_revision_ > snapshot_->revision)) read(now);
     return {};
   }
   watching_.at(static_cast<std::size_t>(watch)) = false;
@@ -105,7 +105,7 @@ Result<void> PictureReader::on_watch(Instant now, WatchId watch, const WatchNoti
   return notice.error;
 }
 
-void PictureReader::on_timer(Instant now) {
+void SnapshotReader::on_timer(Instant now) {
   if (now >= retry_at_) read(now);
 }
 

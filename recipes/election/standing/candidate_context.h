@@ -1,0 +1,121 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/election/standing/entry_writer.h"
+#include "conclave/election/standing/role.h"
+#include "conclave/election/standing/snapshot_reader.h"
+#include "conclave/session/turn/turn_machine.h"
+
+namespace conclave::election {
+
+struct CandidateConfig {
+  std::string name{};
+  std::string value{};
+  HolderInfo process{};
+  Rank rank = 0;
+  bool changing = false;  // the rank is not fixed
+  bool preempts = false;
+  Duration patience = std::chrono::seconds(2);  // see Preemption
+  bool healthy = true;
+  bool awaits_rank = false;  // it campaigns only after the first set_rank()
+  // An earlier process has left a demotion undone; it campaigns only after Report::demoted.
+  bool inherits_demotion = false;
+  bool opens_sessions = true;  // otherwise it has one, and ends with it
+  bool stays = false;          // it campaigns again after a term
+  bool follows = false;        // it is told who leads
+  bool needs_entry = false;    // otherwise it campaigns without its entry if the store refuses that
+  bool outlasts_refusals = false;  // otherwise one before its first place in the queue ends it
+  // The term ends this long before the session's validity does.
+  Duration stop_margin{};
+  // After it has lost a session, it waits this long in the next one before it campaigns. The store
+  // may have been wiped, and the former leader needs time to notice that and stop.
+  Duration requeue_delay{};
+  // Both are about the first term.
+  bool only_if_free = false;
+  Instant deadline = Instant::max();
+  Announcement as_leader{};
+  Announcement as_follower{};
+};
+
+// What the machine asks of its host, each with the function that takes the result.
+struct OpenSession {};  // on_opened(), and later on_session_lost()
+struct CloseSession {   // on_session_lost()
+  Error reason;
+};
+struct Enter {  // on_waiting(), on_turn(), and later on_turn_lost()
+  session::TurnConfig turn;
+};
+struct Leave {};  // on_left(); nothing else of that turn is told any more
+// A fault that the candidate waits out.
+struct Trouble {
+  Error error;
+};
+// The candidate has left the queue for good.
+struct Finished {
+  std::optional<Error> error{};           // why it has not led, or could not leave
+  std::optional<StopReason> last_term{};  // how its only term has ended, or its last
+  bool demotion_due = false;
+  std::string entry_key{};  // for the host to remove
+};
+using CandidateAction = std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch,
+                                     machine::StopWatch, machine::SendRevoke, OpenSession,
+                                     CloseSession, Enter, Leave, Order, Trouble, Finished>;
+
+// The pauses between two attempts at a session or a place in the queue.
+inline constexpr Duration kPauseAfterLoss = std::chrono::milliseconds(100);
+inline constexpr Duration kPauseAfterRefusal = std::chrono::seconds(1);
+
+// What the parts of a CandidateMachine share: its settings, what it has read, and its output.
+struct CandidateContext {
+  explicit CandidateContext(CandidateConfig settings)
+      : config(std::move(settings)), keys(config.name), reader(config.name) {}
+
+  // Whether `when` has come; if not, the machine wakes then.
+  bool is_due(Instant now, Instant when) {
+    if (now < when) wake_at = std::min(wake_at, when);
+    return now >= when;
+  }
+  // Returns the request's id, which is never 0.
+  std::uint64_t send(Instant now, Txn txn) {
+    actions.emplace_back(
+        machine::SendTxn{++last_request, std::move(txn), now + machine::kRequestTimeout});
+    return last_request;
+  }
+  void warn(const Error& trouble) {
+    if (std::exchange(last_warning, trouble.message) == trouble.message) return;
+    actions.emplace_back(Trouble{trouble});
+  }
+  // A candidate that is at work waits for whatever the store refuses; a new one ends.
+  void on_refused(const Error& refusal) {
+    const bool waits = was_queued || config.outlasts_refusals ||
+                       (machine::is_store_full(refusal) && config.opens_sessions);
+    waits ? warn(refusal) : end(refusal);
+  }
+  // The candidate is to demote its service, leave the queue and finish. The first reason counts.
+  void end(std::optional<Error> reason) {
+    if (!std::exchange(ending, true)) error = std::move(reason);
+  }
+
+  const CandidateConfig config;
+  const Keys keys;
+  SnapshotReader reader;
+  std::vector<CandidateAction> actions;
+  Instant wake_at = Instant::max();  // the earliest time for which is_due() has said no
+  std::uint64_t last_request = 0;    // of all transactions, so no two have the same id
+  std::string last_warning;          // empty again once the candidate is in the queue
+  bool was_queued = false;           // never reset
+  bool ending = false;               // never reset
+  std::optional<Error> error;        // set only while `ending`
+};
+
+}  // namespace conclave::election

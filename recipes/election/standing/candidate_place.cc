@@ -1,0 +1,281 @@
+#include "conclave/election/standing/candidate_place.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/standing/succession.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::election {
+namespace {
+
+// How long a candidate that stops for its own reasons tries to give the turn to a successor.
+constexpr Duration kGivingTimeout = std::chrono::seconds(1);
+
+}  // namespace
+
+const Snapshot* CandidatePlace::snapshot_as_head() const {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  return snapshot != nullptr && snapshot->is_head(key_) ? snapshot : nullptr;
+}
+
+bool CandidatePlace::is_asked() const {
+  const Snapshot* snapshot = snapshot_as_head();
+  const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  return request != nullptr && snapshot->request_revision != cancelled_request_ &&
+         request->to != key_ && snapshot->find(request->to) != nullptr &&
+         obstacle_before(*snapshot, request->to) == nullptr;
+}
+
+bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
+  const bool demotion_fails = role_.state() == CandidateRole::State::demotion_failed;
+  switch (state_) {
+    case State::out:
+      if (is_eligible && role_.has_stopped() &&
+          (!demotion_fails || CONCLAVE_PLANTED(stands_undemoted)) && session_.may_enqueue() &&
+          context_.is_due(moment.now, std::max(enter_at_, role_.rests_until()))) {
+        enter();
+      }
+      break;
+    case State::waiting:
+      if (!is_eligible) leave();
+      break;
+    case State::deciding:
+    case State::resuming:
+      if (is_eligible) return decide(moment);
+      leave();
+      break;
+    case State::holding:
+      // After a hand-over that failed it keeps the turn, since its service may still be the master.
+      if (demotion_fails && role_.stop_reason() != StopReason::hand_over) leave();
+      break;
+    case State::passing:
+    case State::handing_over:
+      give(moment.now);
+      break;
+    case State::leaving:
+      break;
+  }
+  return false;
+}
+
+void CandidatePlace::on_session_opened(Instant now) {
+  // Half of the time until the deadline is left for the campaign.
+  enter_at_ = std::max(enter_at_, now + std::min(requeue_delay_, (deadline_ - now) / 2));
+}
+
+void CandidatePlace::on_session_lost() {
+  state_ = State::out;
+  request_ = 0;
+  if (!CONCLAVE_PLANTED(requeues_at_once)) requeue_delay_ = context_.config.requeue_delay;
+}
+
+void CandidatePlace::enter() {
+  const CandidateConfig& config = context_.config;
+  session::TurnConfig turn;
+  turn.name = config.name;
+  turn.kind = "elect";
+  turn.value = config.value;
+  turn.lease = session_.link().lease;
+  turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
+  turn.only_if_free = config.only_if_free && !has_led_;
+  turn.deadline = deadline_;
+  // A late grant can bring back the lease of an ended session, and a late request then the key.
+  // Without its entry that would pass for a foreign candidate's, whom others follow at once.
+  turn.enters_with = session_.entry_key();
+  const std::string former_key =
+      std::exchange(key_, session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce));
+  // The last key may have gone by a restore; a write finds that out.
+  if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
+  state_ = State::waiting;
+  context_.actions.emplace_back(Enter{std::move(turn)});
+}
+
+void CandidatePlace::on_waiting() {
+  context_.was_queued = true;
+  context_.last_warning.clear();
+}
+
+void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
+  if (state_ != State::waiting) return;
+  if (turn) {
+    on_waiting();
+    fence_ = *turn;
+    state_ = State::deciding;
+    if (!session_.is_foreign()) context_.reader.refresh(now);
+    return;
+  }
+  state_ = State::out;
+  const Error& error = turn.error();
+  const bool stays = context_.config.stays;
+  // mismatch: the entry is gone. not_held: the turn has gone to somebody behind it.
+  if (error.code == Errc::mismatch) session_.invalidate();
+  if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
+    enter_at_ = now + kPauseAfterLoss;
+  } else if (error.code != Errc::not_held || (session_.is_foreign() && !stays)) {
+    enter_at_ = now + kPauseAfterRefusal;
+    stays || machine::is_store_full(error) ? context_.on_refused(error) : context_.end(error);
+  }
+}
+
+// Every rule by which the head of the queue yields to another candidate belongs here.
+bool CandidatePlace::decide(session::Moment moment) {
+  const bool resumes = state_ == State::resuming;
+  Mark given;
+  if (!session_.is_foreign()) {
+    const Snapshot* snapshot = snapshot_as_head();
+    if (snapshot == nullptr) {
+      if (context_.reader.snapshot() != nullptr) leave();
+      return false;
+    }
+    const bool keeps = resumes || (snapshot->given && !CONCLAVE_PLANTED(passes_given_turn));
+    if (is_asked() || (!keeps && better_than(*snapshot, role_.rank()) != nullptr)) {
+      state_ = State::passing;
+      give_by_ = Instant::max();
+      give(moment.now);
+      return false;
+    }
+    given = snapshot->given.value_or(Mark{});
+  }
+  // The store has just answered, so a renewal that is overdue comes soon.
+  if (!moment.session_valid() ||
+      context_.is_due(moment.now, moment.valid_until - context_.config.stop_margin)) {
+    context_.is_due(moment.now, moment.now + kPauseAfterLoss);
+    return false;
+  }
+  if (!resumes) ready_ = {.key = key_, .by_operator = given.by_operator, .round = given.round};
+  ready_.since_ms = moment.wall_clock_ms;
+  state_ = State::holding;
+  has_led_ = true;
+  deadline_ = Instant::max();
+  return true;
+}
+
+// Once a transaction that gives the turn away may be under way, the candidate never leads on this
+// key: the transaction could arrive in the middle of its term.
+void CandidatePlace::give(Instant now) {
+  if (context_.is_due(now, give_by_)) return leave();
+  if (context_.reader.snapshot() == nullptr || !may_send(now)) return;
+  const Snapshot* snapshot = snapshot_as_head();
+  if (snapshot == nullptr) return leave();
+  const Mark* request = is_asked() ? snapshot->pending_request() : nullptr;
+  const Place* successor = request != nullptr         ? snapshot->find(request->to)
+                           : state_ == State::passing ? better_than(*snapshot, role_.rank())
+                                                      : nullptr;
+  if (successor == nullptr) return leave();
+  std::optional<Mark> mark;
+  if (!is_store_full_) mark = request != nullptr ? *request : Mark{};
+  request_ = context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(mark)));
+}
+
+void CandidatePlace::leave() {
+  state_ = State::leaving;
+  context_.actions.emplace_back(Leave{});
+}
+
+void CandidatePlace::on_left(const Result<void>& left) {
+  if (state_ != State::leaving) return;
+  state_ = State::out;
+  // After a hand-over the key is gone already.
+  if (!left && context_.ending && !context_.error && last_term_ != StopReason::hand_over) {
+    context_.error = left.error();
+  }
+}
+
+// A candidate must not keep a turn of which it cannot tell whether it is to lead.
+void CandidatePlace::on_read_refused(Instant now) {
+  if (!has_turn() || state_ == State::holding) return;
+  enter_at_ = now + kPauseAfterRefusal;
+  leave();
+}
+
+void CandidatePlace::on_demotion_failed() {
+  last_term_ = role_.stop_reason();
+  if (last_term_ == StopReason::hand_over && CONCLAVE_PLANTED(hands_over_undemoted)) {
+    state_ = State::handing_over;
+  }
+}
+
+void CandidatePlace::on_demoted(Instant now, bool had_failed) {
+  const StopReason reason = role_.stop_reason();
+  if (had_failed && state_ == State::holding && reason == StopReason::hand_over) {
+    state_ = State::resuming;
+    last_term_.reset();
+    return;
+  }
+  last_term_ = reason;
+  if (!context_.config.stays) context_.end(std::nullopt);
+  if (state_ != State::holding) return;
+  if (reason != StopReason::hand_over && !is_asked()) return leave();
+  if (reason == StopReason::quit) last_term_ = StopReason::hand_over;
+  state_ = State::handing_over;
+  give_by_ = reason == StopReason::hand_over ? Instant::max() : now + kGivingTimeout;
+  context_.reader.refresh(now);
+}
+
+void CandidatePlace::on_quit(Instant now) {
+  give_by_ = std::min(give_by_, now + kGivingTimeout);
+}
+
+// Tells the asker why nothing comes of a request, and clears away those to earlier leaders.
+void CandidatePlace::answer_request(Instant now) {
+  const Snapshot* snapshot = snapshot_as_head();
+  if (snapshot == nullptr || state_ != State::holding || snapshot->request_revision == 0) return;
+  const Mark* request = snapshot->pending_request();
+  if (request != nullptr && role_.state() == CandidateRole::State::demotion_failed) {
+    cancelled_request_ = snapshot->request_revision;
+  }
+  const bool is_cancelled = snapshot->request_revision == cancelled_request_;
+  const bool is_refused = role_.state() == CandidateRole::State::leading && !is_asked();
+  const bool is_due = !snapshot->request || (request != nullptr && (is_cancelled || is_refused));
+  if (!is_due || !may_send(now)) return;
+  const std::string& key = context_.keys.request;
+  Txn txn;
+  txn.compares = {created_at(key_, fence_.revision), modified_at(key, snapshot->request_revision)};
+  if (request == nullptr || is_store_full_) {
+    txn.success.emplace_back(Delete{.key = key});
+  } else {
+    Mark answer = *request;
+    answer.outcome = is_cancelled ? kRequestCancelled : kRequestRefused;
+    txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
+  }
+  request_ = context_.send(now, std::move(txn));
+}
+
+void CandidatePlace::preempt(Instant now, Preemption& preemption) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!context_.config.preempts || snapshot == nullptr) return;
+  const std::optional<Mark> request =
+      preemption.consider(now, *snapshot, state_ == State::waiting ? key_ : std::string());
+  context_.is_due(now, preemption.timer());
+  if (!request || !may_send(now)) return;
+  request_ =
+      context_.send(now, request_txn(context_.keys, *snapshot, *snapshot->find(key_), *request));
+}
+
+// Whatever has come of the transaction, the next step follows from a new snapshot.
+void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (request != request_) return;
+  request_ = 0;
+  const bool was_full =
+      std::exchange(is_store_full_, !answer && machine::is_store_full(answer.error()));
+  if (answer) {
+    backoff_.reset();
+  } else {
+    if (was_full || !is_store_full_) send_at_ = now + backoff_.next();
+    if (!machine::is_transient(answer.error().code)) {
+      context_.warn(answer.error());
+      // The ordinary order is better than no leader.
+      if (is_giving() && !is_store_full_) leave();
+    }
+    if (state_ == State::passing && CONCLAVE_PLANTED(leads_after_unanswered_pass)) {
+      state_ = State::resuming;
+      ready_ = {.key = key_};
+    }
+  }
+  context_.reader.refresh(now);
+}
+
+}  // namespace conclave::election

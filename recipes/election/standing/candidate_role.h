@@ -1,0 +1,80 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "conclave/base/backoff.h"
+#include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/succession.h"
+
+namespace conclave::election {
+
+// What a candidate's service is doing, and whether it is fit to lead. This class gives the service
+// its orders and takes its reports. It sends nothing to the store.
+class CandidateRole {
+ public:
+  enum class State : std::uint8_t {
+    idle,  // it follows, or waits for a leader
+    promoting,
+    leading,
+    withdrawing,  // it is being taken out of the registry, before its demotion begins
+    demoting,
+    demotion_failed,  // the service repeats the demotion
+  };
+
+  explicit CandidateRole(CandidateContext& context);
+
+  void set_healthy(bool healthy);
+  void set_rank(Rank rank);
+  void on_report(Instant now, Report report);
+  void lift_penalty_if_due(Instant now);
+
+  // Only while idle.
+  void promote(const std::string& key, Fence fence);
+  // Begins the demotion, or makes a demotion that has begun more urgent. Not while idle.
+  void demote(Instant now, StopReason reason);
+  // `is_withdrawn`: the store no longer announces the service as leader.
+  void finish_withdrawal(Instant now, bool is_withdrawn);
+  // `own_key`: the latest key of this candidate in the queue.
+  void follow(const Snapshot& snapshot, const std::string& own_key);
+
+  State state() const { return state_; }
+  // Whether the service is idle, or has at least tried to demote.
+  bool has_stopped() const { return state_ == State::idle || state_ == State::demotion_failed; }
+  StopReason stop_reason() const { return stop_reason_; }
+  bool is_healthy() const { return health_ == Health::passing; }
+  // Whether the service serves as a follower.
+  bool is_following() const { return state_ == State::idle && has_followed_; }
+  // Every rule that keeps a candidate from leading belongs here, with its text in entry().
+  bool may_lead() const;
+  // A service whose promotion has failed does not campaign before this time.
+  Instant rests_until() const { return rests_until_; }
+  Rank rank() const { return ranks_last_until_ ? std::nullopt : entry_.rank; }
+  Entry entry() const;
+  Preemption& preemption() { return preemption_; }
+
+ private:
+  enum class Health : std::uint8_t { unchecked, passing, failing };
+  void forget_leader();
+  void order_stop();
+
+  CandidateContext& context_;
+  State state_ = State::idle;
+  StopReason stop_reason_ = StopReason::quit;  // only becomes more urgent during a demotion
+  Instant withdraw_by_{};                      // valid while withdrawing
+  Health health_;
+  Entry entry_;             // without the hindrance, and with the rank that the service has given
+  bool awaits_rank_;        // until the first set_rank()
+  bool inherits_demotion_;  // until the first Report::demoted
+  // The penalties for a failed promotion. Only a successful one resets `rests_`.
+  std::optional<Instant> ranks_last_until_;
+  Instant rests_until_{};
+  Backoff rests_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  Preemption preemption_;
+  std::optional<Order> follow_order_;  // the last one, for as long as that leader acts
+  bool has_followed_ = false;          // the service's last attempt to follow has succeeded
+};
+
+}  // namespace conclave::election
