@@ -46,6 +46,20 @@ Result<void> write_version(MDB_env* environment, const std::string& path) {
   return {};
 }
 
+// Opens `file` under `name`, which may be an alias of it.
+Result<EnvironmentHandle> open_as(const std::string& name, const std::string& file,
+                                  std::uint64_t map_bytes) {
+  MDB_env* raw = nullptr;
+  if (const int rc = mdb_env_create(&raw); rc != 0) return error_of("cannot open " + file, rc);
+  EnvironmentHandle environment(raw);
+  int rc = mdb_env_set_mapsize(raw, map_bytes);
+  if (rc == 0) rc = mdb_env_set_maxdbs(raw, std::size(kTableNames) + 1);
+  if (rc == 0) rc = mdb_env_set_maxreaders(raw, kReadersMax);
+  if (rc == 0) rc = mdb_env_open(raw, name.c_str(), kFlags, 0600);
+  if (rc != 0) return error_of("cannot open " + file, rc);
+  return environment;
+}
+
 }  // namespace
 
 bool disk_is_full(const std::string& path) {
@@ -128,15 +142,22 @@ Result<void> make_directory(const std::string& directory) {
   return sync_directory(parent.empty() ? "." : parent.string());
 }
 
+// Every read registers in LMDB's lock file, through a shared mapping. On a frozen file system that
+// write blocks, and on a hung disk it may. So the lock file is kept in memory, which is safe
+// because only one process opens a store. LMDB derives the lock file's name from the data file's,
+// so it gets an alias for each. Without /proc or symbolic links, the lock file is on the disk.
 Result<EnvironmentHandle> open_environment(const std::string& file, std::uint64_t map_bytes) {
-  MDB_env* raw = nullptr;
-  if (const int rc = mdb_env_create(&raw); rc != 0) return error_of("cannot open " + file, rc);
-  EnvironmentHandle environment(raw);
-  int rc = mdb_env_set_mapsize(raw, map_bytes);
-  if (rc == 0) rc = mdb_env_set_maxdbs(raw, std::size(kTableNames) + 1);
-  if (rc == 0) rc = mdb_env_set_maxreaders(raw, kReadersMax);
-  if (rc == 0) rc = mdb_env_open(raw, file.c_str(), kFlags, 0600);
-  if (rc != 0) return error_of("cannot open " + file, rc);
+  const std::string alias = file + ".alias";
+  const std::string lock_alias = alias + std::string(kLockSuffix);
+  const UniqueFd memory(::memfd_create("conclave-readers", MFD_CLOEXEC));
+  const std::string memory_path = "/proc/self/fd/" + std::to_string(memory.get());
+  remove_file(alias);  // a crash may have left it
+  const bool has_aliases =
+      ::access(memory_path.c_str(), R_OK | W_OK) == 0 &&
+      ::symlink(memory_path.c_str(), lock_alias.c_str()) == 0 &&
+      ::symlink(std::filesystem::path(file).filename().c_str(), alias.c_str()) == 0;
+  Result<EnvironmentHandle> environment = open_as(has_aliases ? alias : file, file, map_bytes);
+  remove_file(alias);
   return environment;
 }
 
@@ -146,7 +167,7 @@ Result<void> create_store(const std::string& directory, std::uint64_t map_bytes)
   const std::string file = directory + std::string(kNewFile);
   remove_file(file);
   {
-    Result<EnvironmentHandle> environment = open_environment(file, map_bytes);
+    Result<EnvironmentHandle> environment = open_as(file, file, map_bytes);
     if (!environment) return environment.error();
     if (Result<void> written = write_version(environment->get(), file); !written) return written;
   }

@@ -56,6 +56,7 @@ Result<void> sync_directory(const std::string& directory);
 void remove_file(const std::string& file);
 void remove_lock_file(const std::string& file);
 Result<void> make_directory(const std::string& directory);
+// Opens an existing data file so that reads write to no disk.
 Result<EnvironmentHandle> open_environment(const std::string& file, std::uint64_t map_bytes);
 
 // Creates the data file in `directory`, with empty tables and the format's version, completely or

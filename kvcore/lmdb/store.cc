@@ -68,6 +68,8 @@ Result<void> Store::Environment::open(std::uint64_t map_bytes) {
   Result<EnvironmentHandle> opened = open_environment(path, map_bytes);
   if (!opened) return opened.error();
   handle = *std::move(opened);
+  // This file shows that a store was opened here, even after the data file has been lost.
+  const UniqueFd marker(::open((path + "-lock").c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   MDB_envinfo info{};
   MDB_stat status{};
   mdb_env_info(handle.get(), &info);

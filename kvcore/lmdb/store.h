@@ -17,7 +17,8 @@ struct Options {
   std::uint64_t map_size_bytes = std::uint64_t{1} << 30;
 };
 
-// The storage port on LMDB: the directory holds `data.mdb` and LMDB's own `data.mdb-lock`.
+// The storage port on LMDB: the directory holds `data.mdb`. It also holds `data.mdb-lock`, but
+// LMDB's table of readers is kept in memory, so that reads go on while the file system is frozen.
 //
 // Caveats:
 // - Only one object of one process may have a directory open. Do not use it across fork() or on a

@@ -79,6 +79,33 @@ TEST_F(StoreTest, KeepsItsDataOverAReopenAndFilesAreTheOwnersAlone) {
   EXPECT_EQ(mode_of(file_ + "-lock"), 0600U);
 }
 
+// A write to such a mapping blocks while the file system is frozen, and each read would make one.
+TEST_F(StoreTest, NoFileIsMappedForWriting) {
+  const std::unique_ptr<Store> store = open();
+  const auto expect_read_only = [this] {
+    int mapped = 0;
+    std::ifstream maps("/proc/self/maps");
+    for (std::string line; std::getline(maps, line);) {
+      if (line.find(std::filesystem::canonical(directory_).string()) == std::string::npos) continue;
+      ++mapped;
+      EXPECT_NE(line.find(" r--s "), std::string::npos) << line;
+    }
+    EXPECT_EQ(mapped, 1);
+  };
+  expect_read_only();
+  ASSERT_TRUE(store->defragment());
+  expect_read_only();
+}
+
+TEST_F(StoreTest, AliasesThatACrashHasLeftAreNotFollowed) {
+  put(*open(), "k", "v");
+  std::filesystem::create_symlink("elsewhere", file_ + ".alias");
+  std::filesystem::create_symlink("data.mdb", file_ + ".alias-lock");
+  EXPECT_EQ(*open()->get(Table::records, "k"), "v");
+  EXPECT_FALSE(std::filesystem::is_symlink(file_ + ".alias"));
+  EXPECT_FALSE(std::filesystem::is_symlink(file_ + ".alias-lock"));
+}
+
 TEST_F(StoreTest, ASecondOpenIsRefused) {
   const std::unique_ptr<Store> store = open();
   EXPECT_EQ(open_error().code, Errc::unavailable);
