@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 
 #include <google/protobuf/message_lite.h>
 #include <grpc/support/log.h>
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::server {
@@ -148,9 +150,15 @@ Result<spdlog::sink_ptr> open_sink(const std::string& output) {
 }  // namespace
 
 struct Log::Output {
+  Output(const std::vector<spdlog::sink_ptr>& sinks, LogFormat format, bool is_journal)
+      : logger("conclaved", sinks.begin(), sinks.end()), format(format), is_journal(is_journal) {}
+
   spdlog::logger logger;
-  LogFormat format;
-  bool is_journal;
+  const LogFormat format;
+  const bool is_journal;
+  std::atomic<int> unwritten{0};
+  std::atomic<bool> is_blocked{false};  // one of the unwritten lines has taken too long
+  WorkThread writer;                    // last, since it uses the other members until it ends
 };
 
 Log::Log(std::unique_ptr<Output> output) : output_(std::move(output)) {}
@@ -170,8 +178,7 @@ Result<std::unique_ptr<Log>> Log::open(const LogOptions& options) {
   const bool journal = options.outputs.size() == 1 && stream != nullptr &&
                        ((options.outputs[0] == "stderr" && is_journal(STDERR_FILENO, stream)) ||
                         (options.outputs[0] == "stdout" && is_journal(STDOUT_FILENO, stream)));
-  auto output = std::make_unique<Output>(
-      Output{spdlog::logger("conclaved", sinks.begin(), sinks.end()), options.format, journal});
+  auto output = std::make_unique<Output>(sinks, options.format, journal);
   output->logger.set_pattern("%v");
   output->logger.set_level(spdlog_level(options.level));
   output->logger.flush_on(spdlog::level::trace);
@@ -193,10 +200,23 @@ void Log::error(std::string_view message, Fields fields) {
 }
 
 void Log::write(LogLevel level, std::string_view message, Fields fields) {
-  if (!output_->logger.should_log(spdlog_level(level))) return;
-  const auto format = output_->is_journal ? format_journal_line : format_log_line;
-  const std::string line = format(output_->format, timestamp_now(), level, message, fields);
-  output_->logger.log(spdlog_level(level), std::string_view(line));
+  constexpr int kUnwrittenMax = 10'000;
+  constexpr std::chrono::milliseconds kWriteTimeout{100};
+  Output& output = *output_;
+  if (!output.logger.should_log(spdlog_level(level)) || output.unwritten >= kUnwrittenMax) return;
+  const auto format = output.is_journal ? format_journal_line : format_log_line;
+  std::string line = format(output.format, timestamp_now(), level, message, fields);
+  const auto written = std::make_shared<std::promise<void>>();
+  const std::future<void> done = written->get_future();
+  if (output.unwritten++ == 0) output.is_blocked = false;
+  output.writer.run_soon([&output, level, line = std::move(line), written] {
+    output.logger.log(spdlog_level(level), std::string_view(line));
+    --output.unwritten;
+    written->set_value();
+  });
+  if (!output.is_blocked && done.wait_for(kWriteTimeout) == std::future_status::timeout) {
+    output.is_blocked = true;
+  }
 }
 
 void take_grpc_log(Log* log) {

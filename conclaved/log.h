@@ -33,7 +33,9 @@ struct LogField {
 // If the only output is systemd's journal, lines carry their level in the journal's form
 // (`journalctl -p warning` finds them) and no time, which the journal adds.
 //
-// Thread-safe. Each call returns when the line is written, so do not log while a request waits.
+// Thread-safe. Each call returns when the line is written, or after 100 ms if the output is
+// blocked, as a file on a frozen file system is. Further lines then wait in memory without delaying
+// their callers, and beyond 10,000 they are dropped. The destructor waits until all are written.
 // Errors of the output are ignored: a full disk must not stop a server because of its log.
 class Log {
  public:

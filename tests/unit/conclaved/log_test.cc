@@ -3,12 +3,15 @@
 #include <filesystem>
 #include <fstream>
 #include <sstream>
+#include <string>
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "conclave/api/auth.pb.h"
+#include "conclave/base/os/unique_fd.h"
 
 namespace conclave::server {
 namespace {
@@ -52,6 +55,22 @@ TEST(Log, MakesNoDirectory) {
   ASSERT_FALSE(log);
   EXPECT_EQ(log.error().message, "cannot log: " + directory + " is not a directory");
   EXPECT_FALSE(std::filesystem::exists(directory));
+}
+
+TEST(Log, ABlockedOutputBlocksNoCallerAndLosesNoLine) {
+  const std::string path = ::testing::TempDir() + "conclave_pipe_" + std::to_string(getpid());
+  ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
+  const UniqueFd both_ends(open(path.c_str(), O_RDWR | O_CLOEXEC));
+  const auto log = Log::open({LogLevel::info, LogFormat::console, {path}});
+  ASSERT_TRUE(log);
+  constexpr int kLines = 2000;  // far more than a pipe holds
+  for (int i = 0; i < kLines; ++i) (*log)->warn(std::string(1000, 'x') + std::to_string(i));
+  std::ifstream pipe(path);
+  std::string line;
+  for (int i = 0; i < kLines && std::getline(pipe, line); ++i) {
+    EXPECT_TRUE(line.ends_with("x" + std::to_string(i))) << i;
+  }
+  std::filesystem::remove(path);
 }
 
 TEST(Log, WritesWhatItsLevelAllows) {
