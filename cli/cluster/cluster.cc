@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "conclave/api/stall.h"
 #include "conclave/cli/cluster/hash_agreement.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
@@ -76,6 +77,22 @@ Result<void> check_no_alarm(Client& client, const Arguments& arguments,
   return Error{Errc::refused, "Active Alarm(s):" + names};
 }
 
+// Fails with the member's own words if it is stalled, and also if it does not answer. A member that
+// refuses to tell its status, for example to this user, counts as not stalled.
+Result<void> check_not_stalled(Client& client, const Arguments& arguments,
+                               const std::string& endpoint) {
+  const auto reply = call_at<etcdserverpb::StatusResponse>(
+      client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
+      etcdserverpb::StatusRequest(), CallKind::read);
+  if (!reply) {
+    const Errc code = reply.error().code;
+    if (code == Errc::unavailable || code == Errc::timed_out) return reply.error();
+    return {};
+  }
+  if (api::stall_in(*reply).empty()) return {};
+  return Error{Errc::unavailable, std::string(api::stall_in(*reply))};
+}
+
 int no_answer(const char* what, const std::string& endpoint, const Error& error) {
   std::fprintf(stderr, "Failed to get the %s of endpoint %s (%s)\n", what, endpoint.c_str(),
                error.message.c_str());
@@ -105,7 +122,9 @@ int run_endpoint_health(const Invocation& invocation) {
       invocation.arguments,
       [&](Client& client, const std::string& endpoint) {
         const Instant begin = BootClock::now();
-        auto healthy = read_linearizably(client, endpoint, call_options(invocation.arguments));
+        auto healthy = check_not_stalled(client, invocation.arguments, endpoint);
+        if (healthy)
+          healthy = read_linearizably(client, endpoint, call_options(invocation.arguments));
         const Duration took = BootClock::now() - begin;
         if (healthy) healthy = check_no_alarm(client, invocation.arguments, endpoint);
         all.push_back(

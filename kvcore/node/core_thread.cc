@@ -194,7 +194,7 @@ void CoreThread::run() {
   carry_out(replica_->take_output());
   write_log();
   refuse_snapshots();
-  close_streams();
+  close_streams(api::Refusal::stopped);
 }
 
 // Once no caller waits, the core ignores messages from other members. Under load they would keep
@@ -242,6 +242,7 @@ void CoreThread::step() {
   if (tick_due) {
     replica_->tick(now);
     note_space();
+    note_stall();
     check_directory(now);
     close_idle_snapshots(now);
   }
@@ -287,6 +288,16 @@ void CoreThread::note_space() {
   if (std::exchange(is_short_of_space_, is_short) == is_short) return;
   notice(is_short ? "the alarm NOSPACE is raised: puts and new leases are refused"
                   : "the alarm NOSPACE is cleared: puts and new leases are accepted again");
+}
+
+// Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
+// member. After `no_leader` it would end them. The last tick of a stall ends the streams that
+// open_watch() has held back since the tick before.
+void CoreThread::note_stall() {
+  const replica::Stall before = std::exchange(stall_, replica_->stall());
+  if (stall_.is_behind || before.is_behind) close_streams(api::Refusal::unhealthy);
+  if (stall_ == before) return;
+  notice(stall_.any() ? "this member is " + describe(stall_) : "this member is no longer stalled");
 }
 
 // A check in each sync would slow down every write. So a member goes on for a moment.
@@ -380,8 +391,11 @@ void CoreThread::exchange_stores_if_due() {
 }
 
 void CoreThread::finish_installation() {
-  store_ = arrived_->store;
-  end_arrival([this] { return directory_.end_installation(); });
+  // The store's thread closes the old store, since closing a deleted file waits for the disk.
+  end_arrival([this, old = std::exchange(store_, arrived_->store)]() mutable {
+    old.reset();
+    return directory_.end_installation();
+  });
   notice("a snapshot of another member was installed");
 }
 
@@ -409,7 +423,7 @@ void CoreThread::fail(const Error& error) {
   replica_->abandon(api::Refusal::timeout);
   carry_out(replica_->take_output());
   refuse_snapshots();
-  close_streams();
+  close_streams(api::Refusal::stopped);
   tell_failure(error);
 }
 
@@ -417,8 +431,8 @@ void CoreThread::tell_failure(const Error& error) {
   if (!failure_told_.exchange(true)) on_failure_(error);
 }
 
-void CoreThread::close_streams() {
-  for (const auto& [id, sink] : sinks_) sink->close(api::Refusal::stopped);
+void CoreThread::close_streams(api::Refusal reason) {
+  for (const auto& [id, sink] : sinks_) sink->close(reason);
   sinks_.clear();
 }
 

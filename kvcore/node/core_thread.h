@@ -127,7 +127,8 @@ class CoreThread final : public Node {
   void note_leader(Instant now);
   void note_space();
   void check_directory(Instant now);
-  void close_streams();
+  void note_stall();
+  void close_streams(api::Refusal reason);
 
   const Duration tick_;
   const std::size_t queue_length_max_;
@@ -163,6 +164,7 @@ class CoreThread final : public Node {
   bool stopping_ = false;
   bool ignores_peers_ = false;  // messages from other members are ignored
   bool is_short_of_space_ = false;
+  replica::Stall stall_;
   raft::NodeId last_leader_ = 0;
   std::uint64_t leader_changes_ = 0;
   Duration without_leader_{};

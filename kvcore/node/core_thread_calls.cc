@@ -58,7 +58,9 @@ std::unique_ptr<WatchStream> CoreThread::open_watch(std::shared_ptr<WatchSink> s
   const bool posted = !ending && post([this, id, sink] {
     if (failure_) return sink->close(api::Refusal::stopped);
     if (const auto refusal = replica_->refuse_watches()) return sink->close(*refusal);
-    replica_->watches().open(id, sink->room());
+    // A stalled member refuses the stream only at its next tick, because some clients try again
+    // without a pause.
+    if (!stall_.is_behind) replica_->watches().open(id, sink->room());
     sinks_.emplace(id, sink);
   });
   if (!posted) sink->close(api::Refusal::stopped);

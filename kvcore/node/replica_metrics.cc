@@ -79,6 +79,9 @@ void write_metrics(const replica::Replica& replica, MetricsText& text) {
                static_cast<double>(replica.timed_out_writes()));
   text.gauge("etcd_server_proposals_pending", "Writes that wait to be applied.",
              static_cast<double>(replica.pending_writes()));
+  text.gauge("conclave_member_stalled",
+             "Whether this member's disk hangs, or it cannot apply the cluster's entries.",
+             replica.stall().any() ? 1 : 0);
   write_state(replica.state(), text);
   text.gauge("etcd_debugging_mvcc_watcher_total", "Watchers of all streams.",
              static_cast<double>(replica.watches().watcher_count()));

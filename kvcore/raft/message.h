@@ -48,7 +48,8 @@ struct Message {
 
   // append: the index before `entries`. append_response: the last index that matches, or, if
   // rejected, the index that was asked for. vote, pre_vote: the index of the candidate's last
-  // entry. read_index_response: the read index.
+  // entry. read_index_response: the read index. heartbeat: the leader's commit index, which the
+  // node's owner sets and reads; raft ignores it.
   Index log_index = 0;
   // append, vote, pre_vote: the term at log_index; rejected append_response: the term at
   // reject_hint; rejected vote_response, pre_vote_response: the term at `commit`.

@@ -18,7 +18,7 @@ conclave_room(replica
           leases/lease_walks.cc membership/membership.cc outbox.cc accounts/passwords.cc peer_message.cc writes/proposal.cc writes/proposals.cc membership/publication.cc storage/quota.cc
           reads/read_walks.cc reads/reads.cc membership/recovery.cc replica.cc storage/revision_times.cc snapshots/snapshot.cc
           snapshots/snapshot_exchange.cc writes/state_machine.cc writes/state_machine_accounts.cc reads/state_reader.cc submission.cc
-          locks/turn_requests.cc locks/turns.cc
+          locks/queue_writes.cc locks/turn_requests.cc locks/turns.cc storage/stall_detector.cc
           membership/cluster_level.cc membership/start_kind.cc
           writes/backlog.cc writes/state_machine_keys.cc writes/write_costs.cc
           ${REPLICA_OUT}/proposal.pb.cc ${REPLICA_OUT}/proposal.pb.h

@@ -11,6 +11,7 @@
 #include "conclave/replica/membership/peer_levels.h"
 #include "conclave/replica/options.h"
 #include "conclave/replica/output.h"
+#include "conclave/replica/storage/stall_detector.h"
 #include "conclave/replica/writes/state_machine.h"
 
 namespace conclave::replica {
@@ -30,6 +31,7 @@ struct Core {
   // The writes that are applied, but whose responses are still being read.
   std::unordered_set<RequestId> carried_out;
   bool draining = false;  // new requests are refused, while those under way are still answered
+  Stall stall;            // as of the last tick
 
   bool leads() const { return raft.role() == raft::Role::leader; }
   bool has_leader() const { return raft.leader() != 0; }

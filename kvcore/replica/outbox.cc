@@ -45,6 +45,10 @@ void Outbox::send(std::vector<raft::Message> messages) {
     if (message.kind == raft::MessageKind::heartbeat && core_.state.lessor().size() > 0) {
       message.context = std::to_string(core_.clock.now_ms());
     }
+    // Raft tells a follower only how much of its own log is committed. To notice that it is
+    // stalled, the follower has to know how far the cluster is.
+    if (message.kind == raft::MessageKind::heartbeat)
+      message.log_index = core_.raft.log().settled();
     message.leaving = core_.draining;
     kept.push_back(&message);
   }

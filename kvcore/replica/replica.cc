@@ -92,7 +92,7 @@ Replica::Replica(Options options, const mvcc::Storage& storage, raft::InitialSta
       elections_(core_),
       members_(core_, elections_, now),
       checkpoints_(core_, storage, now),
-      snapshots_(core_, checkpoints_),
+      snapshots_(core_, checkpoints_, queue_writes_),
       outbox_(core_, snapshots_),
       proposals_(core_, members_,
                  [this](std::uint64_t bytes) { return quota_.has_room_for(bytes); }),
@@ -164,8 +164,19 @@ void Replica::tick(Instant now) {
   proposals_.send_again(now);
   elections_.hand_over_if_disk_hangs(outbox_.oldest_unsynced(), checkpoints_.awaited_batch(),
                                      checkpoints_.time_for_batch(), now);
+  detect_stall();
   corruption_.tick(now);
   compactions_.tick(now);
+}
+
+void Replica::detect_stall() {
+  const bool was_behind = core_.stall.is_behind;
+  // The clients of a lone server have no other member to go to.
+  core_.stall = stall_detector_.tick({.log_write = outbox_.oldest_unsynced(),
+                                      .batch = checkpoints_.awaited_batch(),
+                                      .time_for_batch = checkpoints_.time_for_batch(),
+                                      .entry = core_.is_grouped() ? backlog_.blocked_entry() : 0});
+  if (core_.stall.is_behind && !was_behind) turns_.refuse_all();
 }
 
 std::optional<Error> Replica::reason_to_end(Instant now) {
@@ -312,6 +323,7 @@ Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
     if (!proposal.has_login()) check_watchers();
   }
   if (ours) quota_.settled(proposal.sequence());
+  if (!ours && !outcome->refusal) queue_writes_.applied(proposal);
   for (const mvcc::SharedEvents& events : outcome->events) {
     watches_.notify(events);
     events->is_held() ? turns_.notify(*events) : turns_.store_replaced();  // all look again
@@ -353,6 +365,7 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
     if (message->from != from || message->kind == raft::MessageKind::snapshot) return;
     // Drop the append while the store lags. The leader resends the entries after a heartbeat.
     if (!message->entries.empty() && proposals_.must_wait_for_store()) return;
+    backlog_.note_leader_commit(*message);
     leases_.note_leader_time(*message);
     elections_.note_leaving(*message);
     elections_.give_way(*message, now);
@@ -394,6 +407,7 @@ void Replica::snapshot_arrived(std::uint64_t data_incarnation, const SnapshotHea
     return;
   }
   members_.contacts().heard(message.from, now);
+  queue_writes_.arrived(head);
   snapshots_.arrived(message, std::move(state));
 }
 
@@ -407,47 +421,16 @@ void Replica::log_persisted(std::uint64_t ready_number) {
 // snapshot may cover their entries, and then this member never applies them.
 void Replica::finish_installation() {
   reads_.store_replaced();
-  proposals_.abandon_sent(Refusal::timeout);
   compactions_.abandon(Refusal::timeout);
   snapshots_.finish_installation();
+  queue_writes_.installed(proposals_);
+  proposals_.abandon_sent(Refusal::timeout);
   if (!CONCLAVE_PLANTED(watchers_miss_snapshot)) watches_.store_replaced();
   quota_.store_replaced();
   turns_.store_replaced();
   leases_.store_replaced();
   callers_.store_replaced();
   check_watchers();
-}
-
-void Replica::watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request,
-                    const api::Credentials* credentials, Instant now) {
-  if (!needs_credentials() || request.start_revision() < 0) {  // the latter is refused
-    return watches_.create(stream, std::move(request));
-  }
-  if (!callers_.is_ahead(credentials)) return watch_if_allowed(stream, request, credentials, now);
-  // The stream, and the credentials with it, may be gone when `go_on` is called.
-  const auto kept = std::make_shared<const api::Credentials>(*credentials);
-  const auto go_on = [this, stream, request = std::move(request), kept](Instant later) {
-    watch_if_allowed(stream, request, kept.get(), later);
-  };
-  callers_.wait(*kept, {std::nullopt, nullptr, go_on}, now);
-}
-
-void Replica::cancel_watch(watch::StreamId stream, std::int64_t watch_id,
-                           const api::Credentials* credentials, Instant now) {
-  const auto cancel = [this, stream, watch_id](Instant) { watches_.cancel(stream, watch_id); };
-  if (!needs_credentials() || !callers_.is_ahead(credentials)) return cancel(now);
-  callers_.wait(*credentials, {std::nullopt, nullptr, cancel}, now);
-}
-
-void Replica::watch_if_allowed(watch::StreamId stream,
-                               const etcdserverpb::WatchCreateRequest& request,
-                               const api::Credentials* credentials, Instant now) {
-  const api::Reply<auth::Caller> caller = callers_.identify(credentials, now);
-  const auto refusal = caller ? core_.state.accounts().refusal_of(*caller, auth::needs_of(request),
-                                                                  core_.state.lessor())
-                              : std::optional(caller.error());
-  if (refusal) return watches_.refuse(stream, api::status_text(*refusal));
-  watches_.create(stream, request, {caller->user, caller->revision});
 }
 
 // Cancels the watchers of users who have lost the right to read the range, or whose password was

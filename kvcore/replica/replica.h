@@ -18,6 +18,7 @@
 #include "conclave/replica/core.h"
 #include "conclave/replica/leases/lease_driver.h"
 #include "conclave/replica/locks/own_calls.h"
+#include "conclave/replica/locks/queue_writes.h"
 #include "conclave/replica/locks/turns.h"
 #include "conclave/replica/membership/cluster_level.h"
 #include "conclave/replica/membership/departure.h"
@@ -32,6 +33,7 @@
 #include "conclave/replica/storage/compactions.h"
 #include "conclave/replica/storage/corruption_checks.h"
 #include "conclave/replica/storage/quota.h"
+#include "conclave/replica/storage/stall_detector.h"
 #include "conclave/replica/writes/backlog.h"
 #include "conclave/replica/writes/proposals.h"
 #include "conclave/watch/streams.h"
@@ -183,6 +185,10 @@ class Replica {
   // Whether this member has known no leader for so long that an election would be over. Its state
   // may then be arbitrarily old, and clients that need the newest state should ask another member.
   bool is_cut_off(Instant now) const { return elections_.is_cut_off(now); }
+  // Whether this member has stopped making progress; it changes only in tick(). While the member is
+  // behind, it refuses every call that needs the newest state, and the driver must end all watch
+  // streams, including new ones.
+  const Stall& stall() const { return core_.stall; }
   // The refusal with which a new stream of watches ends, if this member cannot serve it now.
   std::optional<api::Refusal> refuse_watches() const;
   // Whether an entry that removes this member has been applied. It then serves no client, and ends
@@ -213,6 +219,7 @@ class Replica {
 
   std::optional<Error> reason_to_end(Instant now);
   void notice_leader(Instant now);
+  void detect_stall();
   void take_ready(Instant now);
   Result<void> apply_slice(Instant now);  // backlog.cc, as answer_applied()
   Result<void> apply(const raft::Entry& entry, Instant now);
@@ -232,6 +239,8 @@ class Replica {
 
   Core core_;
   Backlog backlog_{core_};
+  StallDetector stall_detector_{core_.options.tick};
+  QueueWrites queue_writes_{core_};
   watch::Streams watches_;
   Elections elections_;
   MemberChanges members_;

@@ -1,5 +1,6 @@
 // The calls of clients on their way in: each is refused, or handed to the part that carries it out.
 #include <algorithm>
+#include <memory>
 #include <string_view>
 #include <utility>
 
@@ -369,12 +370,50 @@ void Replica::carry_out(RequestId id, const api::AnyCall& call, Instant now,
   }
 }
 
+void Replica::watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request,
+                    const api::Credentials* credentials, Instant now) {
+  if (!needs_credentials() || request.start_revision() < 0) {  // the latter is refused
+    return watches_.create(stream, std::move(request));
+  }
+  if (!callers_.is_ahead(credentials)) return watch_if_allowed(stream, request, credentials, now);
+  // The stream, and the credentials with it, may be gone when `go_on` is called.
+  const auto kept = std::make_shared<const api::Credentials>(*credentials);
+  const auto go_on = [this, stream, request = std::move(request), kept](Instant later) {
+    watch_if_allowed(stream, request, kept.get(), later);
+  };
+  callers_.wait(*kept, {std::nullopt, nullptr, go_on}, now);
+}
+
+void Replica::cancel_watch(watch::StreamId stream, std::int64_t watch_id,
+                           const api::Credentials* credentials, Instant now) {
+  const auto cancel = [this, stream, watch_id](Instant) { watches_.cancel(stream, watch_id); };
+  if (!needs_credentials() || !callers_.is_ahead(credentials)) return cancel(now);
+  callers_.wait(*credentials, {std::nullopt, nullptr, cancel}, now);
+}
+
+void Replica::watch_if_allowed(watch::StreamId stream,
+                               const etcdserverpb::WatchCreateRequest& request,
+                               const api::Credentials* credentials, Instant now) {
+  const api::Reply<auth::Caller> caller = callers_.identify(credentials, now);
+  const auto refusal = caller ? core_.state.accounts().refusal_of(*caller, auth::needs_of(request),
+                                                                  core_.state.lessor())
+                              : std::optional(caller.error());
+  if (refusal) return watches_.refuse(stream, api::status_text(*refusal));
+  watches_.create(stream, request, {caller->user, caller->revision});
+}
+
 std::optional<Refusal> Replica::refuse_for_role(const api::AnyCall& call) const {
   // Nothing was proposed, so clients of a cluster may ask another member.
   if (core_.draining) return core_.is_grouped() ? Refusal::no_leader : Refusal::stopped;
   if (corruption_.holds_back()) return Refusal::no_leader;
   const raft::ConfigState& config = core_.raft.config();
-  if (config.is_voter(core_.options.self.id)) return std::nullopt;
+  if (config.is_voter(core_.options.self.id)) {
+    // A stalled member could forward these calls, but would never learn their outcome.
+    const bool is_futile =
+        core_.stall.is_behind &&
+        (api::writes(call) || std::holds_alternative<api::LeaseKeepAliveCall>(call));
+    return is_futile ? std::optional(Refusal::no_leader) : std::nullopt;
+  }
   // A member that has just joined has no state yet to answer from.
   if (!config.is_learner(core_.options.self.id)) return Refusal::no_leader;
   return api::learner_answers(call) ? std::nullopt

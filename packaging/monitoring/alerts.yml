@@ -27,6 +27,12 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Syncs of {{ $labels.instance }} take over half a second."}
+      # A member that is stalled again and again counts, too.
+      - alert: ConclaveMemberStalled
+        expr: max_over_time(conclave_member_stalled[1m]) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "The disk of {{ $labels.instance }} hangs, or it cannot apply entries; its log says which."}
   - name: conclave-recipes
     rules:
       - alert: ConclaveConsoleDown

@@ -19,6 +19,8 @@ tests:
       - {series: 'etcd_server_quota_backend_bytes{instance="healthy"}', values: 100x120}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="1"}', values: 0x120}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="+Inf"}', values: 0+9x120}
+      - {series: 'conclave_member_stalled{instance="sick"}', values: 1x120}
+      - {series: 'conclave_member_stalled{instance="healthy"}', values: 0x118 1 0}
       - {series: 'conclave_console_reaches_store{instance="sick"}', values: 0x120}
       - {series: 'conclave_election_has_leader{instance="sick"}', values: 0x120}
       - {series: 'conclave_election_has_leader{instance="healthy"}', values: 1x118 0 1}
@@ -36,4 +38,4 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 15}]
+        exp_samples: [{labels: '{instance="sick"}', value: 16}]

@@ -19,7 +19,7 @@ if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(sim PRIVATE PkgConfig::JEMALLOC)
 endif()
 
-conclave_test(known_bugs_test SOURCES known_bugs_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
+conclave_test(known_bugs_test SOURCES known_bugs_test.cc stall_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
 add_test(NAME sim_cluster COMMAND sim --seeds 200)
 set_tests_properties(sim_cluster PROPERTIES TIMEOUT 600 LABELS sim PROCESSORS 2)

@@ -134,6 +134,7 @@ void Cluster::heal() {
     node->free_disk();
     node->set_disk_slowness(Duration(0));
     node->hang_store(false);
+    node->hang_log(false);
     if (node->state() == SimNode::State::paused) node->resume();
     if (node->state() == SimNode::State::stopped) node->start();
   }

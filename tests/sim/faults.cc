@@ -89,9 +89,8 @@ void Faults::strike(Fault fault) {
       node.set_disk_slowness(world.between(20ms, 1500ms));
       return world.after(world.between(500ms, 6s),
                          [&node] { node.set_disk_slowness(Duration(0)); });
-    case Fault::hung_store:
-      node.hang_store(true);
-      return world.after(world.between(1s, 10s), [&node] { node.hang_store(false); });
+    case Fault::hung_disk:
+      return hang_disk(node);
     case Fault::failed_sync:
       return node.fail_next_sync();
     case Fault::full_disk:
@@ -116,6 +115,17 @@ void Faults::strike(Fault fault) {
     default:
       return;
   }
+}
+
+void Faults::hang_disk(SimNode& node) {
+  World& world = cluster_.world();
+  const std::uint64_t parts = world.random().below(4);
+  if (parts != 0) node.hang_store(true);
+  if (parts <= 1) node.hang_log(true);
+  world.after(world.between(1s, 10s), [&node] {
+    node.hang_store(false);
+    node.hang_log(false);
+  });
 }
 
 void Faults::stop_for_a_while(SimNode& node) {

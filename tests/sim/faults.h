@@ -25,6 +25,7 @@ class Faults {
   void strike(Fault fault);
   void crash_amid_entry(SimNode& node);
   void cut(bool both_ways);
+  void hang_disk(SimNode& node);
   void stop_for_a_while(SimNode& node);
   void damage(SimNode& node, Fault fault);
   bool may_lose_data(const SimNode& node) const;

@@ -60,8 +60,8 @@ std::string_view name_of(Fault fault) {
       return "forgotten_vote";
     case Fault::lost_parts:
       return "lost_parts";
-    case Fault::hung_store:
-      return "hung_store";
+    case Fault::hung_disk:
+      return "hung_disk";
   }
   CONCLAVE_CHECK(false, "a fault without a name");
 }

@@ -38,7 +38,7 @@ enum class Fault : std::uint8_t {
   defragmentation,
   forgotten_vote,  // see forgotten_vote.h
   lost_parts,      // the log or the store of a member is gone, or both
-  hung_store,      // its commits do not end, while the log works
+  hung_disk,       // the store's commits, the log's writes or both do not end
 };
 constexpr int kFaultKinds = 27;
 std::string_view name_of(Fault fault);
@@ -56,7 +56,7 @@ struct Plan {
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;  // the smallest; others may have more
   bool has_users = false;                              // authentication is on
   std::size_t slice_work = 0;  // above zero: entries are applied in slices as tiny as this
-  Duration history{};  // above zero: older history goes by itself, and no operator compacts
+  Duration history{};          // above zero: older history goes by itself, and no operator compacts
   Level first_level = kOwnLevel;  // of every member's program, until a test changes it
 
   bool has(Fault fault) const { return faults.contains(fault); }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/api/calls.h"
+#include "conclave/api/stall.h"
 #include "conclave/front/calls/question.h"
 #include "conclave/front/json/json_message.h"
 
@@ -98,7 +99,7 @@ void Checkup::next() {
   while (findings_.size() < checks_.size()) {
     const Check check = checks_[findings_.size()];
     if (check == Check::serializable_read) return read(true);
-    if (check == Check::linearizable_read) return read(false);
+    if (check == Check::linearizable_read && api::stall_in(status_).empty()) return read(false);
     findings_.push_back({check, failure_of(check)});
   }
   done_(findings_);
@@ -137,6 +138,8 @@ std::string Checkup::failure_of(Check check) const {
       return has_alarm("alarm:CORRUPT") ? "ALARM CORRUPT" : "";
     case Check::non_learner:
       return status_.islearner() ? "not supported for learner" : "";
+    case Check::linearizable_read:
+      return std::string(api::stall_in(status_));
     default:
       return "";
   }

@@ -71,6 +71,20 @@ Entered entered(const etcdserverpb::TxnResponse& response) {
   return {response.responses(0).response_put().prev_kv().create_revision(), revision};
 }
 
+etcdserverpb::TxnResponse response_with(const Entered& place) {
+  etcdserverpb::TxnResponse response;
+  response.mutable_header()->set_revision(place.revision);
+  response.set_succeeded(place.create_revision == place.revision);
+  response.add_responses()->mutable_response_put()->mutable_prev_kv()->set_create_revision(
+      place.create_revision);
+  return response;
+}
+
+bool enters_queue(const TxnRequest& txn) {
+  return txn.failure_size() == 1 && txn.failure(0).has_request_put() && txn.success_size() == 2 &&
+         txn.success(0).has_request_put() && txn.success(1).has_request_range();
+}
+
 TxnRequest look_around(std::string_view name, const Place& own, bool serializable) {
   TxnRequest txn;
   RangeRequest& self = *txn.add_success()->mutable_request_range();

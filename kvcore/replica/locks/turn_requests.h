@@ -35,6 +35,10 @@ struct Entered {
   std::int64_t revision = 0;
 };
 Entered entered(const etcdserverpb::TxnResponse& response);
+// The inverse of entered(), for a member that has learned the outcome without applying the entry.
+etcdserverpb::TxnResponse response_with(const Entered& place);
+// Whether the transaction has the form that enter_queue() gives it.
+bool enters_queue(const etcdserverpb::TxnRequest& txn);
 
 // Reads the contender's own key, and the next older one of the queue.
 etcdserverpb::TxnRequest look_around(std::string_view name, const Place& own, bool serializable);

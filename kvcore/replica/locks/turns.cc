@@ -38,7 +38,7 @@ bool will_pass(Refusal refusal) {
 
 std::optional<Refusal> Turns::enter(RequestId id, const Call& call, Instant now) {
   if (contenders_.size() >= core_.options.max_waiting_calls) return Refusal::too_many_requests;
-  if (closed_until_) return Refusal::no_leader;
+  if (closed_until_ || core_.stall.is_behind) return Refusal::no_leader;
   Contender entering;
   entering.caller = id;
   entering.call = call;
@@ -170,9 +170,9 @@ void Turns::take_look(Number number, std::optional<Refusal> refusal, const TxnRe
   park(number, *contender);
 }
 
-// If the client has gone and the outcome of its entry is unknown, a key that was written only once
-// is taken for that entry's. It might be that of a later call, so it does not count as made by this
-// one: leave() then spares it if it has the turn.
+// If the client has gone and no snapshot told the outcome of its entry, a key that was written only
+// once is taken for that entry's. It might be that of a later call, so it does not count as made by
+// this one: leave() then spares it if it has the turn.
 bool Turns::finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const {
   if (contender.own.create_revision != 0 || own.kvs_size() == 0) return false;
   if (own.kvs(0).version() != 1 && !contender.has_own_lease) return false;
@@ -336,6 +336,24 @@ void Turns::drain() {
   }
 }
 
+void Turns::refuse_all() {
+  drain();
+  for (auto& [number, contender] : contenders_) {
+    if (!contender.is_awaited) continue;
+    const bool has_entered = contender.own.create_revision != 0;
+    interrupt(contender, has_entered ? Refusal::no_leader : Refusal::timeout);
+  }
+}
+
+// Ends a call that is not parked. The contender leaves the queue after the step that is under way.
+// A write is not proposed again: the client may call again with the same lease, and a late copy
+// would rewrite that call's key.
+void Turns::interrupt(Contender& contender, Refusal refusal) {
+  const auto* step = own_calls_.forget(response_of(contender.call));
+  answer(contender, refusal);
+  if (step != nullptr) proposals_.give_up(step);
+}
+
 void Turns::prepare_for_removal(raft::NodeId leader, Instant now) {
   closed_until_ = now + 4 * core_.options.election_timeout();
   notice_from_ = leader;
@@ -356,11 +374,7 @@ void Turns::expire(Instant now) {
     Contender* contender = find(entries_.front().second);
     // Skip calls that are already answered: another call may now use their response's address.
     if (contender != nullptr && contender->is_awaited && contender->own.create_revision == 0) {
-      // Do not propose the write again: the client may call again with the same lease, and a late
-      // copy would rewrite that call's key.
-      const auto* step = own_calls_.forget(response_of(contender->call));
-      answer(*contender, Refusal::timeout);
-      if (step != nullptr) proposals_.give_up(step);
+      interrupt(*contender, Refusal::timeout);
     }
   }
   due_.insert(due_.end(), later_.begin(), later_.end());

@@ -62,7 +62,10 @@ class Turns {
   void give_up(const google::protobuf::Message* response);
   // Refuses the parked calls, so that their clients ask another member, and removes their keys.
   void drain();
-  // The same for a RemovalNotice. New calls are refused, too, until the removal must have failed.
+  // The same for all calls, parked or not, when this member can no longer apply entries.
+  void refuse_all();
+  // Like drain(), for a RemovalNotice. New calls are refused, too, until the removal must have
+  // failed.
   void prepare_for_removal(raft::NodeId leader, Instant now);
   // Tells that leader once no contender is left.
   void answer_removal_notice() {
@@ -84,7 +87,7 @@ class Turns {
     Call call;  // its messages belong to the caller, and are gone once it is answered
     bool is_awaited = true;
     std::optional<api::Credentials> credentials;
-    std::optional<auth::Caller> user;             // if authentication was on when the call came
+    std::optional<auth::Caller> user;  // if authentication was on when the call came
     std::string name;
     std::int64_t lease = 0;
     Place own;                  // without a revision until it is in the queue
@@ -114,6 +117,7 @@ class Turns {
                  const etcdserverpb::TxnResponse& response, Instant now);
   bool finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const;
   void send_away(Number number, Contender& contender, api::Refusal refusal);
+  void interrupt(Contender& contender, api::Refusal refusal);
   void leave(Number number, Contender& contender, Instant now);
   void park(Number number, Contender& contender);
   void unpark(Number number, Contender& contender);
@@ -135,10 +139,10 @@ class Turns {
   std::unordered_map<const google::protobuf::Message*, Number> by_response_;
   std::deque<std::pair<Instant, Number>> entries_;  // when a call that has not entered times out
   std::vector<Number> due_;                         // go on in the next proceed()
-  std::optional<Instant> stops_at_;  // of a member that drains: when it gives up the keys
-  std::optional<Instant> closed_until_;             // since a RemovalNotice
-  raft::NodeId notice_from_ = 0;                    // waits for the answer
-  std::vector<Number> later_;                       // go on after the next tick
+  std::optional<Instant> stops_at_;      // of a member that drains: when it gives up the keys
+  std::optional<Instant> closed_until_;  // since a RemovalNotice
+  raft::NodeId notice_from_ = 0;         // waits for the answer
+  std::vector<Number> later_;            // go on after the next tick
 };
 
 }  // namespace conclave::replica

@@ -11,6 +11,7 @@ namespace conclave::replica {
 using api::Refusal;
 
 void Reads::read_linearizable(RequestId id, const api::AnyCall& call, Instant now) {
+  if (core_.stall.is_behind) return core_.answer(id, Refusal::no_leader);
   const std::uint64_t bytes =
       std::visit([](const auto& each) { return each.request->ByteSizeLong(); }, call);
   if (waiting_bytes_ + bytes > core_.options.walks.bytes) {

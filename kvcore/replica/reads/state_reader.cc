@@ -38,6 +38,7 @@ void StateReader::list_errors(etcdserverpb::StatusResponse& response) const {
   if (!core_.has_leader()) {
     response.add_errors(std::string(api::text_of(api::Refusal::no_leader).text));
   }
+  if (core_.stall.any()) response.add_errors(describe(core_.stall));
   etcdserverpb::AlarmResponse raised;
   core_.state.alarms().list(etcdserverpb::NONE, raised);
   for (const auto& alarm : raised.alarms()) response.add_errors(text_of(alarm));

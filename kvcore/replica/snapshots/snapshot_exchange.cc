@@ -15,6 +15,7 @@ std::uint64_t SnapshotExchange::begin(raft::NodeId to, raft::Term term) {
     state.head.set_from(core_.options.self.id);
     state.head.set_to(to);
     state.head.set_term(term);
+    queue_writes_.write_to(state.head);
   }
   sending_.push_back({number, to, core_.state.applied_index(), checkpoints_.number_of_current(),
                       std::move(state), mvcc::Hold(core_.state.store(), 0)});

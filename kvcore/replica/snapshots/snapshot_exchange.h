@@ -7,6 +7,7 @@
 
 #include "conclave/mvcc/store.h"
 #include "conclave/replica/core.h"
+#include "conclave/replica/locks/queue_writes.h"
 #include "conclave/replica/storage/checkpoints.h"
 
 namespace conclave::replica {
@@ -15,7 +16,8 @@ namespace conclave::replica {
 // and the one that it receives.
 class SnapshotExchange {
  public:
-  SnapshotExchange(Core& core, Checkpoints& checkpoints) : core_(core), checkpoints_(checkpoints) {}
+  SnapshotExchange(Core& core, Checkpoints& checkpoints, const QueueWrites& queue_writes)
+      : core_(core), checkpoints_(checkpoints), queue_writes_(queue_writes) {}
 
   // Takes everything but the records now. The driver reads those once the store has all of them.
   // Until the last one is sent, the store removes nothing that a compaction leaves over: a reader
@@ -53,6 +55,7 @@ class SnapshotExchange {
 
   Core& core_;
   Checkpoints& checkpoints_;
+  const QueueWrites& queue_writes_;
   std::uint64_t next_number_ = 1;
   std::list<Sending> sending_;
   std::unique_ptr<StateMachine> arrived_;

@@ -1,5 +1,6 @@
 #include "conclave/replica/writes/backlog.h"
 
+#include <algorithm>
 #include <string>
 
 #include "conclave/replica/replica.h"
@@ -14,6 +15,12 @@ bool Backlog::has_more() const {
   // size, and a member that catches up gets many of them at once.
   return core_.state.is_amid_entry() ||
          core_.state.store().uncommitted_growth_bytes() / 4 < core_.options.max_uncommitted_bytes;
+}
+
+raft::Index Backlog::blocked_entry() const {
+  const raft::Index next = core_.state.applied_index() + 1;
+  const bool is_committed = next <= std::max(leader_commit_, core_.raft.log().committed());
+  return is_committed && !has_more() ? next : 0;
 }
 
 Result<const raft::Entry*> Backlog::prepare_next() {

@@ -26,6 +26,16 @@ class Backlog {
   // Whether an entry waits that can be worked on, in this slice or the next.
   bool has_more() const;
 
+  // Takes note of how far the cluster is, if this is a heartbeat of the leader.
+  void note_leader_commit(const raft::Message& message) {
+    if (message.kind == raft::MessageKind::heartbeat && message.term >= core_.raft.term()) {
+      leader_commit_ = message.log_index;
+    }
+  }
+  // The next entry, if the cluster has committed it and this member cannot work on it yet, because
+  // it waits for its log, its store or the leader. Otherwise 0.
+  raft::Index blocked_entry() const;
+
   void begin_slice() { slice_ = core_.options.apply_slice; }
   bool may_go_on() const { return !slice_.spent() && has_more(); }
   // What is left of the slice.
@@ -50,6 +60,7 @@ class Backlog {
 
   Core& core_;
   raft::Index last_ = 0;
+  raft::Index leader_commit_ = 0;  // leaders of release 0.2 and earlier always say 0
   mvcc::WalkBudget slice_;
   std::shared_ptr<Parsed> parsed_;
 };

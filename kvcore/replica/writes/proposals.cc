@@ -219,7 +219,10 @@ void Proposals::send_again(Instant now) {
   send_again_at_ = now + std::max<Duration>(kPatience, core_.options.election_timeout());
   const std::uint64_t before = std::exchange(sent_before_, next_sequence_);
   if (core_.leads() || !core_.may_send()) return;
-  for (const RequestId id : pending_.take_lost()) core_.answer(id, Refusal::timeout);
+  // A member that applies nothing cannot tell whether an entry is lost.
+  if (!core_.stall.is_behind) {
+    for (const RequestId id : pending_.take_lost()) core_.answer(id, Refusal::timeout);
+  }
   std::uint64_t bytes = 0;
   pending_.visit_older(before, core_.raft.term(),
                        [&](std::uint64_t sequence, const std::string& sent) {

@@ -50,7 +50,9 @@ void SimNode::step() {
     // Ticks that were missed in a stall are not made up for.
     next_tick_ = std::max(next_tick_ + kTick, steady);
     replica_->tick(now);
+    if (replica_->stall().is_behind) close_streams();
     check_hung_leader();
+    check_stale_watches();
   }
   if (drain_) replica_->flush();
   const Result<void> processed = replica_->process(now);
@@ -167,7 +169,8 @@ void SimNode::end_process() {
   log_queue_.clear();
   log_job_.clear();
   release_.reset();
-  log_busy_ = false;
+  log_busy_ = log_job_hangs_ = false;
+  ticks_behind_ = 0;
   store_job_.reset();
   exchange_.reset();
   store_busy_ = store_job_hangs_ = false;
@@ -180,8 +183,15 @@ void SimNode::end_process() {
   incoming_storage_.reset();
   arrived_storage_.reset();
   old_storage_.reset();
-  for (auto& [id, sink] : std::exchange(sinks_, {})) sink.closed();
+  close_streams();
   if (site_.process_ended) site_.process_ended(id());
+}
+
+void SimNode::close_streams() {
+  for (auto& [stream, sink] : std::exchange(sinks_, {})) {
+    close_stream(stream);
+    sink.closed();
+  }
 }
 
 void SimNode::pause(bool links_break) {

@@ -103,9 +103,11 @@ class SimNode {
   Duration jumped() const { return jumped_; }
   void set_disk_slowness(Duration job_max) { slow_job_max_ = job_max; }
   // The log waits for a slow disk.
-  bool writes_slowly() const { return log_busy_ && log_slow_; }
+  bool writes_slowly() const { return log_busy_ && (log_slow_ || log_job_hangs_); }
   // Meanwhile no job of the store ends. Checked: a leader then begins to hand over.
   void hang_store(bool hangs);
+  // Meanwhile no job of the log ends. Checked: a member that falls behind ends its watch streams.
+  void hang_log(bool hangs);
   void fail_next_sync();
   void fill_disk();
   void free_disk();
@@ -127,7 +129,7 @@ class SimNode {
   // Nothing is wrong with the member.
   bool is_well() const {
     return is_running() && !drain_ && !is_damaged() && !disk_trouble_ && !store_hangs_ &&
-           slow_job_max_ == Duration(0);
+           !log_hangs_ && slow_job_max_ == Duration(0);
   }
   bool wiped() const { return wiped_; }
 
@@ -176,7 +178,7 @@ class SimNode {
   }
   struct StreamSink {
     std::function<void(const etcdserverpb::WatchResponse&)> message;
-    std::function<void()> closed;  // the process is gone
+    std::function<void()> closed;  // the process is gone, or the member is stalled
   };
   watch::StreamId open_stream(StreamSink sink);
   void create_watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request);
@@ -222,6 +224,7 @@ class SimNode {
   void carry_out(replica::Output output);
   void fail(const Error& error, bool expected);
   void end_process();
+  void close_streams();
 
   // node_drain.cc
   struct Drain {
@@ -255,6 +258,7 @@ class SimNode {
   void begin_store_job();
   void finish_store_job();
   void check_hung_leader();
+  void check_stale_watches();
   void cut_jobs_short();
   Duration job_time();
   void run_later(Duration delay, Event job);  // held while the process is paused
@@ -286,7 +290,7 @@ class SimNode {
   std::uint64_t data_incarnation_ = 0;
   bool installing_ = false;  // the store is that of a snapshot, and the log may not have followed
   bool repairing_ = false;
-  bool damaged_ = false;  // and that was not noticed yet
+  bool damaged_ = false;      // and that was not noticed yet
   bool lacks_parts_ = false;  // the same
   bool has_identity_ = false;
   bool has_founding_log_ = !identity_.joins;
@@ -295,6 +299,7 @@ class SimNode {
   bool disk_trouble_ = false;  // the run has broken the disk on purpose
   Duration slow_job_max_{};
   bool store_hangs_ = false;
+  bool log_hangs_ = false;
   std::optional<std::uint64_t> quickly_drained_life_;
   // The part of the log that is surely synced: the terms of its entries from index 0 on, and the
   // hard state.
@@ -331,11 +336,14 @@ class SimNode {
   std::optional<raft::Index> release_;
   bool log_busy_ = false;
   bool log_slow_ = false;
+  bool log_job_hangs_ = false;
   std::shared_ptr<const mvcc::Batch> store_job_;
   std::optional<raft::LogPosition> exchange_;  // of the stores, to install a snapshot
   bool store_busy_ = false;
   bool store_job_hangs_ = false;
   int ticks_as_hung_leader_ = 0;
+  int ticks_behind_ = 0;
+  raft::Index applied_at_tick_ = 0;
   bool defragmentation_ = false;
   std::vector<Event> held_jobs_;  // ended while the process was paused
 

@@ -43,7 +43,31 @@ void SimNode::begin_log_job() {
   run_later(time, [this] { finish_log_job(); });
 }
 
+void SimNode::hang_log(bool hangs) {
+  log_hangs_ = hangs;
+  if (hangs || !log_job_hangs_) return;
+  run_later(job_time(), [this] {
+    if (log_job_hangs_) finish_log_job();
+  });
+}
+
+// Counts the ticks at which this member hears a leader that is ahead of it, and applies nothing.
+void SimNode::check_stale_watches() {
+  constexpr int kTicksMax = 70;
+  const raft::Index applied = replica_->state().applied_index();
+  const SimNode* leader = site_.find(replica_->raft().leader());
+  const bool is_behind = leader != nullptr && leader->is_running() && leader->leads() &&
+                         leader->replica()->raft().log().settled() > applied;
+  const bool is_stuck = std::exchange(applied_at_tick_, applied) == applied;
+  ticks_behind_ = is_behind && is_stuck ? ticks_behind_ + 1 : 0;
+  if (ticks_behind_ >= kTicksMax && !sinks_.empty()) {
+    site_.trace.violation("node ", id(), " applies nothing, and keeps its watch streams");
+  }
+}
+
 void SimNode::finish_log_job() {
+  log_job_hangs_ = log_hangs_;
+  if (log_job_hangs_) return;
   log_busy_ = false;
   Result<void> done = do_log_job();
   if (done && !log_job_.empty()) {

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "conclave/base/clock.h"
+#include "conclave/raft/types.h"
+
+namespace conclave::replica {
+
+// How long a member may make no progress before it counts as stalled. A slow disk stays below it,
+// and clients still reach another member within the 9 s that the manual promises.
+inline constexpr std::chrono::seconds kStallTimeout{5};
+
+// The ways in which a member has made no progress for kStallTimeout.
+struct Stall {
+  bool log_hangs = false;
+  bool store_hangs = false;
+  // The cluster has committed entries that this member cannot apply, whatever the cause. Only then
+  // do clients gain by going to another member. If the disk of a lone server hangs, or all disks
+  // do, nothing is committed, and so no watcher misses anything.
+  bool is_behind = false;
+
+  bool any() const { return log_hangs || store_hangs || is_behind; }
+  friend bool operator==(const Stall&, const Stall&) = default;
+};
+
+// Describes a stall for the operator, in the log and in Status.errors. `stall.any()` must be true.
+std::string describe(const Stall& stall);
+
+// Decides whether a member is stalled. It counts ticks instead of reading the time, so that a
+// process that was paused does not blame its disk.
+class StallDetector {
+ public:
+  // What the member is waiting for at one tick. 0 means nothing.
+  struct Awaited {
+    std::uint64_t log_write = 0;  // the number of the oldest write that is not synced
+    std::uint64_t batch = 0;      // the number of the batch that the store is committing
+    Duration time_for_batch{};    // what a healthy disk may need for a batch of that size
+    raft::Index entry = 0;        // the next entry, if it is committed and cannot be applied yet
+  };
+
+  explicit StallDetector(Duration tick) : tick_(tick) {}
+
+  Stall tick(const Awaited& awaited);
+
+ private:
+  struct Wait {
+    // Returns how long the member has been waiting for `current`.
+    Duration count(std::uint64_t current, Duration tick);
+
+    std::uint64_t number = 0;
+    Duration length{};
+  };
+
+  const Duration tick_;
+  Wait log_write_;
+  Wait batch_;
+  Wait entry_;
+};
+
+}  // namespace conclave::replica

@@ -1,0 +1,124 @@
+// Members whose disks hang while many callers use all of them.
+
+#include <chrono>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <random>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/api/stall.h"
+#include "conclave/base/random.h"
+
+#include "tests/faults/cluster_rounds.h"
+
+namespace conclave::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Starts each member with the library of hung_disk.cc.
+class HungDisks final : public MemberNetwork {
+ public:
+  std::vector<std::string> command_prefix(std::size_t member) const override {
+    // AddressSanitizer otherwise insists on being the first library.
+    return {"/usr/bin/env", std::string("LD_PRELOAD=") + HUNG_DISK_LIBRARY,
+            "ASAN_OPTIONS=verify_asan_link_order=0", "HUNG_DISK=" + prefix(member)};
+  }
+  void hang_log(std::size_t member) { std::ofstream(prefix(member) + ".log").flush(); }
+  void hang_store(std::size_t member) { std::ofstream(prefix(member) + ".store").flush(); }
+  void heal(std::size_t member) {
+    for (const char* part : {".log", ".store"}) std::filesystem::remove(prefix(member) + part);
+  }
+
+ private:
+  std::string prefix(std::size_t member) const {
+    return directory_.path() / std::to_string(member);
+  }
+
+  TempDir directory_;
+};
+
+TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoAndItsWatchersMove) {
+  HungDisks disks;
+  ConclaveCluster cluster(3, {100, 1000}, &disks);
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+  const std::size_t hung = cluster.wait_for_follower();
+  const std::string healthy = cluster.endpoint((hung + 1) % 3);
+  Client watching = *Client::connect({.endpoints = {cluster.endpoint(hung), healthy}});
+  Watcher watcher = watching.watch({.key = "k"});
+  ASSERT_TRUE(watcher.next({}, 20s));
+
+  disks.hang_log(hung);
+  ASSERT_TRUE(Client::connect({.endpoints = {healthy}})->put("k", "new"));
+  const Result<WatchNotice> notice = watcher.next({}, 30s);
+  ASSERT_TRUE(notice) << notice.error().message;
+  ASSERT_EQ(notice->events.size(), 1U);
+  EXPECT_EQ(notice->events[0].kv.value, "new");
+
+  const auto is_stalled = [&] {
+    const auto status = cluster.status(hung);
+    return status && !api::stall_in(*status).empty();
+  };
+  EXPECT_TRUE(wait_until(is_stalled));
+  EXPECT_TRUE(wait_until([&] { return cluster.says(hung, "is stalled: its disk"); }));
+  EXPECT_TRUE(cluster.read(hung, /*serializable=*/true, 10s));
+
+  disks.heal(hung);
+  EXPECT_TRUE(wait_until([&] { return cluster.says(hung, "is no longer stalled"); }));
+  EXPECT_TRUE(cluster.wait_until_equal());
+  EXPECT_FALSE(is_stalled());
+}
+
+// Hangs any disks, for less or more than the stall timeout. Meanwhile one member may be killed or
+// paused.
+void strike_disks(ConclaveCluster& cluster, HungDisks& disks, Random& random) {
+  const std::size_t first = random.below(cluster.size());
+  for (std::size_t member = 0; member < cluster.size(); ++member) {
+    if (member != first && !random.chance(1, 6)) continue;
+    const std::uint64_t parts = random.below(3);
+    if (parts != 0) disks.hang_log(member);
+    if (parts != 1) disks.hang_store(member);
+  }
+  const std::chrono::milliseconds half(100 + random.below(is_long_run() ? 5000 : 1000));
+  std::this_thread::sleep_for(half);
+  const std::size_t victim = random.below(cluster.size());
+  const std::uint64_t fault = random.below(4);
+  if (fault == 0) cluster.kill(victim);
+  if (fault == 1) cluster.pause(victim);
+  std::this_thread::sleep_for(half);
+  for (std::size_t member = 0; member < cluster.size(); ++member) disks.heal(member);
+  if (fault == 0) cluster.start(victim);
+  if (fault == 1) cluster.resume(victim);
+}
+
+// The long run takes ten minutes. Each minute has a cluster of its own, which keeps the histories
+// short enough to check.
+TEST(ClusterDisks, DisksHangAndRecover) {
+  const std::uint64_t seed = std::random_device()();
+  std::printf("seed %llu\n", static_cast<unsigned long long>(seed));
+  Random random(seed);
+  for (int round = 0; round < rounds(1, 10) && !HasFailure(); ++round) {
+    HungDisks disks;
+    ConclaveCluster cluster(round % 2 == 0 ? 3 : 5, {50, 500}, &disks);
+    ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+    Load load({.endpoints = cluster.endpoints(), .callers = 5, .timeout = 2s, .pause = 5ms});
+    const auto end = std::chrono::steady_clock::now() + (is_long_run() ? 60s : 3s);
+    while (std::chrono::steady_clock::now() < end) {
+      strike_disks(cluster, disks, random);
+      ASSERT_TRUE(load.accepted_after(steady_now_ns(), 30s)) << load.summary();
+    }
+    EXPECT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+    load.stop();
+    std::printf("%s\n", load.summary().c_str());
+    EXPECT_EQ(load.violations(cluster.client()), "");
+    EXPECT_TRUE(cluster.wait_until_equal());
+  }
+}
+
+}  // namespace
+}  // namespace conclave::test
