@@ -4,6 +4,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "conclave/api/stall.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/front/grpc/grpc_call.h"
@@ -27,7 +28,6 @@ constexpr Duration kAnswerPatience = 10min;
 // How long a token is kept without use. Stores forget unused tokens after some minutes.
 constexpr Duration kBearerIdleMax = 60s;
 constexpr std::size_t kIdleBearersMax = 4096;
-constexpr Duration kWithoutStoreMax = 3s;
 // A restored etcd neither accepts nor refuses a token from before: it lets the call wait. Below the
 // second after which a silent member loses its streams.
 constexpr Duration kTrialPatience = 800ms;
@@ -49,6 +49,17 @@ bool answers_health(const Error& error, Response& response) {
     response.set_leader(UINT64_MAX);  // any leader: the store names it only to users
   }
   return true;
+}
+
+// One stalled member of several does not make the proxy unhealthy. The health check's read shows
+// whether another member serves.
+template <class Response>
+void drop_stall(Response& response) {
+  if constexpr (std::same_as<Response, etcdserverpb::StatusResponse>) {
+    for (std::string& error : *response.mutable_errors()) {
+      if (error.starts_with(api::kStallPrefix)) error.clear();
+    }
+  }
 }
 
 // Whether a response proves that the store has gone back from the revision that the proxy had seen
@@ -107,6 +118,7 @@ Core::Core(Executor& executor, std::unique_ptr<client::Endpoints> endpoints,
       lines_{executor, *endpoints_, dialer_, random_},
       memory_(options.read_age_max, options.secret),
       on_store_(options.on_store),
+      on_tick_(options.on_tick),
       watches_(
           lines_,
           [this](const std::string& token) {
@@ -275,6 +287,7 @@ void Core::pass_on(const ApiCall& call, Done done) {
                memory_.reads.clear();
                memory_.logins.clear();
              }
+             if (asks_for_health && lines_.endpoints.size() > 1) drop_stall(*call.response);
              const auto& header = call.response->header();
              if (shows_restore(call, seen_before)) memory_.start_over(header);
              memory_.note(header);
@@ -455,13 +468,7 @@ void Core::tick() {
     return !is_pending(entry.first) && now - entry.second.begun > kBearerIdleMax;
   });
   watches_.tick();
-  if (dialer_.connected()) {
-    set_has_store(true);
-  } else if (looking_ == 0) {
-    look_for_store();
-  } else if (now - lost_at_ > kWithoutStoreMax) {
-    set_has_store(false);
-  }
+  check_store();
 }
 
 void Core::write_metrics(MetricsText& text) const {

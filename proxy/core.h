@@ -30,6 +30,8 @@ struct CoreOptions {
   // Called with false when the store has been out of reach for 3 s, and with true when it can be
   // reached again.
   std::function<void(bool has_store)> on_store{};
+  // Called once a second with WatchStreams::is_cut_off().
+  std::function<void(bool is_cut_off)> on_tick{};
 };
 
 // Makes all decisions of a proxy. Pure: it runs on an Executor and on channels, and has no thread,
@@ -108,6 +110,7 @@ class Core {
   void open_snapshot(const api::SnapshotRightCall& call, Done done);
   void renew(const api::LeaseKeepAliveCall& call, Done done);
   void tick();
+  void check_store();
   void look_for_store();
   void set_has_store(bool has_store);
   void refuse_waiting_calls();
@@ -124,6 +127,7 @@ class Core {
   std::uint64_t calls_ = 0;     // calls passed on to the store
   std::uint64_t renewals_ = 0;  // renewals passed on to the store
   const std::function<void(bool)> on_store_;
+  const std::function<void(bool)> on_tick_;
   bool has_store_ = true;
   Instant lost_at_{};
   client::Dialer::WaiterId looking_ = 0;

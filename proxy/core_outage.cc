@@ -1,11 +1,24 @@
 // What the Core does when it loses the store, and finds it again.
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
 #include "conclave/proxy/core.h"
 
 namespace conclave::proxy {
+
+void Core::check_store() {
+  constexpr Duration kWithoutStoreMax = std::chrono::seconds(3);
+  if (on_tick_) on_tick_(watches_.is_cut_off());
+  if (dialer_.connected()) {
+    set_has_store(true);
+  } else if (looking_ == 0) {
+    look_for_store();
+  } else if (lines_.executor.now() - lost_at_ > kWithoutStoreMax) {
+    set_has_store(false);
+  }
+}
 
 void Core::set_has_store(bool has_store) {
   if (std::exchange(has_store_, has_store) == has_store) return;

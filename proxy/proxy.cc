@@ -42,6 +42,7 @@ struct Proxy::Parts final : WatchStreams::Clients {
   std::unique_ptr<client::GrpcChannelFactory> channels;
   std::atomic<std::size_t> calls{0};
   std::atomic<bool> has_store{true};
+  std::atomic<bool> is_cut_off{false};
   std::atomic<bool> is_stopped{false};
   std::atomic<StreamId> last_stream{0};
 
@@ -135,14 +136,16 @@ Result<std::unique_ptr<Proxy>> Proxy::start(const ProxyOptions& options) {
   parts->loop.post([opened, &parts = *parts, endpoints = options.endpoints,
                     read_age_max = options.read_age_max,
                     watchers_max = options.watchers_per_stream_max, secret = drawn_secret()] {
-    auto core = Core::open(parts.loop, *parts.channels,
-                           {.endpoints = endpoints,
-                            .seed = std::random_device()(),
-                            .secret = secret,
-                            .read_age_max = read_age_max,
-                            .streams = {.watchers_per_stream_max = watchers_max},
-                            .on_store = [&parts](bool has_store) { parts.has_store = has_store; }},
-                           parts);
+    auto core =
+        Core::open(parts.loop, *parts.channels,
+                   {.endpoints = endpoints,
+                    .seed = std::random_device()(),
+                    .secret = secret,
+                    .read_age_max = read_age_max,
+                    .streams = {.watchers_per_stream_max = watchers_max},
+                    .on_store = [&parts](bool has_store) { parts.has_store = has_store; },
+                    .on_tick = [&parts](bool is_cut_off) { parts.is_cut_off = is_cut_off; }},
+                   parts);
     if (!core) return opened->set(std::move(core).error());
     parts.core = *std::move(core);
     opened->set({});
@@ -229,6 +232,10 @@ std::unique_ptr<front::WatchStream> Proxy::open_watch(std::shared_ptr<front::Wat
 
 bool Proxy::has_leader() const {
   return parts_->has_store;
+}
+
+bool Proxy::is_cut_off() const {
+  return !parts_->has_store || parts_->is_cut_off;
 }
 
 void Proxy::snapshot(const api::Credentials* credentials,

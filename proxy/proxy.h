@@ -60,7 +60,7 @@ class Proxy final : public front::RequestHandler {
   bool asks_for_room() const override { return false; }
   bool needs_credentials() const override { return true; }
   bool has_leader() const override;
-  bool is_cut_off() const override { return !has_leader(); }
+  bool is_cut_off() const override;
 
  private:
   struct Parts;

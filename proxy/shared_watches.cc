@@ -305,6 +305,15 @@ bool SharedWatches::ask_progress(Watcher& watcher, std::uint64_t question) {
   return true;
 }
 
+std::optional<api::Refusal> SharedWatches::refusal() const {
+  for (const auto& [scope, group] : groups_) {
+    for (const auto& each : group->watches) {
+      if (const auto refusal = each->watch->refusal()) return refusal;
+    }
+  }
+  return std::nullopt;
+}
+
 void SharedWatches::tick() {
   for (const auto& [scope, group] : groups_) {
     for (const auto& each : group->watches) {

@@ -102,6 +102,8 @@ class SharedWatches {
 
   // Call it once a second.
   void tick();
+  // The StoreWatch::refusal() of any watch that has one.
+  std::optional<api::Refusal> refusal() const;
 
   std::size_t size() const { return size_; }  // watches at the store
 

@@ -111,7 +111,20 @@ void StoreWatch::resume() {
   }
 }
 
+std::optional<api::Refusal> StoreWatch::refusal() const {
+  constexpr Duration kElectionTime = std::chrono::seconds(2);
+  if (refusals_ <= lines_.endpoints.size()) return std::nullopt;
+  const bool may_be_electing = last_refusal_ == api::Refusal::no_leader &&
+                               lines_.executor.now() - first_refused_at_ < kElectionTime;
+  return may_be_electing ? std::nullopt : std::optional(last_refusal_);
+}
+
 void StoreWatch::closed(const CallStatus& status) {
+  for (const api::Refusal refusal : {api::Refusal::unhealthy, api::Refusal::no_leader}) {
+    if (status.message != api::text_of(refusal).text) continue;
+    if (refusals_++ == 0) first_refused_at_ = lines_.executor.now();
+    last_refusal_ = refusal;
+  }
   const Verdict verdict = client::judge(status);
   const bool refused = verdict.fate == Fate::refused && verdict.code != Errc::unavailable;
   if (!refused && verdict.fate != Fate::token_rejected) return reopen(/*endpoint_failed=*/true);
@@ -152,7 +165,7 @@ void StoreWatch::received(std::string_view bytes) {
 void StoreWatch::created(const WatchResponse& response) {
   const ResponseHeader& header = response.header();
   watch_id_ = response.watch_id();
-  failures_ = 0;
+  failures_ = refusals_ = 0;
   backoff_.reset();
   lines_.endpoints.answered_by(header.cluster_id());
   if (cluster_id_ != 0 && header.cluster_id() != cluster_id_) {

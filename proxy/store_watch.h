@@ -2,9 +2,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "conclave/api/errors.h"
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/channel.h"
@@ -70,6 +72,10 @@ class StoreWatch {
   void pause();
   void resume();
 
+  // Why no member serves this watch, if all that can be reached keep refusing it: `unhealthy` if
+  // they are stalled, and `no_leader` if they have had none for longer than an election takes.
+  std::optional<api::Refusal> refusal() const;
+
  private:
   void connect();
   void open();
@@ -104,6 +110,10 @@ class StoreWatch {
   Executor::TimerId reopen_timer_ = 0;
   Backoff backoff_ = client::kRequestBackoff;
   std::size_t failures_ = 0;  // in a row
+  // Of those, the refusals by members that are stalled or have no leader.
+  std::size_t refusals_ = 0;
+  Instant first_refused_at_{};
+  api::Refusal last_refusal_ = api::Refusal::no_leader;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

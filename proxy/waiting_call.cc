@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/client/core/verdict.h"
 #include "conclave/proxy/relayed.h"
 
 namespace conclave::proxy {
@@ -19,10 +20,11 @@ WaitingCall::WaitingCall(const Lines& lines, const std::string& token, std::stri
 
 // Uses a stream, since a unary call is a gRPC stream with one message in each direction.
 void WaitingCall::open(const std::string& token) {
-  stream_ = lines_.endpoints.channel(lines_.endpoints.current())
-                .open(method_, token,
-                      {.message = [this](std::string_view bytes) { reply_ = bytes; },
-                       .closed = [this](const CallStatus& status) { closed(status); }});
+  endpoint_ = lines_.endpoints.current();
+  stream_ = lines_.endpoints.channel(endpoint_).open(
+      method_, token,
+      {.message = [this](std::string_view bytes) { reply_ = bytes; },
+       .closed = [this](const CallStatus& status) { closed(status); }});
   stream_->send(request_);
   stream_->finish_sending();
 }
@@ -30,6 +32,9 @@ void WaitingCall::open(const std::string& token) {
 void WaitingCall::closed(const CallStatus& status) {
   const Done done = std::exchange(done_, nullptr);
   if (status.code == 0) return done({}, std::string(std::move(reply_)));
+  // The client's next call must not go to the member that has just sent it away.
+  if (client::judge(status).fate == client::Fate::not_carried_out)
+    lines_.endpoints.failed(endpoint_);
   done(relayed({Errc::unavailable, status.message}, status), {});
 }
 

@@ -34,6 +34,7 @@ class WaitingCall {
   const std::string method_;
   const std::string request_;
   Done done_;
+  client::Endpoints::Index endpoint_ = 0;
   std::string reply_;
   std::unique_ptr<Stream> stream_;
   std::optional<ConnectionWait> connection_;

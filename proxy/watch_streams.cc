@@ -88,6 +88,16 @@ void WatchStreams::acknowledge(StreamId id) {
   on_settled();
 }
 
+void WatchStreams::tick() {
+  watches_.tick();
+  if (watches_.refusal() != api::Refusal::unhealthy) return;
+  while (!streams_.empty()) {
+    const StreamId id = streams_.begin()->first;
+    close(id);
+    clients_.end(id, api::Refusal::unhealthy);
+  }
+}
+
 WatchStreams::Stream* WatchStreams::find(StreamId id) {
   const auto found = streams_.find(id);
   return found == streams_.end() ? nullptr : &found->second;

@@ -58,8 +58,11 @@ class WatchStreams final : private SharedWatches::Owner {
   void cancel(StreamId stream, std::int64_t watch_id);
   void request_progress(StreamId stream);
   void acknowledge(StreamId stream);
-  // Call it once a second.
-  void tick() { watches_.tick(); }
+  // Call it once a second. Ends all streams if every member that can be reached is stalled, as such
+  // a member does itself, so that the clients go elsewhere.
+  void tick();
+  // Whether the watches receive nothing because no member that can be reached has a leader.
+  bool is_cut_off() const { return watches_.refusal() == api::Refusal::no_leader; }
 
   std::size_t watchers() const { return watcher_count_; }
   std::size_t store_watches() const { return watches_.size(); }

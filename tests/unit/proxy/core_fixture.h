@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -25,7 +26,7 @@ class CoreTest : public ::testing::Test, public WatchStreams::Clients {
     core_ = *std::move(core);
   }
   void deliver(StreamId, api::WatchBatch) override {}
-  void end(StreamId, api::Refusal) override {}
+  void end(StreamId, api::Refusal reason) override { stream_ends_.push_back(reason); }
 
   template <class Call>
   struct Asked {
@@ -46,6 +47,7 @@ class CoreTest : public ::testing::Test, public WatchStreams::Clients {
 
   test::FakeExecutor executor_;
   test::FakeNetwork network_{executor_};
+  std::vector<api::Refusal> stream_ends_;
   std::unique_ptr<Core> core_;
 };
 

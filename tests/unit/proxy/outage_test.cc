@@ -75,6 +75,74 @@ TEST_F(CoreTest, AReadWhoseClientHasLeftIsNotSentAgain) {
   EXPECT_EQ(network_.calls(), 2U);
 }
 
+class RefusedWatchTest : public CoreTest {
+ protected:
+  void SetUp() override {
+    CoreTest::SetUp();
+    core_->watches().open(1, "");
+    etcdserverpb::WatchCreateRequest request;
+    request.set_key("k");
+    core_->watches().create(1, request);
+    executor_.run();
+  }
+  static CallStatus status_with(api::Refusal refusal) {
+    const api::RefusalText text = api::text_of(refusal);
+    return {static_cast<int>(text.code), std::string(text.text), true};
+  }
+  void refuse_for(Duration length, api::Refusal refusal) {
+    for (Duration done{}; done < length; done += 50ms) {
+      if (network_.has_stream()) network_.stream().close(status_with(refusal));
+      executor_.advance(50ms);
+    }
+  }
+  void accept() {
+    while (!network_.has_stream()) executor_.advance(50ms);
+    etcdserverpb::WatchResponse response;
+    response.set_created(true);
+    response.mutable_header()->set_revision(5);
+    network_.stream().reply(response);
+    executor_.run();
+  }
+};
+
+TEST_F(RefusedWatchTest, OneStalledMemberCostsClientsNothing) {
+  accept();
+  refuse_for(50ms, api::Refusal::unhealthy);
+  accept();
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+  executor_.advance(10s);
+  EXPECT_TRUE(stream_ends_.empty());
+}
+
+TEST_F(RefusedWatchTest, IfAllMembersAreStalledStreamsEnd) {
+  accept();
+  refuse_for(2s, api::Refusal::unhealthy);
+  EXPECT_EQ(stream_ends_, std::vector{api::Refusal::unhealthy});
+  EXPECT_EQ(core_->watches().store_watches(), 0U);
+}
+
+TEST_F(RefusedWatchTest, WithoutALeaderTheProxyIsCutOffOnceAnElectionWouldBeOver) {
+  accept();
+  refuse_for(1500ms, api::Refusal::no_leader);
+  EXPECT_FALSE(core_->watches().is_cut_off());
+  refuse_for(1s, api::Refusal::no_leader);
+  EXPECT_TRUE(core_->watches().is_cut_off());
+  EXPECT_TRUE(stream_ends_.empty()) << "the front ends only the streams that ask for a leader";
+  accept();
+  EXPECT_FALSE(core_->watches().is_cut_off());
+}
+
+TEST_F(RefusedWatchTest, ALockThatWasSentAwayGoesToAnotherMemberNextTime) {
+  Asked<api::LockCall> first;
+  submit(first);
+  network_.stream().close(status_with(api::Refusal::no_leader));
+  executor_.run();
+  EXPECT_EQ(refusal_in(first.outcome), "etcdserver: no leader");
+  Asked<api::LockCall> second;
+  submit(second);
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+}
+
 TEST_F(CoreTest, WithoutAStoreHealthChecksFailAtOnce) {
   network_.disconnect("a:1");
   network_.disconnect("b:1");
