@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "conclave/proxy/lines.h"
+#include "conclave/proxy/upstream.h"
 
 namespace conclave::proxy {
 
@@ -14,34 +14,34 @@ namespace conclave::proxy {
 class ConnectionWait {
  public:
   // Calls `connected` or `failed`. If there is a connection already, calls `connected` at once.
-  ConnectionWait(const Lines& lines, const std::function<void()>& connected,
+  ConnectionWait(const Upstream& upstream, const std::function<void()>& connected,
                  std::function<void()> failed)
-      : lines_(lines) {
-    if (lines_.dialer.connected()) {
+      : upstream_(upstream) {
+    if (upstream_.dialer.connected()) {
       connected();
       return;
     }
-    connecting_ = lines_.dialer.wait([this, connected] {
+    connecting_ = upstream_.dialer.wait([this, connected] {
       connecting_ = 0;
-      lines_.executor.cancel(std::exchange(timer_, 0));
+      upstream_.executor.cancel(std::exchange(timer_, 0));
       connected();
     });
-    const Instant end = lines_.executor.now() + std::chrono::seconds(5);
-    timer_ = lines_.executor.run_at(end, [this, failed = std::move(failed)] {
+    const Instant end = upstream_.executor.now() + std::chrono::seconds(5);
+    timer_ = upstream_.executor.run_at(end, [this, failed = std::move(failed)] {
       timer_ = 0;
-      lines_.dialer.cancel(std::exchange(connecting_, 0));
+      upstream_.dialer.cancel(std::exchange(connecting_, 0));
       failed();
     });
   }
   ~ConnectionWait() {
-    lines_.dialer.cancel(connecting_);
-    lines_.executor.cancel(timer_);
+    upstream_.dialer.cancel(connecting_);
+    upstream_.executor.cancel(timer_);
   }
   ConnectionWait(const ConnectionWait&) = delete;
   ConnectionWait& operator=(const ConnectionWait&) = delete;
 
  private:
-  const Lines lines_;
+  const Upstream upstream_;
   client::Dialer::WaiterId connecting_ = 0;
   Executor::TimerId timer_ = 0;
 };

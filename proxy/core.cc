@@ -1,8 +1,10 @@
 #include "conclave/proxy/core.h"
 
+#include <algorithm>
 #include <concepts>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "conclave/api/stall.h"
 #include "conclave/client/convert.h"
@@ -21,16 +23,15 @@ using client::Fate;
 
 // While the store elects a leader or restarts, calls wait for this long. Then they are refused with
 // a status that says that nothing was done, so that their clients may go to another server.
-constexpr Duration kSendingPatience = 5s;
+constexpr Duration kSendTimeout = 5s;
 // A call that was sent ends when its client gives up. This limit is for calls whose client has
 // vanished.
-constexpr Duration kAnswerPatience = 10min;
-// How long a token is kept without use. Stores forget unused tokens after some minutes.
-constexpr Duration kBearerIdleMax = 60s;
-constexpr std::size_t kIdleBearersMax = 4096;
+constexpr Duration kAnswerTimeout = 10min;
+// How long a snapshot that was opened waits for its client to take it.
+constexpr Duration kSnapshotIdleTimeout = 60s;
 // A restored etcd neither accepts nor refuses a token from before: it lets the call wait. Below the
 // second after which a silent member loses its streams.
-constexpr Duration kTrialPatience = 800ms;
+constexpr Duration kTrialTimeout = 800ms;
 
 template <class Type, class... Types>
 concept AnyOf = (std::same_as<Type, Types> || ...);
@@ -97,11 +98,6 @@ void invalidate_reads(const Request& request, std::int64_t revision, ReadCache& 
 
 }  // namespace
 
-Core::Bearer::Bearer(const Lines& lines, const std::string& token)
-    : token(token),
-      caller(lines.executor, lines.endpoints, lines.dialer, lines.random, {.token = token}),
-      renewals(lines, caller) {}
-
 Result<std::unique_ptr<Core>> Core::open(Executor& executor, ChannelFactory& factory,
                                          const CoreOptions& options,
                                          WatchStreams::Clients& clients) {
@@ -115,45 +111,36 @@ Core::Core(Executor& executor, std::unique_ptr<client::Endpoints> endpoints,
     : random_(options.seed),
       endpoints_(std::move(endpoints)),
       dialer_(executor, *endpoints_, random_),
-      lines_{executor, *endpoints_, dialer_, random_},
-      memory_(options.read_age_max, options.secret),
-      on_store_(options.on_store),
+      upstream_{executor, *endpoints_, dialer_, random_},
+      caches_(options.read_age_max, options.secret),
       on_tick_(options.on_tick),
+      store_(upstream_,
+             [this, on_store = options.on_store](bool is_reachable) {
+               if (on_store) on_store(is_reachable);
+               if (!is_reachable) refuse_waiting_calls();
+             }),
       watches_(
-          lines_,
+          upstream_,
           [this](const std::string& token) {
-            std::shared_ptr<Bearer> bearer = bearer_of(token);
-            client::Caller& caller = bearer->caller;
-            return std::shared_ptr<client::Caller>(std::move(bearer), &caller);
+            std::shared_ptr<TokenClient> token_client = token_clients_.get(token);
+            client::Caller& caller = token_client->caller;
+            return std::shared_ptr<client::Caller>(std::move(token_client), &caller);
           },
-          options.shared, options.streams, memory_, clients),
+          options.shared, options.streams, caches_, clients),
       lists_(executor,
              {[this](const api::RangeCall& call, Done done) { submit(call, std::move(done)); },
               [this](const google::protobuf::Message* response) { abandon_call(response); }}) {
-  look_for_store();
   tick();
 }
 
 Core::~Core() {
-  lines_.executor.cancel(tick_timer_);
-  dialer_.cancel(looking_);
+  upstream_.executor.cancel(tick_timer_);
 }
 
-std::shared_ptr<Core::Bearer> Core::bearer_of(const std::string& token) {
-  std::shared_ptr<Bearer>& bearer = bearers_[token];
-  if (bearer == nullptr) bearer = std::make_shared<Bearer>(lines_, token);
-  bearer->last_used = lines_.executor.now();
-  return bearer;
-}
-
-std::shared_ptr<Core::Bearer> Core::bearer_of(const api::Credentials* credentials) {
-  return bearer_of(credentials == nullptr ? std::string() : credentials->token);
-}
-
-Core::CallId Core::keep(const google::protobuf::Message* response, std::shared_ptr<Bearer> bearer,
-                        Done done) {
+Core::CallId Core::keep(const google::protobuf::Message* response,
+                        std::shared_ptr<TokenClient> token_client, Done done) {
   const CallId id = ++last_call_;
-  pending_.emplace(id, Pending{std::move(done), response, std::move(bearer)});
+  pending_.emplace(id, Pending{std::move(done), response, std::move(token_client)});
   by_response_[response] = id;
   return id;
 }
@@ -165,19 +152,13 @@ void Core::finish(CallId id, const Outcome& outcome) {
   pending_.erase(found);
   by_response_.erase(call.response);
   // Lock and Campaign write keys, even if they fail in the end.
-  if (call.waiting != nullptr) memory_.reads.clear();
+  if (call.waiting != nullptr) caches_.reads.clear();
   call.done(outcome);
 }
 
 void Core::judge_token(const std::string& token, const Outcome& outcome) {
   if (!outcome.is_refused()) return;
-  if (client::judge_text(outcome.text()).fate == Fate::token_rejected) memory_.logins.forget(token);
-}
-
-bool Core::was_used_lately(const std::string& token) const {
-  const auto found = bearers_.find(token);
-  return found != bearers_.end() &&
-         lines_.executor.now() - found->second->last_used <= kBearerIdleMax;
+  if (client::judge_text(outcome.text()).fate == Fate::token_rejected) caches_.logins.forget(token);
 }
 
 void Core::abandon(const google::protobuf::Message* response) {
@@ -189,13 +170,34 @@ void Core::abandon_call(const google::protobuf::Message* response) {
   const auto found = by_response_.find(response);
   if (found == by_response_.end()) return;
   const CallId id = found->second;
-  const std::shared_ptr<Bearer> bearer = pending_.at(id).bearer;
+  const std::shared_ptr<TokenClient> token_client = pending_.at(id).token_client;
   const client::Caller::CallId sent = pending_.at(id).sent;
   // The store may still answer; that answer is ignored.
   finish(id, Refusal::timeout);
   // Drop the request if it is still queued: a write sent late could overwrite a newer one.
-  bearer->caller.give_up(sent);
+  token_client->caller.give_up(sent);
   snapshots_.erase(id);
+}
+
+// Clients commonly give up after 5 s, and would then have to assume that a write may still happen.
+// A write that is under way keeps waiting, since only its answer tells what became of it.
+void Core::refuse_waiting_calls() {
+  std::vector<CallId> ids;
+  ids.reserve(pending_.size());
+  for (const auto& [id, call] : pending_) ids.push_back(id);
+  std::ranges::sort(ids);  // the same order in every run
+  for (const CallId id : ids) {
+    const auto found = pending_.find(id);
+    if (found == pending_.end()) continue;
+    const Pending& call = found->second;
+    if (call.sent != 0) {
+      const std::shared_ptr<TokenClient> token_client = call.token_client;  // outlives the call
+      token_client->caller.give_up(call.sent);
+    } else if (call.waiting == nullptr || !call.waiting->was_sent()) {
+      finish(id, api::Refusal::no_leader);
+      snapshots_.erase(id);
+    }
+  }
 }
 
 void Core::stop() {
@@ -217,13 +219,13 @@ void Core::submit(const api::AnyCall& call, Done done) {
         using ApiCall = std::remove_cvref_t<decltype(each)>;
         if constexpr (std::same_as<ApiCall, api::RangeCall>) {
           const bool is_own = each.credentials != nullptr && each.credentials->is_member;
-          if (each.request->serializable() && memory_.reads.is_used() && !is_own) {
+          if (each.request->serializable() && caches_.reads.is_used() && !is_own) {
             return read(each, std::move(done));
           }
         }
         // Without waiting: a client that gives up first would never learn that nothing was done,
         // and a probe makes several calls in turn.
-        if (!has_store_) return done(Refusal::no_leader);
+        if (!store_.is_reachable()) return done(Refusal::no_leader);
         if constexpr (std::same_as<ApiCall, api::AuthenticateCall>) {
           log_in(each, std::move(done));
         } else if constexpr (AnyOf<ApiCall, api::LockCall, api::CampaignCall>) {
@@ -240,40 +242,42 @@ void Core::submit(const api::AnyCall& call, Done done) {
 }
 
 template <class ApiCall>
-client::Caller::CallId Core::send(const ApiCall& call, Bearer& bearer, Answered answered) {
+client::Caller::CallId Core::send(const ApiCall& call, TokenClient& token_client,
+                                  Answered answered) {
   ++calls_;
   const bool is_write = kIsSentOnce<ApiCall> || call.writes(*call.request);
-  const Instant now = lines_.executor.now();
+  const Instant now = upstream_.executor.now();
   const auto last = std::make_shared<CallStatus>();
-  return bearer.caller.call({.method = ApiCall::kPath,
-                             .message = call.request->SerializeAsString(),
-                             .kind = is_write ? CallKind::write : CallKind::read,
-                             .deadline = now + kAnswerPatience,
-                             .send_until = now + kSendingPatience,
-                             .last_status = last},
-                            [this, token = bearer.token, last,
-                             answered = std::move(answered)](const Result<std::string>& reply) {
-                              if (!reply && client::judge(*last).fate == Fate::token_rejected) {
-                                memory_.logins.forget(token);
-                              }
-                              answered(reply, *last);
-                            });
+  return token_client.caller.call(
+      {.method = ApiCall::kPath,
+       .message = call.request->SerializeAsString(),
+       .kind = is_write ? CallKind::write : CallKind::read,
+       .deadline = now + kAnswerTimeout,
+       .send_until = now + kSendTimeout,
+       .last_status = last},
+      [this, token = token_client.token, last,
+       answered = std::move(answered)](const Result<std::string>& reply) {
+        if (!reply && client::judge(*last).fate == Fate::token_rejected) {
+          caches_.logins.forget(token);
+        }
+        answered(reply, *last);
+      });
 }
 
 template <class ApiCall>
 void Core::pass_on(const ApiCall& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
-  const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
-  const CallId id = keep(call.response, bearer, std::move(done));
+  const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
+  const CallId id = keep(call.response, token_client, std::move(done));
   pending_.at(id).sent =
-      send(call, *bearer,
-           [this, id, call, asks_for_health, seen_before = memory_.header().revision()](
+      send(call, *token_client,
+           [this, id, call, asks_for_health, seen_before = caches_.header().revision()](
                const Result<std::string>& reply, const CallStatus& last) {
              // The call may have changed keys, even if its client has left or the answer was lost.
              const bool is_kept = is_pending(id);
-             if (!is_kept) return memory_.reads.clear();
+             if (!is_kept) return caches_.reads.clear();
              if (!reply) {
-               invalidate_reads(*call.request, INT64_MAX, memory_.reads);
+               invalidate_reads(*call.request, INT64_MAX, caches_.reads);
                const bool serves = asks_for_health && answers_health(reply.error(), *call.response);
                return finish(id, serves ? Outcome() : relayed(reply.error(), last));
              }
@@ -284,14 +288,14 @@ void Core::pass_on(const ApiCall& call, Done done) {
              const bool concerns_users =
                  std::string_view(ApiCall::kPath).starts_with("/etcdserverpb.Auth/");
              if (concerns_users && call.writes(*call.request)) {
-               memory_.reads.clear();
-               memory_.logins.clear();
+               caches_.reads.clear();
+               caches_.logins.clear();
              }
-             if (asks_for_health && lines_.endpoints.size() > 1) drop_stall(*call.response);
+             if (asks_for_health && upstream_.endpoints.size() > 1) drop_stall(*call.response);
              const auto& header = call.response->header();
-             if (shows_restore(call, seen_before)) memory_.start_over(header);
-             memory_.note(header);
-             invalidate_reads(*call.request, header.revision(), memory_.reads);
+             if (shows_restore(call, seen_before)) caches_.reset(header);
+             caches_.note(header);
+             invalidate_reads(*call.request, header.revision(), caches_.reads);
              finish(id, {});
            });
 }
@@ -299,23 +303,23 @@ void Core::pass_on(const ApiCall& call, Done done) {
 template <class ApiCall>
 void Core::wait(const ApiCall& call, Done done) {
   ++calls_;
-  const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
-  const CallId id = keep(call.response, bearer, std::move(done));
+  const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
+  const CallId id = keep(call.response, token_client, std::move(done));
   pending_.at(id).waiting = std::make_unique<WaitingCall>(
-      lines_, bearer->token, ApiCall::kPath, call.request->SerializeAsString(),
-      [this, id, token = bearer->token, response = call.response](const Outcome& outcome,
-                                                                  const std::string& reply) {
+      upstream_, token_client->token, ApiCall::kPath, call.request->SerializeAsString(),
+      [this, id, token = token_client->token, response = call.response](const Outcome& outcome,
+                                                                        const std::string& reply) {
         judge_token(token, outcome);
         const bool is_readable = outcome.is_refused() || front::decode(reply, *response);
         if (!is_readable) return finish(id, relayed({Errc::unknown_outcome, ""}, {}));
-        if (!outcome.is_refused()) memory_.note(response->header());
+        if (!outcome.is_refused()) caches_.note(response->header());
         finish(id, outcome);
       });
 }
 
 void Core::read(const api::RangeCall& call, Done done) {
-  const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
-  const CallId id = keep(call.response, bearer, std::move(done));
+  const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
+  const CallId id = keep(call.response, token_client, std::move(done));
   const ReadCache::Waiter waiter = [this, id, response = call.response](const Outcome& outcome,
                                                                         const std::string& bytes) {
     if (!is_pending(id)) return;
@@ -323,51 +327,51 @@ void Core::read(const api::RangeCall& call, Done done) {
     finish(id, is_readable ? outcome : relayed({Errc::unavailable, "a malformed reply"}, {}));
   };
   const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
-  const auto found = memory_.reads.find(token, *call.request, lines_.executor.now(), waiter);
+  const auto found = caches_.reads.find(token, *call.request, upstream_.executor.now(), waiter);
   if (found.response != nullptr) return waiter({}, *found.response);
   // Not left to submit(): the cache serves during an outage, too.
-  if (!has_store_) {
-    if (!found.waits) memory_.reads.end(found.read, Refusal::no_leader, {}, 0);
+  if (!store_.is_reachable()) {
+    if (!found.waits) caches_.reads.end(found.read, Refusal::no_leader, {}, 0);
     return finish(id, Refusal::no_leader);
   }
   if (found.waits) return;
-  send(call, *bearer,
+  send(call, *token_client,
        [this, waiter, read = found.read](const Result<std::string>& reply, const CallStatus& last) {
          const Outcome outcome = reply ? Outcome() : relayed(reply.error(), last);
          const std::string none;
          const std::string& bytes = reply ? *reply : none;
          const etcdserverpb::ResponseHeader header = front::header_in(bytes);
-         memory_.note(header);
+         caches_.note(header);
          waiter(outcome, bytes);
-         memory_.reads.end(read, outcome, bytes, header.revision());
+         caches_.reads.end(read, outcome, bytes, header.revision());
        });
 }
 
 void Core::log_in(const api::AuthenticateCall& call, Done done) {
-  const std::shared_ptr<Bearer> bearer = bearer_of(nullptr);
-  const CallId id = keep(call.response, bearer, std::move(done));
-  const std::string key = memory_.logins.key_of(call.request->name(), call.request->password());
+  const std::shared_ptr<TokenClient> token_client = token_clients_.get(nullptr);
+  const CallId id = keep(call.response, token_client, std::move(done));
+  const std::string key = caches_.logins.key_of(call.request->name(), call.request->password());
   const Logins::Waiter waiter = [this, id, response = call.response](const Outcome& outcome,
                                                                      const std::string& token) {
     if (!is_pending(id)) return;
-    *response->mutable_header() = memory_.header();
+    *response->mutable_header() = caches_.header();
     response->set_token(token);
     finish(id, outcome);
   };
-  if (memory_.logins.wait(key, *call.request, waiter)) log_in_at_store(key, *call.request);
+  if (caches_.logins.wait(key, *call.request, waiter)) log_in_at_store(key, *call.request);
 }
 
 void Core::log_in_at_store(const std::string& key,
                            const etcdserverpb::AuthenticateRequest& request) {
   send(
-      api::AuthenticateCall{{&request}}, *bearer_of(nullptr),
+      api::AuthenticateCall{{&request}}, *token_clients_.get(nullptr),
       [this, key](const Result<std::string>& reply, const CallStatus& last) {
         etcdserverpb::AuthenticateResponse response;
         if (!reply || !response.ParseFromString(*reply)) {
           const Error error = reply ? Error{Errc::unavailable, "a malformed reply"} : reply.error();
           return end_login(key, relayed(error, last), {});
         }
-        memory_.note(response.header());
+        caches_.note(response.header());
         choose_token(key, response.token());
       });
 }
@@ -376,16 +380,17 @@ void Core::log_in_at_store(const std::string& key,
 // right, for example if the user was deleted and added again, so it is tried first. The store
 // checks the token before the rights: a refusal for lack of those shows that it is valid.
 void Core::choose_token(const std::string& key, const std::string& fresh) {
-  const std::optional<std::string> shared = memory_.logins.token_of(key);
-  if (!shared || *shared == fresh || !was_used_lately(*shared)) return end_login(key, {}, fresh);
+  const std::optional<std::string> shared = caches_.logins.token_of(key);
+  if (!shared || *shared == fresh || !token_clients_.was_used_lately(*shared))
+    return end_login(key, {}, fresh);
   etcdserverpb::RangeRequest trial;
   trial.set_key(std::string(1, '\0'));
   trial.set_count_only(true);
   ++calls_;
-  bearer_of(*shared)->caller.call(
+  token_clients_.get(*shared)->caller.call(
       {.method = api::RangeCall::kPath,
        .message = trial.SerializeAsString(),
-       .deadline = lines_.executor.now() + kTrialPatience},
+       .deadline = upstream_.executor.now() + kTrialTimeout},
       [this, key, fresh, shared = *shared](const Result<std::string>& reply) {
         const bool is_valid = reply || reply.error().reason == ErrorReason::missing_right;
         end_login(key, {}, is_valid ? shared : fresh);
@@ -393,23 +398,23 @@ void Core::choose_token(const std::string& key, const std::string& fresh) {
 }
 
 void Core::end_login(const std::string& key, const Outcome& outcome, const std::string& token) {
-  if (!outcome.is_refused()) bearer_of(token);  // marks the token as used
-  if (const auto next = memory_.logins.end(key, outcome, token)) log_in_at_store(key, *next);
+  if (!outcome.is_refused()) token_clients_.get(token);  // marks the token as used
+  if (const auto next = caches_.logins.end(key, outcome, token)) log_in_at_store(key, *next);
 }
 
 // The store's first piece, or its refusal, tells whether the client may read a snapshot.
 void Core::open_snapshot(const api::SnapshotRightCall& call, Done done) {
-  const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
-  const CallId id = keep(call.response, bearer, std::move(done));
+  const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
+  const CallId id = keep(call.response, token_client, std::move(done));
   const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
   auto stream = std::make_unique<SnapshotStream>(
-      lines_, token, [this, id, token, alive = std::weak_ptr(alive_)](const Outcome& outcome) {
+      upstream_, token, [this, id, token, alive = std::weak_ptr(alive_)](const Outcome& outcome) {
         if (alive.expired()) return;
         judge_token(token, outcome);
         if (outcome.is_refused() || !is_pending(id)) snapshots_.erase(id);
         finish(id, outcome);
       });
-  snapshots_[id] = {call.credentials, std::move(stream), lines_.executor.now()};
+  snapshots_[id] = {call.credentials, std::move(stream), upstream_.executor.now()};
 }
 
 // Takes the newest one: a client that has left may have opened an older one, which lacks later
@@ -425,26 +430,26 @@ std::unique_ptr<SnapshotStream> Core::take_snapshot(const api::Credentials* cred
 
 void Core::renew(const api::LeaseKeepAliveCall& call, Done done) {
   ++renewals_;
-  const std::shared_ptr<Bearer> bearer = bearer_of(call.credentials);
-  const CallId id = keep(call.response, bearer, std::move(done));
+  const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
+  const CallId id = keep(call.response, token_client, std::move(done));
   const LeaseId lease = call.request->id();
-  bearer->renewals.renew(lease, [this, id, lease, token = bearer->token,
-                                 response = call.response](const Result<Renewal>& renewal) {
+  token_client->renewals.renew(lease, [this, id, lease, token = token_client->token,
+                                       response = call.response](const Result<Renewal>& renewal) {
     if (!is_pending(id)) return;
     response->set_id(lease);
     if (!renewal && renewal.error().code != Errc::not_found) {
       const Fate fate = client::judge_text(renewal.error().message).fate;
-      if (fate == Fate::token_rejected) memory_.logins.forget(token);
+      if (fate == Fate::token_rejected) caches_.logins.forget(token);
       return finish(id, refusal_with(renewal.error().message));
     }
     etcdserverpb::ResponseHeader& header = *response->mutable_header();
-    header = memory_.header();
+    header = caches_.header();
     if (renewal) {
       header.set_cluster_id(renewal->header.cluster_id);
       header.set_member_id(renewal->header.member_id);
       header.set_revision(renewal->header.revision);
       header.set_raft_term(renewal->header.raft_term);
-      memory_.note(header);
+      caches_.note(header);
       response->set_ttl(std::chrono::duration_cast<std::chrono::seconds>(renewal->ttl).count());
     }
     finish(id, {});
@@ -453,22 +458,15 @@ void Core::renew(const api::LeaseKeepAliveCall& call, Done done) {
 
 // Runs once a second.
 void Core::tick() {
-  const Instant now = lines_.executor.now();
-  tick_timer_ = lines_.executor.run_at(now + 1s, [this] { tick(); });
-  // Anybody can make up tokens, each of which gets a bearer.
-  const Duration idle_max = bearers_.size() > kIdleBearersMax ? Duration() : kBearerIdleMax;
-  std::erase_if(bearers_, [now, idle_max](const auto& entry) {
-    const std::shared_ptr<Bearer>& bearer = entry.second;
-    // Check the caller too: other clients may still wait for a shared request after the client that
-    // started it has left.
-    const bool is_idle = bearer.use_count() == 1 && bearer->caller.is_idle();
-    return is_idle && now - bearer->last_used > idle_max;
-  });
+  const Instant now = upstream_.executor.now();
+  tick_timer_ = upstream_.executor.run_at(now + 1s, [this] { tick(); });
+  token_clients_.drop_idle();
   std::erase_if(snapshots_, [&](const auto& entry) {
-    return !is_pending(entry.first) && now - entry.second.begun > kBearerIdleMax;
+    return !is_pending(entry.first) && now - entry.second.begun > kSnapshotIdleTimeout;
   });
   watches_.tick();
-  check_store();
+  if (on_tick_) on_tick_(watches_.is_cut_off());
+  store_.tick();
 }
 
 void Core::write_metrics(MetricsText& text) const {
@@ -480,10 +478,11 @@ void Core::write_metrics(MetricsText& text) const {
                static_cast<double>(calls_));
   text.counter("conclave_proxy_cached_reads_total",
                "Serializable reads that were answered from the cache.",
-               static_cast<double>(memory_.reads.hits()));
+               static_cast<double>(caches_.reads.hits()));
   text.counter("conclave_proxy_renewals_total", "Lease renewals that were passed on.",
                static_cast<double>(renewals_));
-  text.gauge("conclave_proxy_has_store", "Whether the store can be reached.", has_store_ ? 1 : 0);
+  text.gauge("conclave_proxy_has_store", "Whether the store can be reached.",
+             store_.is_reachable() ? 1 : 0);
 }
 
 }  // namespace conclave::proxy

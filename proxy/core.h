@@ -11,10 +11,11 @@
 #include "conclave/api/calls.h"
 #include "conclave/api/outcome.h"
 #include "conclave/base/metrics.h"
-#include "conclave/proxy/memory.h"
+#include "conclave/proxy/caches.h"
 #include "conclave/proxy/paged_lists.h"
-#include "conclave/proxy/renewals.h"
 #include "conclave/proxy/snapshot_stream.h"
+#include "conclave/proxy/store_monitor.h"
+#include "conclave/proxy/token_clients.h"
 #include "conclave/proxy/waiting_call.h"
 #include "conclave/proxy/watch_streams.h"
 
@@ -65,19 +66,10 @@ class Core {
 
  private:
   using CallId = std::uint64_t;
-  // The connection state for one token, or for clients without one.
-  struct Bearer {
-    Bearer(const Lines& lines, const std::string& token);
-
-    const std::string token;
-    client::Caller caller;
-    Renewals renewals;
-    Instant last_used{};
-  };
   struct Pending {
     Done done;
     const google::protobuf::Message* response;
-    std::shared_ptr<Bearer> bearer;
+    std::shared_ptr<TokenClient> token_client;
     std::unique_ptr<WaitingCall> waiting{};
     client::Caller::CallId sent = 0;  // 0: other clients may wait for the same answer
   };
@@ -85,19 +77,17 @@ class Core {
   Core(Executor& executor, std::unique_ptr<client::Endpoints> endpoints, const CoreOptions& options,
        WatchStreams::Clients& clients);
 
-  std::shared_ptr<Bearer> bearer_of(const std::string& token);
-  std::shared_ptr<Bearer> bearer_of(const api::Credentials* credentials);
-  CallId keep(const google::protobuf::Message* response, std::shared_ptr<Bearer> bearer, Done done);
+  CallId keep(const google::protobuf::Message* response, std::shared_ptr<TokenClient> token_client,
+              Done done);
   void finish(CallId id, const api::Outcome& outcome);
   void abandon_call(const google::protobuf::Message* response);
   bool is_pending(CallId id) const { return pending_.contains(id); }
   // Forgets the login with this token if the outcome says that the store has rejected the token.
   void judge_token(const std::string& token, const api::Outcome& outcome);
-  bool was_used_lately(const std::string& token) const;
 
   using Answered = std::function<void(const Result<std::string>& reply, const CallStatus& last)>;
   template <class ApiCall>
-  client::Caller::CallId send(const ApiCall& call, Bearer& bearer, Answered answered);
+  client::Caller::CallId send(const ApiCall& call, TokenClient& token_client, Answered answered);
   template <class ApiCall>
   void pass_on(const ApiCall& call, Done done);
   template <class ApiCall>
@@ -110,27 +100,21 @@ class Core {
   void open_snapshot(const api::SnapshotRightCall& call, Done done);
   void renew(const api::LeaseKeepAliveCall& call, Done done);
   void tick();
-  void check_store();
-  void look_for_store();
-  void set_has_store(bool has_store);
   void refuse_waiting_calls();
 
   Random random_;
   std::unique_ptr<client::Endpoints> endpoints_;
   client::Dialer dialer_;
-  const Lines lines_;
-  Memory memory_;
-  std::map<std::string, std::shared_ptr<Bearer>> bearers_;  // by token
+  const Upstream upstream_;
+  Caches caches_;
+  TokenClients token_clients_{upstream_};
   std::unordered_map<CallId, Pending> pending_;
   std::unordered_map<const google::protobuf::Message*, CallId> by_response_;
   CallId last_call_ = 0;
   std::uint64_t calls_ = 0;     // calls passed on to the store
   std::uint64_t renewals_ = 0;  // renewals passed on to the store
-  const std::function<void(bool)> on_store_;
   const std::function<void(bool)> on_tick_;
-  bool has_store_ = true;
-  Instant lost_at_{};
-  client::Dialer::WaiterId looking_ = 0;
+  StoreMonitor store_;
   Executor::TimerId tick_timer_ = 0;
   struct Snapshot {
     const api::Credentials* credentials;

@@ -15,7 +15,7 @@ constexpr std::int64_t kListPageGrowth = 16;  // since long values may follow sh
 constexpr std::uint64_t kBytesOfListedKey = 32;
 // Nothing tells that a response has room again.
 constexpr Duration kListRoomPause = std::chrono::milliseconds(5);
-constexpr Duration kListPatience = std::chrono::seconds(60);
+constexpr Duration kListTimeout = std::chrono::seconds(60);
 
 bool is_unfiltered_in_key_order(const RangeRequest& request) {
   return request.sort_target() == RangeRequest::KEY &&
@@ -140,7 +140,7 @@ void PagedLists::go_on() {
     const bool has_turn = bytes_under_way(list) <= kListPageBytes;
     if (is_short || (has_turn && list.room->ask() == api::ResponseRoom::Verdict::go)) {
       read(id, list);
-    } else if (executor_.now() - list.waits_since > kListPatience) {
+    } else if (executor_.now() - list.waits_since > kListTimeout) {
       end(id, api::Refusal::too_many_requests);
     } else {
       waiting_.emplace(turn, id);

@@ -8,7 +8,7 @@
 
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/renewer.h"
-#include "conclave/proxy/lines.h"
+#include "conclave/proxy/upstream.h"
 
 namespace conclave::proxy {
 
@@ -23,7 +23,7 @@ class Renewals {
  public:
   using Done = std::function<void(Result<Renewal> renewal)>;
 
-  Renewals(const Lines& lines, client::Caller& caller);
+  Renewals(const Upstream& upstream, client::Caller& caller);
 
   void renew(LeaseId lease, Done done);
 
@@ -31,7 +31,7 @@ class Renewals {
   std::unique_ptr<client::Renewer> make_renewer() const;
   void renew_alone(LeaseId lease, Done done);
 
-  const Lines lines_;
+  const Upstream upstream_;
   client::Caller& caller_;
   std::unique_ptr<client::Renewer> shared_;
   std::map<std::uint64_t, std::unique_ptr<client::Renewer>> alone_;

@@ -11,9 +11,9 @@ namespace conclave::proxy {
 using etcdserverpb::ResponseHeader;
 using etcdserverpb::WatchResponse;
 
-SharedWatches::SharedWatches(const Lines& lines, CallerOf caller_of, const SharedLimits& limits,
-                             Owner& owner)
-    : lines_(lines), caller_of_(std::move(caller_of)), limits_(limits), owner_(owner) {}
+SharedWatches::SharedWatches(const Upstream& upstream, CallerOf caller_of,
+                             const SharedLimits& limits, Owner& owner)
+    : upstream_(upstream), caller_of_(std::move(caller_of)), limits_(limits), owner_(owner) {}
 
 SharedWatches::~SharedWatches() = default;
 
@@ -67,7 +67,7 @@ SharedWatch& SharedWatches::open(WatchGroup& group, std::int64_t start_revision)
       *group.watches.emplace_back(std::make_unique<SharedWatch>(*this, group, start_revision));
   shared.caller = caller_of_(group.scope.token);
   shared.watch =
-      std::make_unique<StoreWatch>(lines_, *shared.caller, group.scope, start_revision, shared);
+      std::make_unique<StoreWatch>(upstream_, *shared.caller, group.scope, start_revision, shared);
   ++size_;
   return shared;
 }
@@ -320,8 +320,8 @@ void SharedWatches::tick() {
       // Repeat pending progress requests, since the store may have dropped them. Also poll watches
       // that are catching up: without events, only a progress response shows that they are current
       // and can be merged.
-      const bool is_in_doubt = !each->is_current && group->watches.size() > 1;
-      if (is_in_doubt || !each->asked.empty()) each->watch->request_progress();
+      const bool may_be_catching_up = !each->is_current && group->watches.size() > 1;
+      if (may_be_catching_up || !each->asked.empty()) each->watch->request_progress();
     }
   }
 }

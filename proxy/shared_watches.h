@@ -78,7 +78,8 @@ class SharedWatches {
   };
   using CallerOf = std::function<std::shared_ptr<client::Caller>(const std::string& token)>;
 
-  SharedWatches(const Lines& lines, CallerOf caller_of, const SharedLimits& limits, Owner& owner);
+  SharedWatches(const Upstream& upstream, CallerOf caller_of, const SharedLimits& limits,
+                Owner& owner);
   ~SharedWatches();
   SharedWatches(const SharedWatches&) = delete;
   SharedWatches& operator=(const SharedWatches&) = delete;
@@ -126,7 +127,7 @@ class SharedWatches {
   void progressed(SharedWatch& shared, const etcdserverpb::ResponseHeader& header, bool is_answer);
   void ended(SharedWatch& shared, StoreWatch::End end, const etcdserverpb::WatchResponse& response);
 
-  const Lines lines_;
+  const Upstream upstream_;
   const CallerOf caller_of_;
   const SharedLimits limits_;
   Owner& owner_;

@@ -7,15 +7,15 @@
 
 namespace conclave::proxy {
 
-SnapshotStream::SnapshotStream(const Lines& lines, const std::string& token,
+SnapshotStream::SnapshotStream(const Upstream& upstream, const std::string& token,
                                std::function<void(api::Outcome)> begun)
-    : lines_(lines), begun_(std::move(begun)) {
+    : upstream_(upstream), begun_(std::move(begun)) {
   connection_.emplace(
-      lines, [this, token] { open(token); }, [this] { begin(api::Refusal::no_leader); });
+      upstream, [this, token] { open(token); }, [this] { begin(api::Refusal::no_leader); });
 }
 
 void SnapshotStream::open(const std::string& token) {
-  stream_ = lines_.endpoints.channel(lines_.endpoints.current())
+  stream_ = upstream_.endpoints.channel(upstream_.endpoints.current())
                 .open("/etcdserverpb.Maintenance/Snapshot", token,
                       {.message = [this](std::string_view bytes) { received(bytes); },
                        .closed = [this](const CallStatus& status) { closed(status); }});
@@ -46,7 +46,7 @@ void SnapshotStream::closed(const CallStatus& status) {
 // Posts the call, since `begun` may destroy this object.
 void SnapshotStream::begin(const api::Outcome& outcome) {
   if (const auto begun = std::exchange(begun_, nullptr)) {
-    lines_.executor.post([begun, outcome] { begun(outcome); });
+    upstream_.executor.post([begun, outcome] { begun(outcome); });
   }
 }
 

@@ -11,7 +11,7 @@
 #include "conclave/base/result.h"
 #include "conclave/client/core/channel.h"
 #include "conclave/proxy/connection_wait.h"
-#include "conclave/proxy/lines.h"
+#include "conclave/proxy/upstream.h"
 
 namespace conclave::proxy {
 
@@ -23,7 +23,7 @@ class SnapshotStream {
   using Piece = Result<std::optional<std::string>>;  // nothing: there are no more pieces
 
   // `begun` is called when the first piece has arrived, or the store has refused.
-  SnapshotStream(const Lines& lines, const std::string& token,
+  SnapshotStream(const Upstream& upstream, const std::string& token,
                  std::function<void(api::Outcome)> begun);
 
   // Calls `done` with the next piece. One call at a time.
@@ -36,7 +36,7 @@ class SnapshotStream {
   void begin(const api::Outcome& outcome);
   void give();
 
-  const Lines lines_;
+  const Upstream upstream_;
   std::function<void(api::Outcome)> begun_;  // null once it was called
   std::function<void(Piece)> waiting_;
   std::deque<std::string> pieces_;

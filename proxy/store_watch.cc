@@ -21,11 +21,15 @@ constexpr Duration kCheckTimeout = std::chrono::seconds(5);
 
 }  // namespace
 
-StoreWatch::StoreWatch(const Lines& lines, client::Caller& caller, const Scope& scope,
+StoreWatch::StoreWatch(const Upstream& upstream, client::Caller& caller, const Scope& scope,
                        std::int64_t start_revision, Owner& owner)
-    : lines_(lines), caller_(caller), scope_(scope), owner_(owner), next_revision_(start_revision) {
-  lines_.endpoints.on_stalled(alive_, [this](client::Endpoints::Index index) {
-    if (stream_ && endpoint_ == index && lines_.endpoints.size() > 1)
+    : upstream_(upstream),
+      caller_(caller),
+      scope_(scope),
+      owner_(owner),
+      next_revision_(start_revision) {
+  upstream_.endpoints.on_stalled(alive_, [this](client::Endpoints::Index index) {
+    if (stream_ && endpoint_ == index && upstream_.endpoints.size() > 1)
       reopen(/*endpoint_failed=*/true);
   });
   connect();
@@ -33,17 +37,17 @@ StoreWatch::StoreWatch(const Lines& lines, client::Caller& caller, const Scope& 
 
 StoreWatch::~StoreWatch() {
   drop_stream();
-  lines_.executor.cancel(reopen_timer_);
-  lines_.dialer.cancel(connecting_);
+  upstream_.executor.cancel(reopen_timer_);
+  upstream_.dialer.cancel(connecting_);
 }
 
 void StoreWatch::connect() {
   if (is_paused_) {
     connects_on_resume_ = true;
-  } else if (lines_.dialer.connected()) {
+  } else if (upstream_.dialer.connected()) {
     open();
   } else {
-    connecting_ = lines_.dialer.wait([this] {
+    connecting_ = upstream_.dialer.wait([this] {
       connecting_ = 0;
       open();
     });
@@ -51,8 +55,8 @@ void StoreWatch::connect() {
 }
 
 void StoreWatch::open() {
-  endpoint_ = lines_.endpoints.current();
-  stream_ = lines_.endpoints.channel(endpoint_).open(
+  endpoint_ = upstream_.endpoints.current();
+  stream_ = upstream_.endpoints.channel(endpoint_).open(
       kWatchMethod, scope_.token,
       {.message = [this](std::string_view bytes) { received(bytes); },
        .closed = [this](const CallStatus& status) { closed(status); }});
@@ -65,26 +69,26 @@ void StoreWatch::open() {
   create.set_start_revision(next_revision_);
   stream_->send(request.SerializeAsString());
   // A server that does not answer the creation hangs or cannot be reached.
-  silence_timer_ = lines_.executor.run_at(lines_.executor.now() + kSilenceLimit, [this] {
+  silence_timer_ = upstream_.executor.run_at(upstream_.executor.now() + kSilenceLimit, [this] {
     silence_timer_ = 0;
     const client::Endpoints::Index silent = endpoint_;
     reopen(/*endpoint_failed=*/true);
-    lines_.endpoints.stalled(silent);
+    upstream_.endpoints.stalled(silent);
   });
 }
 
 void StoreWatch::drop_stream() {
   stream_.reset();
-  lines_.executor.cancel(std::exchange(silence_timer_, 0));
+  upstream_.executor.cancel(std::exchange(silence_timer_, 0));
 }
 
 void StoreWatch::reopen(bool endpoint_failed) {
-  if (endpoint_failed) lines_.endpoints.failed(endpoint_);
+  if (endpoint_failed) upstream_.endpoints.failed(endpoint_);
   drop_stream();
-  const bool tried_all = ++failures_ % lines_.endpoints.size() == 0;
-  const Duration pause = tried_all ? backoff_.next(lines_.random) : Duration::zero();
-  lines_.executor.cancel(reopen_timer_);
-  reopen_timer_ = lines_.executor.run_at(lines_.executor.now() + pause, [this] {
+  const bool tried_all = ++failures_ % upstream_.endpoints.size() == 0;
+  const Duration pause = tried_all ? backoff_.next(upstream_.random) : Duration::zero();
+  upstream_.executor.cancel(reopen_timer_);
+  reopen_timer_ = upstream_.executor.run_at(upstream_.executor.now() + pause, [this] {
     reopen_timer_ = 0;
     connect();
   });
@@ -113,16 +117,16 @@ void StoreWatch::resume() {
 
 std::optional<api::Refusal> StoreWatch::refusal() const {
   constexpr Duration kElectionTime = std::chrono::seconds(2);
-  if (refusals_ <= lines_.endpoints.size()) return std::nullopt;
+  if (refusals_ <= upstream_.endpoints.size()) return std::nullopt;
   const bool may_be_electing = last_refusal_ == api::Refusal::no_leader &&
-                               lines_.executor.now() - first_refused_at_ < kElectionTime;
+                               upstream_.executor.now() - first_refused_at_ < kElectionTime;
   return may_be_electing ? std::nullopt : std::optional(last_refusal_);
 }
 
 void StoreWatch::closed(const CallStatus& status) {
   for (const api::Refusal refusal : {api::Refusal::unhealthy, api::Refusal::no_leader}) {
     if (status.message != api::text_of(refusal).text) continue;
-    if (refusals_++ == 0) first_refused_at_ = lines_.executor.now();
+    if (refusals_++ == 0) first_refused_at_ = upstream_.executor.now();
     last_refusal_ = refusal;
   }
   const Verdict verdict = client::judge(status);
@@ -142,7 +146,7 @@ void StoreWatch::received(std::string_view bytes) {
   if (!response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return reopen(/*endpoint_failed=*/true);
   }
-  if (response.created()) lines_.executor.cancel(std::exchange(silence_timer_, 0));
+  if (response.created()) upstream_.executor.cancel(std::exchange(silence_timer_, 0));
   if (response.canceled()) return canceled(response);
   if (response.created()) return created(response);
   const ResponseHeader& header = response.header();
@@ -167,7 +171,7 @@ void StoreWatch::created(const WatchResponse& response) {
   watch_id_ = response.watch_id();
   failures_ = refusals_ = 0;
   backoff_.reset();
-  lines_.endpoints.answered_by(header.cluster_id());
+  upstream_.endpoints.answered_by(header.cluster_id());
   if (cluster_id_ != 0 && header.cluster_id() != cluster_id_) {
     return end_replaced(header, "another cluster answers: " + hex(header.cluster_id()) +
                                     " instead of " + hex(cluster_id_));
@@ -206,7 +210,7 @@ void StoreWatch::check_for_restore() {
   caller_.call({.method = "/etcdserverpb.KV/Range",
                 .message = request.SerializeAsString(),
                 .kind = CallKind::read,
-                .deadline = lines_.executor.now() + kCheckTimeout},
+                .deadline = upstream_.executor.now() + kCheckTimeout},
                [this, alive = std::weak_ptr(alive_),
                 seen_before = seen_revision_](const Result<std::string>& reply) {
                  if (!alive.expired()) checked(reply, seen_before);

@@ -11,7 +11,7 @@
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/channel.h"
 #include "conclave/client/core/retry_delays.h"
-#include "conclave/proxy/lines.h"
+#include "conclave/proxy/upstream.h"
 
 namespace conclave::proxy {
 
@@ -60,7 +60,7 @@ class StoreWatch {
 
   // `start_revision` 0: starts after the revision of the creation. `caller` must use the token of
   // the scope.
-  StoreWatch(const Lines& lines, client::Caller& caller, const Scope& scope,
+  StoreWatch(const Upstream& upstream, client::Caller& caller, const Scope& scope,
              std::int64_t start_revision, Owner& owner);
   ~StoreWatch();
   StoreWatch(const StoreWatch&) = delete;
@@ -89,7 +89,7 @@ class StoreWatch {
   void checked(const Result<std::string>& reply, std::int64_t seen_before);
   void end_replaced(const etcdserverpb::ResponseHeader& header, const std::string& why);
 
-  const Lines lines_;
+  const Upstream upstream_;
   client::Caller& caller_;
   const Scope scope_;
   Owner& owner_;

@@ -7,21 +7,21 @@
 
 namespace conclave::proxy {
 
-WaitingCall::WaitingCall(const Lines& lines, const std::string& token, std::string method,
+WaitingCall::WaitingCall(const Upstream& upstream, const std::string& token, std::string method,
                          std::string request, Done done)
-    : lines_(lines),
+    : upstream_(upstream),
       method_(std::move(method)),
       request_(std::move(request)),
       done_(std::move(done)) {
   connection_.emplace(
-      lines, [this, token] { open(token); },
+      upstream, [this, token] { open(token); },
       [this] { std::exchange(done_, nullptr)(api::Refusal::no_leader, {}); });
 }
 
 // Uses a stream, since a unary call is a gRPC stream with one message in each direction.
 void WaitingCall::open(const std::string& token) {
-  endpoint_ = lines_.endpoints.current();
-  stream_ = lines_.endpoints.channel(endpoint_).open(
+  endpoint_ = upstream_.endpoints.current();
+  stream_ = upstream_.endpoints.channel(endpoint_).open(
       method_, token,
       {.message = [this](std::string_view bytes) { reply_ = bytes; },
        .closed = [this](const CallStatus& status) { closed(status); }});
@@ -34,7 +34,7 @@ void WaitingCall::closed(const CallStatus& status) {
   if (status.code == 0) return done({}, std::string(std::move(reply_)));
   // The client's next call must not go to the member that has just sent it away.
   if (client::judge(status).fate == client::Fate::not_carried_out)
-    lines_.endpoints.failed(endpoint_);
+    upstream_.endpoints.failed(endpoint_);
   done(relayed({Errc::unavailable, status.message}, status), {});
 }
 

@@ -8,7 +8,7 @@
 #include "conclave/api/outcome.h"
 #include "conclave/client/core/channel.h"
 #include "conclave/proxy/connection_wait.h"
-#include "conclave/proxy/lines.h"
+#include "conclave/proxy/upstream.h"
 
 namespace conclave::proxy {
 
@@ -21,8 +21,8 @@ class WaitingCall {
   // Called once; it may destroy the call.
   using Done = std::function<void(const api::Outcome& outcome, const std::string& reply)>;
 
-  WaitingCall(const Lines& lines, const std::string& token, std::string method, std::string request,
-              Done done);
+  WaitingCall(const Upstream& upstream, const std::string& token, std::string method,
+              std::string request, Done done);
 
   bool was_sent() const { return stream_ != nullptr; }
 
@@ -30,7 +30,7 @@ class WaitingCall {
   void open(const std::string& token);
   void closed(const CallStatus& status);
 
-  const Lines lines_;
+  const Upstream upstream_;
   const std::string method_;
   const std::string request_;
   Done done_;

@@ -11,13 +11,13 @@ using etcdserverpb::ResponseHeader;
 using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchResponse;
 
-WatchStreams::WatchStreams(const Lines& lines, SharedWatches::CallerOf caller_of,
-                           const SharedLimits& shared, const StreamLimits& limits, Memory& memory,
+WatchStreams::WatchStreams(const Upstream& upstream, SharedWatches::CallerOf caller_of,
+                           const SharedLimits& shared, const StreamLimits& limits, Caches& caches,
                            Clients& clients)
     : limits_(limits),
-      memory_(memory),
+      caches_(caches),
       clients_(clients),
-      watches_(lines, std::move(caller_of), shared, *this) {}
+      watches_(upstream, std::move(caller_of), shared, *this) {}
 
 WatchStreams::~WatchStreams() = default;
 
@@ -108,7 +108,7 @@ void WatchStreams::activate(Stream& stream) {
 }
 
 void WatchStreams::on_created(Watcher& watcher, const ResponseHeader& header) {
-  memory_.note(header);
+  caches_.note(header);
   auto& created = static_cast<ClientWatcher&>(watcher);
   created.created.emplace().set_created(true);
   *created.created->mutable_header() = header;
@@ -116,9 +116,9 @@ void WatchStreams::on_created(Watcher& watcher, const ResponseHeader& header) {
 }
 
 void WatchStreams::on_response(const WatchResponse& response) {
-  memory_.note(response.header());
+  caches_.note(response.header());
   for (const auto& event : response.events()) {
-    memory_.reads.note(event.kv().key(), {}, event.kv().mod_revision());
+    caches_.reads.note(event.kv().key(), {}, event.kv().mod_revision());
   }
 }
 
@@ -142,13 +142,13 @@ void WatchStreams::on_progress(Watcher& watcher, const ResponseHeader& header) {
 }
 
 void WatchStreams::on_end(Watcher& watcher, StoreWatch::End end, const WatchResponse& response) {
-  if (end == StoreWatch::End::replaced) memory_.start_over(response.header());
-  memory_.note(response.header());
+  if (end == StoreWatch::End::replaced) caches_.reset(response.header());
+  caches_.note(response.header());
   auto& ended = static_cast<ClientWatcher&>(watcher);
   Stream& stream = *ended.stream;
   const client::Fate fate = client::judge_text(response.cancel_reason()).fate;
   const bool is_token_rejected = fate == client::Fate::token_rejected;
-  if (is_token_rejected) memory_.logins.forget(stream.token);
+  if (is_token_rejected) caches_.logins.forget(stream.token);
   // Ends the stream as if the server that knew the token had stopped. Clients then log in again and
   // resume.
   if (end == StoreWatch::End::token_lost || (is_token_rejected && ended.is_announced)) {
@@ -167,7 +167,7 @@ void WatchStreams::on_end(Watcher& watcher, StoreWatch::End end, const WatchResp
 }
 
 void WatchStreams::on_answer(std::uint64_t question, const ResponseHeader& header) {
-  memory_.note(header);
+  caches_.note(header);
   const auto found = questions_.find(question);
   if (found == questions_.end()) return;
   Stream& stream = streams_.at(found->second);
@@ -232,7 +232,7 @@ void WatchStreams::finish_creation(Stream& stream, WatcherPointer pointer) {
     watches_.remove(watcher);
     response.set_canceled(true);
     if (!reason.empty()) response.set_cancel_reason(std::string(reason));
-    if (!response.has_header()) *response.mutable_header() = memory_.header();
+    if (!response.has_header()) *response.mutable_header() = caches_.header();
     answer(stream, /*watch_id=*/-1, std::move(response));
   };
   if (response.canceled()) return refuse({});
@@ -259,7 +259,7 @@ void WatchStreams::finish_cancellation(Stream& stream, std::int64_t watch_id) {
   forget(*found->second);
   WatchResponse canceled;
   canceled.set_canceled(true);
-  *canceled.mutable_header() = memory_.header();
+  *canceled.mutable_header() = caches_.header();
   answer(stream, watch_id, std::move(canceled));
 }
 
@@ -310,7 +310,7 @@ void WatchStreams::answer_progress(Stream& stream, api::WatchBatch& batch) {
     return;
   }
   WatchResponse response;
-  *response.mutable_header() = memory_.header();
+  *response.mutable_header() = caches_.header();
   response.mutable_header()->set_revision(stream.revision);
   batch.messages.push_back({-1, std::make_shared<const std::string>(response.SerializeAsString())});
 }

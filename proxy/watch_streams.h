@@ -12,7 +12,7 @@
 #include "conclave/api/errors.h"
 #include "conclave/api/limits.h"
 #include "conclave/api/watch_message.h"
-#include "conclave/proxy/memory.h"
+#include "conclave/proxy/caches.h"
 #include "conclave/proxy/shared_watches.h"
 
 namespace conclave::proxy {
@@ -45,8 +45,9 @@ class WatchStreams final : private SharedWatches::Owner {
     virtual void end(StreamId stream, api::Refusal reason) = 0;
   };
 
-  WatchStreams(const Lines& lines, SharedWatches::CallerOf caller_of, const SharedLimits& shared,
-               const StreamLimits& limits, Memory& memory, Clients& clients);
+  WatchStreams(const Upstream& upstream, SharedWatches::CallerOf caller_of,
+               const SharedLimits& shared, const StreamLimits& limits, Caches& caches,
+               Clients& clients);
   ~WatchStreams() override;
   WatchStreams(const WatchStreams&) = delete;
   WatchStreams& operator=(const WatchStreams&) = delete;
@@ -131,7 +132,7 @@ class WatchStreams final : private SharedWatches::Owner {
   bool take_events(ClientWatcher& watcher, api::WatchBatch& batch, std::uint64_t& bytes);
 
   const StreamLimits limits_;
-  Memory& memory_;
+  Caches& caches_;
   Clients& clients_;
   std::map<StreamId, Stream> streams_;
   std::size_t watcher_count_ = 0;

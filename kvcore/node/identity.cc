@@ -10,7 +10,7 @@
 namespace conclave::server {
 namespace {
 
-constexpr std::chrono::seconds kJoinPatience{30};
+constexpr std::chrono::seconds kJoinTimeout{30};
 
 // FNV-1a, 64 bits. The ids are computed once and then stored, so it only matters that different
 // names rarely have the same hash.
@@ -103,7 +103,7 @@ Result<ClusterDescription> ask_others(const NodeOptions& options,
     return knows;
   };
   const Result<void> asked =
-      transport::fetch_description(urls, options.peer_tls, kJoinPatience, is_enough);
+      transport::fetch_description(urls, options.peer_tls, kJoinTimeout, is_enough);
   if (!asked) {
     return Error{asked.error().code, "none of the other members answers: " + asked.error().message};
   }

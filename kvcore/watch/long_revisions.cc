@@ -25,7 +25,7 @@ LongRevisions::Making::Making(const mvcc::Store& store, const Wanted& wanted)
       bytes_max(wanted.bytes_max) {}
 
 std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted& wanted,
-                                                                    std::size_t patience,
+                                                                    std::size_t skips_max,
                                                                     mvcc::WalkBudget& budget) {
   was_asked_ = true;
   lacks_room_ = false;
@@ -41,7 +41,7 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
     advance(own, little);
     budget.take(kLittleOfRevision.work - little.work);
     if (own.is_done) return own.responses;
-    is_own = !making_ || (making_->is_done && ++making_->passed_over > patience);
+    is_own = !making_ || (making_->is_done && ++making_->passed_over > skips_max);
     if (is_own) {
       drop_making();
       making_.emplace(std::move(own));

@@ -39,8 +39,8 @@ class LongRevisions {
       : store_(store), fragment_bytes_(fragment_bytes) {}
 
   // Returns the responses, or null if the watcher has to ask again. Finished responses that their
-  // watcher does not fetch give way after `patience` calls of others.
-  std::shared_ptr<const Responses> step(const Wanted& wanted, std::size_t patience,
+  // watcher does not fetch give way after `skips_max` calls of others.
+  std::shared_ptr<const Responses> step(const Wanted& wanted, std::size_t skips_max,
                                         mvcc::WalkBudget& budget);
   // Whether the last step() has done nothing for lack of memory.
   bool lacks_room() const { return lacks_room_; }

@@ -11,24 +11,24 @@ void KeepAliveCall::on_message(std::string_view message) {
   etcdserverpb::LeaseKeepAliveRequest request;
   if (const auto refusal = read_request(message, request)) return end_after_replies(*refusal);
   if (client().share.keeps_too_much()) return end_after_replies(too_much_kept());
-  const Clock::duration patience = patience_for(request.id());
+  const Clock::duration max_delay = max_delay_for(request.id());
   Renewal& renewal = in_flight_.emplace_back();
   renewal.came_at = calls().timers.now();
   renewal.request.set_id(request.id());  // without unknown fields, which may be long
   hold(in_flight_.size() * kBytesOfRenewal, Use::kept);
   if (in_flight_.size() + unsent_ >= kInFlightMax) hold_back();
   // The lease of a client that leaves meanwhile is not renewed.
-  calls().renewal_rounds.add(patience, [this, weak = weak_from_this(), &renewal] {
+  calls().renewal_rounds.add(max_delay, [this, weak = weak_from_this(), &renewal] {
     const auto self = weak.lock();
     if (self != nullptr && !is_ended()) submit(renewal);
   });
 }
 
 // The stream knows the time that is left only of the lease that it renewed last.
-Clock::duration KeepAliveCall::patience_for(std::int64_t lease) const {
+Clock::duration KeepAliveCall::max_delay_for(std::int64_t lease) const {
   if (!in_flight_.empty() || lease != renewed_.lease) return {};
   const Time now = calls().timers.now();
-  return RenewalRounds::patience_of(now - renewed_.answered_at, renewed_.lasts_until - now);
+  return RenewalRounds::max_delay_of(now - renewed_.answered_at, renewed_.lasts_until - now);
 }
 
 void KeepAliveCall::submit(Renewal& renewal) {

@@ -46,7 +46,7 @@ class KeepAliveCall final : public GrpcCall {
   void on_last_message() override { end_after_replies({}); }
   void on_drained() override;
 
-  Clock::duration patience_for(std::int64_t lease) const;
+  Clock::duration max_delay_for(std::int64_t lease) const;
   void submit(Renewal& renewal);
   void take_answer(Renewal& renewal, const api::Outcome& outcome);
   void end_after_replies(const GrpcStatus& status);

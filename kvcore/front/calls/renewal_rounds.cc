@@ -6,24 +6,24 @@
 namespace conclave::front {
 namespace {
 
-constexpr int kCrowdPerSecond = 16;
+constexpr int kBusyPerSecond = 16;
 // Clients of this project leave a silent member after 250 ms at the earliest.
-constexpr std::chrono::milliseconds kRenewalPatienceMax{200};
+constexpr std::chrono::milliseconds kRenewalDelayMax{200};
 // A session outlasts an outage of half its TTL. Up to a TTL of 5 s that leaves no time to spare.
 constexpr std::chrono::milliseconds kLeaseReserve{3500};
 
 }  // namespace
 
-Clock::duration RenewalRounds::patience_of(Clock::duration silence, Clock::duration left) {
+Clock::duration RenewalRounds::max_delay_of(Clock::duration silence, Clock::duration left) {
   return std::clamp<Clock::duration>(std::min(silence / 4, (left - kLeaseReserve) / 10), {},
-                                     kRenewalPatienceMax);
+                                     kRenewalDelayMax);
 }
 
-// Patience counts from the last round, so the first renewal after a pause does not wait.
-void RenewalRounds::add(Clock::duration patience, Work submit) {
+// The delay counts from the last round, so the first renewal after a pause does not wait.
+void RenewalRounds::add(Clock::duration max_delay, Work submit) {
   waiting_.push_back(std::move(submit));
-  const Time due = last_round_at_ + patience;
-  if (!count_in_crowd() || due <= timers_.now()) return run_round();
+  const Time due = last_round_at_ + max_delay;
+  if (!count_and_check_busy() || due <= timers_.now()) return run_round();
   if (due >= next_round_at_) return;
   next_round_at_ = due;
   timers_.at(due, [this] {
@@ -31,14 +31,14 @@ void RenewalRounds::add(Clock::duration patience, Work submit) {
   });
 }
 
-bool RenewalRounds::count_in_crowd() {
+bool RenewalRounds::count_and_check_busy() {
   const Clock::duration passed = timers_.now() - counted_since_;
   if (passed >= std::chrono::seconds(1)) {
-    was_crowded_ = counted_ >= kCrowdPerSecond && passed < std::chrono::seconds(2);
+    was_busy_ = counted_ >= kBusyPerSecond && passed < std::chrono::seconds(2);
     counted_since_ = timers_.now();
     counted_ = 0;
   }
-  return ++counted_ > kCrowdPerSecond || was_crowded_;
+  return ++counted_ > kBusyPerSecond || was_busy_;
 }
 
 void RenewalRounds::run_round() {

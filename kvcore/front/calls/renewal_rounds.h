@@ -8,7 +8,7 @@
 namespace conclave::front {
 
 // Passes the renewals of many idle clients to the handler in rounds, so that each round shares one
-// log entry and one sync. Without a crowd of renewals, none waits.
+// log entry and one sync. While renewals are few, none waits.
 class RenewalRounds {
  public:
   using Work = std::function<void()>;
@@ -17,13 +17,13 @@ class RenewalRounds {
 
   // How long a renewal may wait. `silence`: since its stream was last answered, so that a client
   // that asks again as soon as it has an answer does not wait. `left`: of the lease's TTL.
-  static Clock::duration patience_of(Clock::duration silence, Clock::duration left);
+  static Clock::duration max_delay_of(Clock::duration silence, Clock::duration left);
 
-  // Runs `submit` within `patience`, after those that were added before.
-  void add(Clock::duration patience, Work submit);
+  // Runs `submit` within `max_delay`, after those that were added before.
+  void add(Clock::duration max_delay, Work submit);
 
  private:
-  bool count_in_crowd();
+  bool count_and_check_busy();
   void run_round();
 
   Timers& timers_;
@@ -32,7 +32,7 @@ class RenewalRounds {
   Time next_round_at_ = Time::max();
   Time counted_since_{};
   int counted_ = 0;
-  bool was_crowded_ = false;  // in the second before counted_since_
+  bool was_busy_ = false;  // in the second before counted_since_
 };
 
 }  // namespace conclave::front

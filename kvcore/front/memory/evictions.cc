@@ -7,7 +7,7 @@
 namespace conclave::front {
 namespace {
 
-constexpr int kLooksOfPatience = 20;
+constexpr int kSamplesMax = 20;
 
 struct Candidate {
   std::uint64_t rank;
@@ -39,7 +39,7 @@ void Pace::look(const Tally& held, std::uint64_t moved_bytes) {
   // A client could read other responses quickly, and leave the one that overdraws the account.
   const bool owes_overdraft = held.overdrawn() > held.of(Use::response);
   overdrawn_looks_ = owes_overdraft ? overdrawn_looks_ + 1 : 0;
-  is_slow_ = moved * kLooksOfPatience < owed_all_along || overdrawn_looks_ > kLooksOfPatience;
+  is_slow_ = moved * kSamplesMax < owed_all_along || overdrawn_looks_ > kSamplesMax;
 }
 
 std::vector<std::size_t> beyond_the_account(std::span<const Holder> holders,

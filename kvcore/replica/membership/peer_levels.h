@@ -9,7 +9,7 @@
 namespace conclave::replica {
 
 // The levels that other members have shown when their links opened. A level counts only while the
-// member is linked: one that is away may come back with another program.
+// member is linked: one that is down may come back with another program.
 class PeerLevels {
  public:
   void greeted(raft::NodeId peer, Level level) { peers_[peer] = {level, true}; }

@@ -173,7 +173,7 @@ std::vector<RequestId> ReadWalks::take_overdue(Instant now) {
   std::vector<Entries::iterator> late;
   for (auto& [client, queue] : queues_) {
     for (auto entry = queue.entries.begin(); entry != queue.entries.end(); ++entry) {
-      if (now - entry->last_step >= limits_.patience) late.push_back(entry);
+      if (now - entry->last_step >= limits_.wait_timeout) late.push_back(entry);
     }
   }
   std::vector<RequestId> overdue;

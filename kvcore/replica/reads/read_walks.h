@@ -27,7 +27,7 @@ namespace conclave::replica {
 //
 // Clients take turns, and then the reads of each, so a client delays the others no more with a
 // thousand reads than with one. Only its first few are under way; the others wait to begin. A
-// response grows while its room allows it. A read that waits longer than Limits::patience for a
+// response grows while its room allows it. A read that waits longer than Limits::wait_timeout for a
 // step is refused as too many requests: that happens when its client does not read.
 //
 // Calls without a room count as one client. While their unfinished responses exceed Limits::bytes,
@@ -42,7 +42,7 @@ class ReadWalks {
   struct Limits {
     std::size_t count = 100;  // reads without a room that are under way
     std::uint64_t bytes = 256 << 20;
-    Duration patience{std::chrono::seconds(60)};
+    Duration wait_timeout{std::chrono::seconds(60)};
   };
 
   explicit ReadWalks(Limits limits) : limits_(limits) {}

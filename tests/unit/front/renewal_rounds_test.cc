@@ -14,9 +14,9 @@ class RenewalRoundsTest : public ::testing::Test {
   RenewalRoundsTest() { timers_.set_now(Time(1h)); }
 
   // Adds renewals, one every `pause`.
-  void renew(int count, std::chrono::milliseconds pause, Clock::duration patience) {
+  void renew(int count, std::chrono::milliseconds pause, Clock::duration max_delay) {
     for (int i = 0; i < count; ++i) {
-      rounds_.add(patience, [this, number = added_++, came = timers_.now()] {
+      rounds_.add(max_delay, [this, number = added_++, came = timers_.now()] {
         EXPECT_EQ(number, submitted_++);
         longest_wait_ = std::max(longest_wait_, timers_.now() - came);
         if (std::exchange(last_round_, timers_.now()) != timers_.now()) ++round_count_;
@@ -66,13 +66,13 @@ TEST_F(RenewalRoundsTest, OneThatCannotWaitTakesTheOthersAlong) {
   EXPECT_EQ(submitted_, added_);
 }
 
-TEST(RenewalPatience, IsNoneForShortLeasesAndClosedLoops) {
-  EXPECT_EQ(RenewalRounds::patience_of(333ms, 667ms), 0ms);
-  EXPECT_EQ(RenewalRounds::patience_of(1667ms, 3333ms), 0ms);
-  EXPECT_EQ(RenewalRounds::patience_of(1h, -1h), 0ms);
-  EXPECT_EQ(RenewalRounds::patience_of(0ms, 1h), 0ms);
-  EXPECT_EQ(RenewalRounds::patience_of(40ms, 1h), 10ms);
-  EXPECT_EQ(RenewalRounds::patience_of(1s, 9s), 200ms);
+TEST(RenewalDelay, IsNoneForShortLeasesAndClosedLoops) {
+  EXPECT_EQ(RenewalRounds::max_delay_of(333ms, 667ms), 0ms);
+  EXPECT_EQ(RenewalRounds::max_delay_of(1667ms, 3333ms), 0ms);
+  EXPECT_EQ(RenewalRounds::max_delay_of(1h, -1h), 0ms);
+  EXPECT_EQ(RenewalRounds::max_delay_of(0ms, 1h), 0ms);
+  EXPECT_EQ(RenewalRounds::max_delay_of(40ms, 1h), 10ms);
+  EXPECT_EQ(RenewalRounds::max_delay_of(1s, 9s), 200ms);
 }
 
 }  // namespace

@@ -111,7 +111,7 @@ TEST_F(ReadWalksTest, WithoutRoomsOnlyTheOldestGoesOnBeyondTheBound) {
 }
 
 TEST_F(ReadWalksTest, AClientWithoutRoomHoldsUpNoOther) {
-  ReadWalks walks({.patience = std::chrono::seconds(60)});
+  ReadWalks walks({.wait_timeout = std::chrono::seconds(60)});
   give_rooms(walks);
   const Instant begin{};
   for (RequestId id = 1; id <= 3; ++id) add(walks, id, begin);
@@ -162,9 +162,7 @@ TEST_F(ReadWalksTest, ShortReadsNeedNoRoom) {
 TEST_F(ReadWalksTest, AFloodOfReadsFillsOnlyItsOwnPartOfATurn) {
   ReadWalks walks({});
   give_rooms(walks);
-  const auto plan = [&](RequestId id) {
-    return walks.plan_first_step(id);
-  };
+  const auto plan = [&](RequestId id) { return walks.plan_first_step(id); };
   int steps = 0;
   for (; steps < 1000 && !plan(1).budget.spent(); ++steps)
     walks.end_first_step(plan(1), {}, 0, true);

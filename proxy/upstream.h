@@ -8,7 +8,7 @@
 namespace conclave::proxy {
 
 // What all parts of a proxy use to reach the store.
-struct Lines {
+struct Upstream {
   Executor& executor;
   client::Endpoints& endpoints;
   client::Dialer& dialer;

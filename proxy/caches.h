@@ -10,9 +10,9 @@
 namespace conclave::proxy {
 
 // The proxy's caches of responses from the store. Not thread-safe.
-class Memory {
+class Caches {
  public:
-  Memory(Duration read_age_max, std::string secret)
+  Caches(Duration read_age_max, std::string secret)
       : reads(read_age_max), logins(std::move(secret)) {}
 
   void note(const etcdserverpb::ResponseHeader& header) {
@@ -21,7 +21,7 @@ class Memory {
     header_ = header;
   }
   // Call this when the store has gone back to an older revision, as after a restore.
-  void start_over(const etcdserverpb::ResponseHeader& header) {
+  void reset(const etcdserverpb::ResponseHeader& header) {
     header_ = header;
     reads.clear();
   }
