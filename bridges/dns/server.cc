@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <exception>
 #include <memory>
 #include <system_error>
 #include <utility>
@@ -94,6 +95,16 @@ void forget_interface(msghdr& message) {
   if (!IN6_IS_ADDR_LINKLOCAL(&info->ipi6_addr)) info->ipi6_ifindex = 0;
 }
 
+// A query that causes an exception gets no reply, and the server goes on.
+std::string reply_to(const DnsServer::Answer& answer, std::string_view query, bool over_udp,
+                     std::string_view client) {
+  try {
+    return answer(query, over_udp, client);
+  } catch (const std::exception&) {
+    return {};
+  }
+}
+
 }  // namespace
 
 Result<DnsServer> DnsServer::listen(const HostPort& at) {
@@ -168,8 +179,8 @@ void DnsServer::answer_datagrams(const Answer& answer) const {
     message.msg_controllen = sizeof(control);
     const ssize_t size = ::recvmsg(udp_->fd(), &message, 0);
     if (size < 0) return;
-    std::string reply =
-        answer({query, static_cast<std::size_t>(size)}, /*over_udp=*/true, address_of(from));
+    std::string reply = reply_to(answer, {query, static_cast<std::size_t>(size)}, /*over_udp=*/true,
+                                 address_of(from));
     if (reply.empty()) continue;
     bytes = {reply.data(), reply.size()};
     forget_interface(message);
@@ -210,8 +221,9 @@ bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
     }
     const std::size_t size = whole_message(connection.received);
     if (size == 0) return true;
-    const std::string reply = answer(std::string_view(connection.received).substr(2, size - 2),
-                                     /*over_udp=*/false, connection.client);
+    const std::string reply =
+        reply_to(answer, std::string_view(connection.received).substr(2, size - 2),
+                 /*over_udp=*/false, connection.client);
     if (reply.empty()) return false;
     connection.received.erase(0, size);
     connection.to_send += static_cast<char>(reply.size() / 256);

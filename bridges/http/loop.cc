@@ -40,9 +40,16 @@ constexpr std::size_t kTurnBytes = std::size_t{64} << 10;
 constexpr std::chrono::seconds kLinger(2);
 
 // Why this server has ended a connection.
-enum class Cause : std::uint8_t { slow_request, unread_answer, connections, memory, handshake };
-constexpr std::array<std::string_view, 5> kCauses = {"slow_request", "unread_answer", "connections",
-                                                     "memory", "handshake"};
+enum class Cause : std::uint8_t {
+  slow_request,
+  unread_answer,
+  connections,
+  memory,
+  handshake,
+  error
+};
+constexpr std::array<std::string_view, 6> kCauses = {"slow_request", "unread_answer", "connections",
+                                                     "memory",       "handshake",     "error"};
 
 struct Connection : std::enable_shared_from_this<Connection> {
   enum class State : std::uint8_t { handshake, idle, reading, waiting, writing, lingering, closed };
@@ -83,7 +90,9 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
   void start(Handler handler, Refusal refusal) override {
     refusal_ = refusal;
     handler_ = std::move(handler);
-    thread_ = std::thread([this] { io_.run(); });
+    thread_ = std::thread([this] {
+      while (!io_.stopped()) contain_exceptions(nullptr, [this] { io_.run(); });
+    });
   }
 
   void stop() override {
@@ -93,7 +102,9 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
       is_stopped_ = true;
     }
     asio::post(io_, [this] {
-      while (!connections_.empty()) close(*std::shared_ptr(*connections_.begin()));
+      while (!connections_.empty()) {
+        contain_exceptions(nullptr, [this] { close(*std::shared_ptr(*connections_.begin())); });
+      }
       busy_.reset();
     });
     thread_.join();
@@ -152,6 +163,16 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
   }
 
  private:
+  // An exception ends the connection whose step has thrown it, if there is one, and nothing else.
+  void contain_exceptions(Connection* connection, const std::function<void()>& step) {
+    try {
+      step();
+    } catch (const std::exception&) {
+      ++by_cause_[static_cast<std::size_t>(Cause::error)];
+      if (connection != nullptr && connection->state != State::closed) close(*connection);
+    }
+  }
+
   std::shared_ptr<Connection> find(std::uint64_t request) const {
     const auto found = waiting_.find(request);
     return found == waiting_.end() ? nullptr : found->second->shared_from_this();
@@ -205,7 +226,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
 
   auto continuation(Connection& connection) {
     return [this, held = connection.shared_from_this(), epoch = ++connection.wait_epoch](auto...) {
-      if (held->wait_epoch == epoch) proceed(*held);
+      if (held->wait_epoch == epoch) contain_exceptions(held.get(), [&] { proceed(*held); });
     };
   }
   void proceed_soon(Connection& connection) { asio::post(io_, continuation(connection)); }
@@ -217,7 +238,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
     connection.timer.expires_after(time);
     connection.timer.async_wait([this, held = connection.shared_from_this(),
                                  epoch = ++connection.timer_epoch](boost::system::error_code) {
-      if (held->timer_epoch == epoch) time_out(*held);
+      if (held->timer_epoch == epoch) contain_exceptions(held.get(), [&] { time_out(*held); });
     });
   }
   static void clear_timer(Connection& connection) {

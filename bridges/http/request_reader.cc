@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdint>
+#include <stdexcept>
 #include <utility>
 
 #include <boost/beast/http/parser.hpp>
@@ -39,7 +40,13 @@ RequestReader::Step RequestReader::next() {
   boost::beast::error_code error;
   while (!error && !parser_->is_done() && !input_.empty()) {
     const bool in_head = !parser_->is_header_done();
-    const std::size_t used = parser_->put(boost::asio::buffer(input_), error);
+    std::size_t used = 0;
+    try {
+      used = parser_->put(boost::asio::buffer(input_), error);
+    } catch (const std::length_error&) {
+      // Beast cannot store a field of 64 KiB, and its limit for the head does not cover trailers.
+      return Refused{431, "a header or trailer field is too long"};
+    }
     input_.erase(0, used);
     parsed_bytes_ += used;
     // Beast leaves input unparsed while it waits for the end of the head.

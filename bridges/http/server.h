@@ -66,6 +66,8 @@ class Reply {
 };
 
 // Called on the server's thread, so it must not block. It may keep the reply and answer later.
+// If it throws, the client gets 500. An exception from any other callback ends its connection at
+// most, never the server.
 using Handler = std::function<void(const Request& request, const Reply& reply)>;
 
 // Makes the answers that the server gives by itself, such as 413.

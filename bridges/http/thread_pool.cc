@@ -1,5 +1,6 @@
 #include "conclave/http/thread_pool.h"
 
+#include <exception>
 #include <system_error>
 #include <utility>
 
@@ -27,7 +28,11 @@ void ThreadPool::work(const std::stop_token& stop) {
     std::function<void()> job = std::move(queue_.front());
     queue_.pop_front();
     lock.unlock();
-    std::exchange(job, nullptr)();
+    try {
+      std::exchange(job, nullptr)();
+    } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch)
+      // The job's reply has been destroyed with it, which answers its client with 500.
+    }
     lock.lock();
     --unfinished_;
   }

@@ -1,6 +1,7 @@
 #include "conclave/xds/server.h"
 
 #include <chrono>
+#include <exception>
 #include <mutex>
 #include <thread>
 #include <unordered_map>
@@ -237,7 +238,12 @@ class XdsServer::Loop {
     static_cast<void>(call.request.DumpToSingleSlice(&bytes));
     call.request.Clear();
     unfinished_.on_request(call.peer, bytes.size());
-    ads().on_request(call.id, {reinterpret_cast<const char*>(bytes.begin()), bytes.size()});
+    try {
+      ads().on_request(call.id, {reinterpret_cast<const char*>(bytes.begin()), bytes.size()});
+    } catch (const std::exception& thrown) {
+      end(call, {grpc::INTERNAL, thrown.what()});
+      return write(call);
+    }
     call.stream.Read(&call.request, call.begin(call.read));
   }
 

@@ -22,6 +22,9 @@ void try_web(std::string_view bytes);
 // Single values: header fields, numbers, percent coding, compressed and JSON texts.
 void try_values(std::string_view bytes);
 
+// A connection to the HTTP server of the bridges and the console.
+void try_bridge_http(std::string_view bytes);
+
 // Not from the port: a file that is given as a snapshot of etcd's. It is refused with the place of
 // its fault, or nothing of it is lost on the way to our format and back.
 void try_etcd_snapshot(std::string_view bytes);
@@ -32,8 +35,13 @@ struct Parser {
 };
 
 inline constexpr Parser kParsers[] = {
-    {"http1", try_http1}, {"http2", try_http2},   {"grpc", try_grpc},
-    {"web", try_web},     {"values", try_values}, {"etcd_snapshot", try_etcd_snapshot},
+    {"http1", try_http1},
+    {"http2", try_http2},
+    {"grpc", try_grpc},
+    {"web", try_web},
+    {"values", try_values},
+    {"etcd_snapshot", try_etcd_snapshot},
+    {"bridge_http", try_bridge_http},
 };
 
 }  // namespace conclave::fuzz

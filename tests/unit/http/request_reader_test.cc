@@ -56,6 +56,16 @@ TEST(RequestReader, ReadsTheSameHoweverTheBytesAreCut) {
   }
 }
 
+TEST(RequestReader, RefusesATrailerThatBeastCannotStore) {
+  const std::string word(70'000, 'a');
+  for (const std::string& trailer : {"Note: " + word, word + ": x"}) {
+    EXPECT_EQ(requests_in("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n" + trailer +
+                              "\r\n\r\n",
+                          100'000),
+              "431");
+  }
+}
+
 TEST(RequestReader, TextInAHeaderStartsNoOtherHeader) {
   const std::string head = head_of({200, {{"A", "x\r\nB: y"}}}, {});
   EXPECT_TRUE(head.starts_with("HTTP/1.1 200 OK\r\nA: x  B: y\r\n")) << head;

@@ -5,12 +5,14 @@
 #include <deque>
 #include <fstream>
 #include <mutex>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
 
 #include "conclave/http/monitoring.h"
+#include "conclave/http/thread_pool.h"
 
 #include "tests/support/certificate.h"
 #include "tests/support/http_connection.h"
@@ -40,6 +42,11 @@ class HttpServer : public testing::Test {
 
   void handle(const Request& request, const Reply& reply) {
     if (request.path == "/drop") return;
+    const auto fail = [reply] { throw std::runtime_error("failed"); };
+    if (request.path == "/throw") fail();
+    if (request.path == "/throw-in-timer") return reply.after(1ms, fail);
+    if (request.path == "/throw-in-work") return server_->post(fail);
+    if (request.path == "/throw-in-pool" && pool_.run(fail)) return;
     if (request.path == "/shared") return reply.send({.body = shared_});
     if (request.path == "/own") return reply.send({.body = std::make_shared<Body>(*shared_)});
     if (request.path == "/soon") {
@@ -72,8 +79,21 @@ class HttpServer : public testing::Test {
   std::mutex mutex_;
   std::vector<Reply> kept_;
   std::uint16_t port_ = 0;
+  ThreadPool pool_{1, 1};
   std::unique_ptr<Server> server_;
 };
+
+TEST_F(HttpServer, AnExceptionFailsOnlyItsOwnRequest) {
+  start();
+  for (const std::string path : {"/throw", "/throw-in-work", "/throw-in-pool"}) {
+    HttpConnection client(port_);
+    client.send("GET " + path + " HTTP/1.1\r\n\r\n");
+    EXPECT_EQ(client.read().status, 500) << path;
+  }
+  HttpConnection client(port_);
+  client.send("GET /throw-in-timer HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(wait_until([&] { return ended("error") == 2; }));
+}
 
 TEST_F(HttpServer, AnswersRequestsOfOneConnectionInOrder) {
   start();
