@@ -243,12 +243,16 @@ constexpr Flag kInteractive{.name = "interactive",
                             .help = "ask on the terminal; false: read it from standard input"};
 constexpr Flag kUserAddFlags[] = {
     {.name = "no-password", .help = "the user can only log in with a certificate of this name"},
-    {.name = "new-user-password", .kind = FlagKind::text, .help = "the password, for scripts"},
+    {.name = "new-user-password",
+     .kind = FlagKind::text,
+     .help = "the password, for scripts",
+     .input = InputKind::line},
     kInteractive};
 constexpr Flag kPasswdFlags[] = {kInteractive};
 constexpr Flag kUserGetFlags[] = {{.name = "detail", .help = "also what the roles allow"}};
-constexpr Flag kRangeFlags[] = {{.name = "prefix", .help = "all keys that begin with KEY"},
-                                {.name = "from-key", .help = "all keys from KEY on"}};
+constexpr Flag kRangeFlags[] = {
+    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
+    {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"}};
 
 constexpr std::string_view kGrantDetails =
     "TYPE is read, write or readwrite. What locks, elections, semaphores and services need is\n"
@@ -273,6 +277,7 @@ constexpr VerbRow kRows[] = {
       .operands = "NAME[:PASSWORD]",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::login},
       .summary = "add a user",
       .details = "Asks for the password if none is given.",
       .example = "  conclave user add ann",
@@ -282,6 +287,7 @@ constexpr VerbRow kRows[] = {
       .operands = "NAME",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::account},
       .summary = "delete a user",
       .example = "  conclave --user root user delete ann"},
      run_user_delete},
@@ -289,6 +295,7 @@ constexpr VerbRow kRows[] = {
       .operands = "NAME",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::account},
       .summary = "show the roles of a user",
       .example = "  conclave --user ann user get ann --detail",
       .flags = kUserGetFlags},
@@ -301,6 +308,7 @@ constexpr VerbRow kRows[] = {
       .operands = "NAME",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::account},
       .summary = "change the password of a user",
       .details = "The user has to log in again everywhere.",
       .example = "  conclave --user root user passwd ann",
@@ -310,6 +318,7 @@ constexpr VerbRow kRows[] = {
       .operands = "NAME ROLE",
       .operands_min = 2,
       .operands_max = 2,
+      .operand_inputs = {InputKind::account, InputKind::account},
       .summary = "give a user a role",
       .example = "  conclave --user root user grant-role ann deployer"},
      run_user_grant_role},
@@ -317,6 +326,7 @@ constexpr VerbRow kRows[] = {
       .operands = "NAME ROLE",
       .operands_min = 2,
       .operands_max = 2,
+      .operand_inputs = {InputKind::account, InputKind::account},
       .summary = "take a role from a user",
       .example = "  conclave --user root user revoke-role ann deployer"},
      run_user_revoke_role},
@@ -324,6 +334,7 @@ constexpr VerbRow kRows[] = {
       .operands = "ROLE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::account},
       .summary = "add a role",
       .example = "  conclave --user root role add deployer"},
      run_role_add},
@@ -331,6 +342,7 @@ constexpr VerbRow kRows[] = {
       .operands = "ROLE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::account},
       .summary = "delete a role, and take it from its users",
       .example = "  conclave --user root role delete deployer"},
      run_role_delete},
@@ -338,6 +350,7 @@ constexpr VerbRow kRows[] = {
       .operands = "ROLE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::account},
       .summary = "show what a role allows",
       .example = "  conclave --user root role get deployer"},
      run_role_get},
@@ -349,6 +362,7 @@ constexpr VerbRow kRows[] = {
       .operands = "ROLE TYPE KEY [RANGE_END]",
       .operands_min = 3,
       .operands_max = 4,
+      .operand_inputs = {InputKind::account, InputKind::word},
       .summary = "let a role read or write keys",
       .details = kGrantDetails,
       .example = "  conclave --user root role grant-permission deployer readwrite deploy/ --prefix",
@@ -358,6 +372,7 @@ constexpr VerbRow kRows[] = {
       .operands = "ROLE KEY [RANGE_END]",
       .operands_min = 2,
       .operands_max = 3,
+      .operand_inputs = {InputKind::account},
       .summary = "take back what was granted for exactly these keys",
       .example = "  conclave --user root role revoke-permission deployer deploy/ --prefix",
       .flags = kRangeFlags},

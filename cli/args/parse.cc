@@ -22,17 +22,6 @@ constexpr const char* kOperand = " operand";
 
 constexpr Flag kHelp{.name = "help", .letter = 'h', .help = "print this and exit"};
 
-// A boolean may be spelled as Go's flags allow.
-std::optional<bool> parse_boolean(std::string_view text) {
-  for (const std::string_view yes : {"true", "True", "TRUE", "t", "T", "1"}) {
-    if (text == yes) return true;
-  }
-  for (const std::string_view no : {"false", "False", "FALSE", "f", "F", "0"}) {
-    if (text == no) return false;
-  }
-  return std::nullopt;
-}
-
 // Returns what is wrong with the value; nullopt if it is valid.
 std::optional<std::string> value_error(const Flag& flag, const std::string& text) {
   switch (flag.kind) {
@@ -74,6 +63,41 @@ std::size_t next_plain_word(std::span<const std::string> words, std::size_t from
   return std::min(index, words.size());
 }
 
+// "NAME [VALUE]" has NAME and VALUE.
+std::string_view operand_word(const Verb& verb, std::size_t index) {
+  const std::string_view word = items_of(verb.operands, ' ').at(index);
+  return word.starts_with('[') ? word.substr(1, word.size() - 2) : word;
+}
+
+// For messages: "the name", "the service".
+std::string subject_of(const Verb& verb, std::size_t index) {
+  const std::string_view word = operand_word(verb, index);
+  std::string subject = "the ";
+  for (const unsigned char letter : word.substr(0, word.find('['))) {
+    subject += static_cast<char>(std::tolower(letter));
+  }
+  return subject;
+}
+
+// The name of a flag with its dashes, or the word of an operand, which is in capitals.
+std::string as_typed(std::string_view word) {
+  const bool is_operand = std::isupper(static_cast<unsigned char>(word.front())) != 0;
+  return (is_operand ? "" : "--") + std::string(word);
+}
+
+// The items of a list are used without the blanks around them, so those do not count. Exclusive
+// names are never changed.
+std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view text,
+                                             char separator) {
+  if (!flag.is_list) return {text};
+  if (flag.input != InputKind::exclusive_name) return items_of(text, separator);
+  std::vector<std::string_view> items;
+  for (std::size_t from = 0; from <= text.size(); from += items.back().size() + 1) {
+    items.push_back(text.substr(from, text.find(separator, from) - from));
+  }
+  return items;
+}
+
 }  // namespace
 
 std::string variable_of(std::string_view flag) {
@@ -100,7 +124,10 @@ class Parser {
     if (arguments_.help) return std::move(arguments_);
     if (auto read = read_environment(); !read) return read.error();
     if (auto checked = check_operands(); !checked) return checked.error();
-    if (auto checked = check_names(); !checked) return checked.error();
+    if (arguments_.verb != nullptr) {
+      if (auto cleaned = clean_operands(); !cleaned) return cleaned.error();
+      if (auto checked = check_combinations(); !checked) return checked.error();
+    }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
     return std::move(arguments_);
   }
@@ -221,7 +248,7 @@ class Parser {
   const Flag& flag_of(std::string_view name) const {
     const auto found = std::find_if(flags_.begin(), flags_.end(),
                                     [&](const Flag& flag) { return flag.name == name; });
-    CONCLAVE_CHECK(found != flags_.end(), "a parsed option is one of those described");
+    CONCLAVE_CHECK(found != flags_.end(), name);
     return *found;
   }
 
@@ -281,47 +308,71 @@ class Parser {
 
   // `origin`: the flag or the variable.
   Result<void> set(const Flag& flag, const std::string& given, const std::string& origin) {
-    const InputKind kind = kind_of_flag(flag);
-    const auto text = as_meant(kind == InputKind::name ? InputKind::verbatim : kind, given, origin);
-    if (!text) return wrong(text.error().message);
-    if (const auto bad = value_error(flag, *text)) return wrong(origin + " " + *bad);
+    const InputKind kind = flag.kind == FlagKind::text ? flag.input : InputKind::word;
+    const std::string text = cleaned_input(kind, given);
+    if (const auto bad = value_error(flag, text)) return wrong(origin + " " + *bad);
+    const char separator = flag.items_have_commas ? '\0' : ',';
+    for (const std::string_view item : items_to_check(flag, text, separator)) {
+      if (auto checked = check_input(kind, item, origin); !checked) return checked;
+    }
     Arguments::Value& value = arguments_.values_[std::string(flag.name)];
-    // A header, a tag or a window may have commas; no word of a command line has a NUL.
-    const char separator =
-        flag.name.ends_with("header") || flag.name == "tag" || flag.name == "window" ? '\0' : ',';
-    value = {.text = flag.is_list && value.given ? value.text + separator + *text : *text,
-             .given = true,
-             .origin = origin};
+    if (flag.is_list && value.given) {
+      value.text += separator + text;
+      value.raw_text.reset();
+    } else {
+      value = {.text = text, .given = true, .origin = origin, .raw_text = given};
+    }
     return {};
   }
 
-  // Comes after all flags are known, since some of them let any name pass.
-  Result<void> check_names() {
-    const Verb* const verb = arguments_.verb;
-    if (verb == nullptr) return {};
-    const bool any_name =
-        takes_any_name(*verb) || std::ranges::any_of(flags_, [this, verb](const Flag& flag) {
-          return takes_any_name(*verb, flag) &&
-                 (flag.kind == FlagKind::boolean ? arguments_.is_set(flag.name)
-                                                 : arguments_.has(flag.name));
-        });
-    for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
-      const InputKind kind = kind_of_operand(*verb, i);
-      const std::string& word = arguments_.operands[i];
-      if (const auto good = check_encoding(*verb, i, word); !good) {
-        return wrong(good.error().message);
-      }
-      if (kind == InputKind::name && any_name) continue;
-      auto text = as_meant(kind, word, subject_of_operand(*verb, i));
-      if (!text) return wrong(text.error().message);
-      arguments_.operands[i] = *std::move(text);
+  Result<void> check_input(InputKind kind, std::string_view text, const std::string& subject) {
+    Result<std::string> warning = warning_about(kind, text, subject);
+    if (!warning) return wrong(warning.error().message);
+    std::vector<std::string>& warnings = arguments_.warnings;
+    if (!warning->empty() && std::ranges::count(warnings, *warning) == 0) {
+      warnings.push_back(*std::move(warning));
     }
-    if (any_name) return {};
-    for (const Flag& flag : flags_) {
-      const Arguments::Value& value = arguments_.value(flag.name);
-      for (const std::string_view name : names_in(*verb, flag, value.text)) {
-        const auto text = as_meant(InputKind::name, name, value.origin);
-        if (!text) return wrong(text.error().message);
+    return {};
+  }
+
+  bool acts_on_existing() const {
+    return std::ranges::any_of(arguments_.verb->flags, [this](const Flag& flag) {
+      return flag.acts_on_existing && arguments_.is_in_effect(flag);
+    });
+  }
+
+  Result<void> clean_operands() {
+    const Verb& verb = *arguments_.verb;
+    for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
+      InputKind kind = verb.operand_inputs.at(i);
+      if (kind == InputKind::exclusive_name && acts_on_existing()) kind = InputKind::name;
+      std::string& word = arguments_.operands[i];
+      word = cleaned_input(kind, word);
+      if (auto checked = check_input(kind, word, subject_of(verb, i)); !checked) return checked;
+    }
+    return {};
+  }
+
+  // `word` is one of Flag::excludes or Flag::needs.
+  bool is_given(std::string_view word) const {
+    if (word == "COMMAND") return !arguments_.command.empty();
+    for (std::size_t i = 0; i < arguments_.verb->operands_max; ++i) {
+      if (operand_word(*arguments_.verb, i) == word) return i < arguments_.operands.size();
+    }
+    return arguments_.is_in_effect(flag_of(word));
+  }
+
+  Result<void> check_combinations() const {
+    for (const Flag& flag : arguments_.verb->flags) {
+      if (!arguments_.is_in_effect(flag)) continue;
+      const std::string own = as_typed(flag.name);
+      for (const std::string_view other : items_of(flag.excludes, ' ')) {
+        if (other.empty() || !is_given(other)) continue;
+        if (other == "COMMAND") return wrong(own + " runs no COMMAND");
+        return wrong(own + " and " + as_typed(other) + " exclude each other");
+      }
+      for (const std::string_view other : items_of(flag.needs, ' ')) {
+        if (!other.empty() && !is_given(other)) return wrong(own + " needs " + as_typed(other));
       }
     }
     return {};
@@ -351,6 +402,7 @@ class Parser {
       }
     }
     arguments_.values_["user"].text = user.text.substr(0, colon);
+    arguments_.values_["user"].raw_text.reset();
     password = {};
     return {};
   }
@@ -372,7 +424,10 @@ class Parser {
     if (verb == nullptr) {
       return operands.empty() ? Result<void>() : wrong("unknown command " + go_quoted(operands[0]));
     }
-    if (verb->takes_command) {
+    // A NAME that begins with a dash can stand only after "--", as in `lock --break 5 -- -x`.
+    const bool name_follows = operands.empty() && !after_dashes_.empty() &&
+                              after_dashes_.front().starts_with('-') && acts_on_existing();
+    if (verb->takes_command && !name_follows) {
       if (operands.size() > verb->operands_max) {
         const auto extra = operands.begin() + static_cast<std::ptrdiff_t>(verb->operands_max);
         arguments_.command.assign(extra, operands.end());
@@ -404,72 +459,6 @@ class Parser {
   std::vector<Flag> flags_;
   Arguments arguments_;
 };
-
-const Arguments::Value& Arguments::value(std::string_view flag) const {
-  const auto found = values_.find(flag);
-  CONCLAVE_CHECK(found != values_.end(), flag);
-  return found->second;
-}
-
-bool Arguments::has(std::string_view flag) const {
-  return value(flag).given;
-}
-bool Arguments::is_set(std::string_view flag) const {
-  return parse_boolean(value(flag).text).value_or(false);
-}
-std::string Arguments::text(std::string_view flag) const {
-  return value(flag).text;
-}
-std::int64_t Arguments::number(std::string_view flag) const {
-  return parse_number(value(flag).text).value_or(0);
-}
-std::chrono::milliseconds Arguments::duration(std::string_view flag) const {
-  return parse_duration(value(flag).text).value_or(std::chrono::milliseconds(0));
-}
-std::vector<std::string> Arguments::list(std::string_view flag) const {
-  std::vector<std::string> pieces;
-  for (const std::string_view piece : items_of(value(flag).text, ',')) {
-    if (!piece.empty()) pieces.emplace_back(piece);
-  }
-  return pieces;
-}
-
-Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view flag) const {
-  std::map<std::string, std::string> values;
-  for (const std::string& pair : list(flag)) {
-    const std::size_t equals = pair.find('=');
-    if (equals == 0 || equals == std::string::npos) {
-      return Error{Errc::invalid_argument,
-                   "--" + std::string(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair};
-    }
-    values[pair.substr(0, equals)] = pair.substr(equals + 1);
-  }
-  return values;
-}
-
-Result<void> Arguments::read_password_files(const FileReader& read) {
-  for (const std::string prefix : {"", "dest-"}) {
-    const auto file = values_.find(prefix + "password-file");
-    if (file == values_.end() || !file->second.given) continue;
-    const Value& named = file->second;
-    const Result<std::string> bytes = read(named.text);
-    if (!bytes) return Error{Errc::io, named.origin + ": " + bytes.error().message};
-    const std::string password = password_in(*bytes);
-    if (password.empty()) {
-      return Error{Errc::io, named.origin + ": the first line of " + named.text + " is empty"};
-    }
-    if (prefix.empty()) {
-      values_["password"] = {.text = password, .given = true, .origin = named.origin};
-      continue;
-    }
-    std::string& login = values_["dest-user"].text;
-    if (login.empty() || login.find(':') != std::string::npos) {
-      return Error{Errc::invalid_argument, named.origin + " needs --dest-user with a NAME alone"};
-    }
-    login += ":" + password;
-  }
-  return {};
-}
 
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,
                                   const Environment& environment) {

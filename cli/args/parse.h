@@ -15,14 +15,18 @@
 
 namespace conclave::cli {
 
-// A parsed command line. Every value is valid for the kind of its flag, and follows input_rules.h.
+// A parsed command line. Every value is valid for the kind of its flag, and follows the rules in
+// its row of the verb's table.
 class Arguments {
  public:
   // `flag` must be one of the verb's or the global flags; anything else is a programming error and
   // ends the process.
   bool has(std::string_view flag) const;     // given, on the command line or in the environment
   bool is_set(std::string_view flag) const;  // of a boolean: its value
+  // Whether a boolean is set, or a flag of another kind is given.
+  bool is_in_effect(const Flag& flag) const;
   std::string text(std::string_view flag) const;
+  std::string raw_text(std::string_view flag) const;  // with the characters that its kind loses
   std::int64_t number(std::string_view flag) const;
   std::chrono::milliseconds duration(std::string_view flag) const;
   // The parts of a text that is separated by commas, without empty ones.
@@ -41,13 +45,15 @@ class Arguments {
   std::string group{};  // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
   std::vector<std::string> command;
+  std::vector<std::string> warnings;  // about input that is accepted, but looks like a mistake
 
  private:
   friend class Parser;
   struct Value {
     std::string text;
     bool given = false;
-    std::string origin{};  // the flag or the variable that gave it
+    std::string origin{};                   // the flag or the variable that gave it
+    std::optional<std::string> raw_text{};  // nullopt: it equals `text`
   };
   const Value& value(std::string_view flag) const;
 
@@ -68,6 +74,8 @@ Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<
 // "500ms", "1m30s", "7d", "3 min 40 s", "2 weeks", or a number of seconds. A day has 24 hours. More
 // than a hundred years count as a hundred.
 std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
+// A boolean may be spelled as Go's flags allow.
+std::optional<bool> parse_boolean(std::string_view text);
 std::optional<std::int64_t> parse_number(std::string_view text);
 // A lease as etcdctl writes it: hexadecimal.
 std::optional<std::int64_t> parse_lease(std::string_view text);

@@ -12,32 +12,40 @@ namespace {
 using etcdserverpb::RangeRequest;
 
 constexpr Flag kGetFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY"},
-    {.name = "from-key", .help = "all keys from KEY on"},
+    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
+    {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"},
     {.name = "limit", .kind = FlagKind::number, .fallback = "0", .help = "at most so many keys"},
     {.name = "rev", .kind = FlagKind::number, .fallback = "0", .help = "as of this revision"},
-    {.name = "order", .kind = FlagKind::text, .help = "ASCEND or DESCEND"},
-    {.name = "sort-by", .kind = FlagKind::text, .help = "KEY, VERSION, CREATE, MODIFY or VALUE"},
+    {.name = "order",
+     .kind = FlagKind::text,
+     .help = "ASCEND or DESCEND",
+     .input = InputKind::word},
+    {.name = "sort-by",
+     .kind = FlagKind::text,
+     .help = "KEY, VERSION, CREATE, MODIFY or VALUE",
+     .input = InputKind::word},
     {.name = "keys-only", .help = "without the values"},
     {.name = "count-only", .help = "only how many there are"},
     {.name = "print-value-only", .help = "only the values (with -w simple)"},
     {.name = "consistency",
      .kind = FlagKind::text,
      .fallback = "l",
-     .help = "l: linearizable; s: serializable, which may be stale"},
+     .help = "l: linearizable; s: serializable, which may be stale",
+     .input = InputKind::word},
 };
 constexpr Flag kPutFlags[] = {
     {.name = "lease",
      .kind = FlagKind::text,
      .fallback = "0",
-     .help = "lease to attach, hexadecimal"},
+     .help = "lease to attach, hexadecimal",
+     .input = InputKind::word},
     {.name = "prev-kv", .help = "print what was there before"},
-    {.name = "ignore-value", .help = "keep the value, change the lease"},
+    {.name = "ignore-value", .help = "keep the value, change the lease", .excludes = "VALUE"},
     {.name = "ignore-lease", .help = "keep the lease, change the value"},
 };
 constexpr Flag kDelFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY"},
-    {.name = "from-key", .help = "all keys from KEY on"},
+    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
+    {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"},
     {.name = "prev-kv", .help = "print what was deleted"},
 };
 constexpr Verb kVerbs[] = {
@@ -109,25 +117,15 @@ std::span<const Verb> kv_verbs() {
   return kVerbs;
 }
 
-Result<KeyRange> key_range(const Arguments& arguments) {
+KeyRange key_range(const Arguments& arguments, std::size_t key_index) {
+  const std::string& key = arguments.operands.at(key_index);
+  if (arguments.operands.size() > key_index + 1) return {key, arguments.operands[key_index + 1]};
   const bool prefix = arguments.is_set("prefix");
   const bool from_key = arguments.verb->name != "watch" && arguments.is_set("from-key");
-  if (prefix && from_key) return invalid("--prefix and --from-key exclude each other");
-  KeyRange range{.key = arguments.operands.at(0)};
-  if (arguments.operands.size() > 1) {
-    if (prefix || from_key) {
-      return invalid("RANGE_END and --prefix or --from-key exclude each other");
-    }
-    range.range_end = arguments.operands[1];
-    return range;
-  }
+  if (!prefix && !from_key) return {key, ""};
   const std::string everything(1, '\0');
-  if (prefix) range.range_end = prefix_end(range.key);
-  if (from_key) range.range_end = everything;
-  if ((prefix || from_key) && range.key.empty()) {
-    range = {.key = everything, .range_end = everything};
-  }
-  return range;
+  if (key.empty()) return {everything, everything};
+  return {key, prefix ? prefix_end(key) : everything};
 }
 
 Result<bool> is_linearizable(const Arguments& arguments) {
@@ -137,11 +135,10 @@ Result<bool> is_linearizable(const Arguments& arguments) {
 }
 
 Result<RangeRequest> range_request(const Arguments& arguments) {
-  auto range = key_range(arguments);
-  if (!range) return range.error();
+  const KeyRange range = key_range(arguments);
   RangeRequest request;
-  request.set_key(range->key);
-  request.set_range_end(range->range_end);
+  request.set_key(range.key);
+  request.set_range_end(range.range_end);
   request.set_limit(arguments.number("limit"));
   request.set_revision(arguments.number("rev"));
   request.set_keys_only(arguments.is_set("keys-only"));
@@ -168,13 +165,9 @@ Result<etcdserverpb::PutRequest> put_request(
   if (request.ignore_lease() && *lease != 0) {
     return invalid("--lease and --ignore-lease exclude each other");
   }
-  if (request.ignore_value()) {
-    if (arguments.operands.size() > 1) {
-      return invalid("VALUE and --ignore-value exclude each other");
-    }
-  } else if (arguments.operands.size() > 1) {
+  if (arguments.operands.size() > 1) {
     request.set_value(arguments.operands[1]);
-  } else {
+  } else if (!request.ignore_value()) {
     Result<std::string> value = read_value();
     if (!value) return value.error();
     request.set_value(*std::move(value));
@@ -183,11 +176,10 @@ Result<etcdserverpb::PutRequest> put_request(
 }
 
 Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& arguments) {
-  auto range = key_range(arguments);
-  if (!range) return range.error();
+  const KeyRange range = key_range(arguments);
   etcdserverpb::DeleteRangeRequest request;
-  request.set_key(range->key);
-  request.set_range_end(range->range_end);
+  request.set_key(range.key);
+  request.set_range_end(range.range_end);
   request.set_prev_kv(arguments.is_set("prev-kv"));
   return request;
 }

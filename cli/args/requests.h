@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <span>
 #include <string>
@@ -29,6 +30,7 @@ struct KeyRange {
   std::string key{};
   std::string range_end{};
 };
-Result<KeyRange> key_range(const Arguments& arguments);
+// `key_index` is the place of KEY among the operands; RANGE_END may follow it.
+KeyRange key_range(const Arguments& arguments, std::size_t key_index = 0);
 
 }  // namespace conclave::cli

@@ -35,18 +35,21 @@ constexpr Flag kPeerUrlFlags[] = {
     {.name = "peer-urls",
      .kind = FlagKind::text,
      .help = "addresses at which the other members reach it, separated by commas",
-     .is_list = true}};
+     .is_list = true,
+     .input = InputKind::addresses}};
 constexpr Flag kMemberAddFlags[] = {
     {.name = "peer-urls",
      .kind = FlagKind::text,
      .help = "addresses at which the other members reach it, separated by commas",
-     .is_list = true},
+     .is_list = true,
+     .input = InputKind::addresses},
     {.name = "learner", .help = "it has no vote until conclave member promote"}};
 constexpr Flag kMemberListFlags[] = {
     {.name = "consistency",
      .kind = FlagKind::text,
      .fallback = "l",
-     .help = "l: needs a quorum; s: as the asked member knows them, even without a quorum"}};
+     .help = "l: needs a quorum; s: as the asked member knows them, even without a quorum",
+     .input = InputKind::word}};
 
 constexpr std::string_view kAlarmDetails =
     "NOSPACE: the store is as large as its quota. It takes reads, deletes and compactions, but no\n"
@@ -95,17 +98,28 @@ constexpr Flag kSkipHashFlag{
 constexpr Flag kFileLockFlag{"timeout", 0, FlagKind::duration, "2s",
                              "how long to wait for an etcd that has FILE open"};
 constexpr Flag kSnapshotStatusFlags[] = {kSkipHashFlag, kFileLockFlag};
-constexpr Flag kSnapshotExportFlags[] = {
-    {"to-etcd", 0, FlagKind::text, "", "OUT, the file to write"}, kSkipHashFlag, kFileLockFlag};
+constexpr Flag kSnapshotExportFlags[] = {{.name = "to-etcd",
+                                          .kind = FlagKind::text,
+                                          .help = "OUT, the file to write",
+                                          .input = InputKind::path},
+                                         kSkipHashFlag,
+                                         kFileLockFlag};
 constexpr Flag kRestoreFlags[] = {
-    {"name", 0, FlagKind::text, "default", "name of the member"},
+    {.name = "name",
+     .kind = FlagKind::text,
+     .fallback = "default",
+     .help = "name of the member",
+     .input = InputKind::name},
     {"data-dir", 0, FlagKind::text, "", "data directory to create (without it: NAME.conclave)"},
     {"initial-cluster", 0, FlagKind::text, "",
      "NAME=URL,... of all members (without it: only this one)"},
     {"initial-cluster-token", 0, FlagKind::text, "conclave-cluster",
      "choose another one for each cluster: the cluster's id is made from it"},
-    {"initial-advertise-peer-urls", 0, FlagKind::text, "http://localhost:2380",
-     "peer URLs of this member"},
+    {.name = "initial-advertise-peer-urls",
+     .kind = FlagKind::text,
+     .fallback = "http://localhost:2380",
+     .help = "peer URLs of this member",
+     .input = InputKind::addresses},
     {"bump-revision", 0, FlagKind::number, "1000000000000",
      "how far above the saved revision the new cluster begins; the same for all members"},
     {"mark-compacted", 0, FlagKind::boolean, "",
@@ -158,6 +172,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "NAME --peer-urls URLS",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::name},
       .summary = "announce a new member",
       .details = kMemberAddDetails,
       .example = "  conclave member add m4 --peer-urls http://10.0.0.4:2380 --learner",
@@ -167,6 +182,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "ID",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "remove a member",
       .details = kMemberRemoveDetails,
       .example = "  conclave member remove 8211f1d0f64f3269"},
@@ -175,6 +191,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "ID --peer-urls URLS",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "change the peer URLs of a member",
       .example = "  conclave member update 8211f1d0f64f3269 --peer-urls http://10.0.0.5:2380",
       .flags = kPeerUrlFlags},
@@ -183,6 +200,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "ID",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "give a learner its vote",
       .details = "Refused until the learner has nearly caught up with the leader.",
       .example = "  conclave member promote 8211f1d0f64f3269"},
@@ -191,6 +209,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "ID",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "hand the leadership to a member",
       .details = kMoveLeaderDetails,
       .example = "  conclave move-leader --cluster 8211f1d0f64f3269",
@@ -200,6 +219,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "FILE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::path},
       .summary = "save the store to a file",
       .details = kSnapshotDetails,
       .example = "  conclave snapshot save backup-$(date +%F).db\n"
@@ -209,6 +229,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "FILE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::path},
       .summary = "check a saved snapshot, and summarize it",
       .details = kSnapshotStatusDetails,
       .example = "  conclave snapshot status backup.db",
@@ -218,6 +239,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "FILE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::path},
       .summary = "make a member of a new cluster from a saved snapshot",
       .details = kRestoreDetails,
       .example = "  conclave snapshot restore backup.db --name a --data-dir /srv/conclave \\\n"
@@ -229,6 +251,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands = "FILE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::path},
       .summary = "write a saved snapshot as one of etcd's",
       .details = kSnapshotExportDetails,
       .example = "  conclave snapshot export backup.db --to-etcd etcd.db",

@@ -25,7 +25,7 @@ constexpr Flag kTxnFlags[] = {
 constexpr Flag kCompactionFlags[] = {
     {.name = "physical", .help = "return only when the space is free again"}};
 constexpr Flag kWatchFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY"},
+    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "RANGE_END"},
     {.name = "rev", .kind = FlagKind::number, .fallback = "0", .help = "from this revision on"},
     {.name = "prev-kv", .help = "also print the former value"},
     {.name = "progress-notify", .help = "let the store report its revision while nothing changes"},
@@ -67,6 +67,7 @@ constexpr VerbRow kKeyRows[] = {
       .operands = "TTL",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::seconds},
       .summary = "grant a lease of TTL seconds",
       .example = "  conclave lease grant 60\n"
                  "  conclave lease grant 60 -w json | jq -r .ID_hex"},
@@ -75,6 +76,7 @@ constexpr VerbRow kKeyRows[] = {
       .operands = "LEASE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "revoke a lease and delete its keys",
       .example = "  conclave lease revoke 6b93a1f9141d7112"},
      run_lease_revoke},
@@ -82,6 +84,7 @@ constexpr VerbRow kKeyRows[] = {
       .operands = "LEASE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "show the remaining time of a lease",
       .example = "  conclave lease timetolive 6b93a1f9141d7112 --keys",
       .flags = kTimeToLiveFlags},
@@ -92,6 +95,7 @@ constexpr VerbRow kKeyRows[] = {
       .operands = "LEASE",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "renew a lease until interrupted",
       .example = "  conclave lease keep-alive 6b93a1f9141d7112",
       .flags = kKeepAliveFlags},
@@ -100,6 +104,7 @@ constexpr VerbRow kKeyRows[] = {
       .operands = "REVISION",
       .operands_min = 1,
       .operands_max = 1,
+      .operand_inputs = {InputKind::word},
       .summary = "delete the history before a revision",
       .example = "  conclave compaction 1000",
       .flags = kCompactionFlags},

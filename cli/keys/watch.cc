@@ -95,14 +95,13 @@ int watch(Client& client, const Arguments& arguments, const KeyRange& range, con
 
 int run_watch(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  auto range = key_range(arguments);
-  if (!range) return fail(range.error());
+  const KeyRange range = key_range(arguments);
   auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
   if (arguments.command.empty()) {
     auto client = connect(arguments);
     if (!client) return fail(client.error());
-    return watch(*client, arguments, *range, **printer, nullptr, {});
+    return watch(*client, arguments, range, **printer, nullptr, {});
   }
   auto handler = WatchHandler::prepare(invocation);
   if (!handler) return fail(handler.error());
@@ -112,7 +111,7 @@ int run_watch(const Invocation& invocation) {
   StopOnSignal stop(signals);
   auto client = Client::connect(std::move(*options));
   if (!client) return fail(client.error());
-  const int status = watch(*client, arguments, *range, **printer, &*handler, stop.token());
+  const int status = watch(*client, arguments, range, **printer, &*handler, stop.token());
   if (const auto signal = stop.finish()) die_by(*signal);
   return status;
 }

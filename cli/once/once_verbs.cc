@@ -36,7 +36,8 @@ constexpr Flag kOnceFlags[] = {
     {.name = "leave-running",
      .help = "do not end processes that COMMAND leaves behind; they run on beside the next run"},
     {.name = "list",
-     .help = "show the last runs instead: when, how they ended, how long they took, and where"},
+     .help = "show the last runs instead: when, how they ended, how long they took, and where",
+     .acts_on_existing = true},
 };
 
 constexpr std::string_view kOnceDetails =
@@ -71,6 +72,7 @@ constexpr VerbRow kOnceRows[] = {
       .operands = "NAME --every TIME",
       .operands_min = 0,
       .operands_max = 1,
+      .operand_inputs = {InputKind::exclusive_name},
       .takes_command = true,
       .summary = "run a command on one of many machines, once in each period",
       .details = kOnceDetails,

@@ -8,6 +8,7 @@ namespace conclave::cli {
 inline constexpr Flag kCopyFlag{
     .name = "copy",
     .kind = FlagKind::text,
-    .help = "file that keeps the last answer, for a start while the store is unreachable"};
+    .help = "file that keeps the last answer, for a start while the store is unreachable",
+    .input = InputKind::path};
 
 }  // namespace conclave::cli

@@ -17,15 +17,22 @@ namespace conclave::cli {
 inline constexpr Flag kSelectTagFlag{.name = "tag",
                                      .kind = FlagKind::text,
                                      .help = "only instances with this tag; if repeated, with all",
-                                     .is_list = true};
+                                     .is_list = true,
+                                     .items_have_commas = true,
+                                     .input = InputKind::name};
 inline constexpr Flag kSelectMetaFlag{.name = "meta",
                                       .kind = FlagKind::text,
                                       .help = "only instances with this metadata: NAME=VALUE,…",
-                                      .is_list = true};
-inline constexpr Flag kSelectZoneFlag{
-    .name = "zone", .kind = FlagKind::text, .help = "only instances in this zone"};
-inline constexpr Flag kSelectVersionFlag{
-    .name = "version", .kind = FlagKind::text, .help = "only instances of this version"};
+                                      .is_list = true,
+                                      .input = InputKind::named_value};
+inline constexpr Flag kSelectZoneFlag{.name = "zone",
+                                      .kind = FlagKind::text,
+                                      .help = "only instances in this zone",
+                                      .input = InputKind::name};
+inline constexpr Flag kSelectVersionFlag{.name = "version",
+                                         .kind = FlagKind::text,
+                                         .help = "only instances of this version",
+                                         .input = InputKind::name};
 
 // One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {

@@ -22,11 +22,13 @@ inline constexpr Flag kQuietFlag{
 inline constexpr Flag kLeaveRunningFlag{
     .name = "leave-running",
     .help = "do not end processes that COMMAND leaves behind; they run on after the release"};
-inline constexpr Flag kListFlag{.name = "list", .help = "show holder and waiters instead"};
+inline constexpr Flag kListFlag{
+    .name = "list", .help = "show holder and waiters instead", .acts_on_existing = true};
 inline constexpr Flag kBreakFlag{
     .name = "break",
     .kind = FlagKind::number,
-    .help = "take it from the holder whose fence is N (see --list), and from no other"};
+    .help = "take it from the holder whose fence is N (see --list), and from no other",
+    .acts_on_existing = true};
 inline constexpr Flag kMaxRuntimeFlag{
     .name = "max-runtime",
     .kind = FlagKind::duration,

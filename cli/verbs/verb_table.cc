@@ -1,6 +1,7 @@
 #include "conclave/cli/verbs/verb_table.h"
 
 #include <algorithm>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -92,6 +93,7 @@ std::span<const Verb> all_verbs() {
 }
 
 int run_verb(const Invocation& invocation) {
+  for (const std::string& warning : invocation.arguments.warnings) say("warning: " + warning);
   for (const VerbRow& row : rows_of_all_tables()) {
     if (row.verb.name == invocation.arguments.verb->name) return row.run(invocation);
   }

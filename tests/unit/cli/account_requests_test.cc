@@ -28,10 +28,6 @@ TEST(AccountRequests, APermissionIsForAKeyOrARange) {
   EXPECT_EQ(granted({"read", "a", "--from-key"}), "key: \"a\" range_end: \"\\000\"");
   EXPECT_EQ(granted({"read", "", "--prefix"}), "key: \"\\000\" range_end: \"\\000\"");
   EXPECT_EQ(granted({"all", "a"}), "TYPE is read, write or readwrite, not \"all\"");
-  EXPECT_EQ(granted({"read", "a", "b", "--prefix"}),
-            "RANGE_END and --prefix or --from-key exclude each other");
-  EXPECT_EQ(granted({"read", "a", "--from-key", "--prefix"}),
-            "--prefix and --from-key exclude each other");
 }
 
 TEST(AccountRequests, WhatIsRevokedIsSaid) {

@@ -1,5 +1,6 @@
 #include "conclave/cli/args/input_rules.h"
 
+#include <fstream>
 #include <map>
 #include <string>
 #include <vector>
@@ -14,12 +15,15 @@
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/verbs/verb_table.h"
 
+#include "tests/support/fresh_directory.h"
+
 namespace conclave::cli {
 namespace {
 
 using testing::Contains;
 using testing::ElementsAre;
 using testing::HasSubstr;
+using testing::IsEmpty;
 using testing::Not;
 using namespace std::chrono_literals;
 using namespace std::string_literals;
@@ -40,6 +44,10 @@ class InputRulesTest : public testing::Test {
   std::string complaint(const Line& words) const {
     const auto arguments = parse(words);
     return arguments ? "none" : arguments.error().message;
+  }
+  std::vector<std::string> warnings(const Line& words) const {
+    const auto arguments = parse(words);
+    return arguments ? arguments->warnings : Line{"refused", arguments.error().message};
   }
   // As the client gets them.
   std::string login(Line words) const {
@@ -68,32 +76,68 @@ TEST_F(InputRulesTest, NamesOfUsersAndRolesAreUtf8) {
   EXPECT_TRUE(check_new_password("caf\xc3\xa9"));
 }
 
-TEST_F(InputRulesTest, NoVerbTakesANameWithWhatNobodySees) {
+TEST_F(InputRulesTest, ANameThatWouldBeASecondLockIsRefused) {
   for (const std::string name :
        {"a\r", "a\n", "a ", " a", "a\tb", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
     for (const Line& words : {Line{"lock", name},
+                              {"lock", name, "--detach"},
+                              {"lock", "b", "--also", "c," + name},
                               {"elect", name, "v"},
                               {"semaphore", name},
-                              {"semaphore", "s", "--id", name},
-                              {"semaphore", "s", "--zone", name},
                               {"once", name, "--every", "1h"},
-                              {"register", name, "h:1"},
-                              {"discover", name},
-                              {"override", "web", name},
-                              {"member", "add", name},
-                              {"role", "add", name},
-                              {"user", "add", name + ":secret"},
-                              {"get", "k", "--user", name + ":secret"}}) {
+                              {"rollout", "start", name},
+                              {"rollout", "start", "r", "--version", name}}) {
       EXPECT_THAT(complaint(words), HasSubstr(" must not ")) << words[0] << go_quoted(name);
-      EXPECT_THAT(complaint(words), Not(HasSubstr("secret")));
       EXPECT_EQ(printable(complaint(words)), complaint(words));
     }
   }
   EXPECT_THAT(complaint({"lock", "deploy\r"}), HasSubstr("Windows line ends"));
-  EXPECT_THAT(complaint({"mirror", "config/\r", "--to", "d/"}), HasSubstr("the prefix must not"));
   for (const char* name : {"my lock", "a/b", "gr\u00f6\u00dfe", "\u65e5\u672c"}) {
     EXPECT_THAT(parse({"lock", name})->operands, ElementsAre(name));
+    EXPECT_THAT(warnings({"lock", name}), IsEmpty());
   }
+}
+
+TEST_F(InputRulesTest, AnIdWithAnOuterBlankIsUsedAsGivenWithOneWarning) {
+  for (const std::string name : {"a ", " a", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
+    for (const Line& words : {Line{"semaphore", "s", "--id", name},
+                              {"semaphore", "s", "--zone", name},
+                              {"semaphore", "s", "--release", name},
+                              {"register", name, "h:1"},
+                              {"register", "web", "h:1", "--id", name, "--id", name},
+                              {"discover", name},
+                              {"override", "web", name},
+                              {"rollout", "run", "r", "--id", name},
+                              {"rollout", "pause", name},
+                              {"rollout", "hold", "r", name}}) {
+      EXPECT_THAT(warnings(words), ElementsAre(HasSubstr(go_quoted(name)))) << words[0];
+    }
+    EXPECT_EQ(parse({"semaphore", "s", "--id", name})->text("id"), name);
+    EXPECT_EQ(parse({"override", "web", name})->operands[1], name);
+  }
+  // No release could store this one, since the recipes refuse it.
+  EXPECT_THAT(complaint({"semaphore", "s", "--id", "a\r"}), HasSubstr("--id must not contain"));
+}
+
+TEST_F(InputRulesTest, UsersMembersAndPrefixesMayAlsoHaveLineEnds) {
+  for (const std::string name : {"a\r", "a\n", "a ", "a\tb", "\uFEFFa"}) {
+    for (const Line& words : {Line{"member", "add", name},
+                              {"role", "add", name},
+                              {"role", "grant-permission", name, "read", "k"},
+                              {"user", "add", name + ":secret"},
+                              {"user", "passwd", name},
+                              {"user", "grant-role", "ann", name},
+                              {"dns", "--zone", name},
+                              {"mirror", "p", "--dest-user", name + ":secret"},
+                              {"get", "k", "--user", name + ":secret"}}) {
+      EXPECT_THAT(warnings(words), ElementsAre(HasSubstr(go_quoted(name)))) << words[0];
+      EXPECT_THAT(warnings(words), ElementsAre(Not(HasSubstr("secret"))));
+    }
+    EXPECT_EQ(parse({"get", "k", "--user", name})->text("user"), name);
+  }
+  const Line mirror{"mirror", "config/\r", "--to", "d/"};
+  EXPECT_THAT(warnings(mirror), ElementsAre(HasSubstr("the prefix should not end with a line")));
+  EXPECT_THAT(parse(mirror)->operands, ElementsAre("config/\r"));
 }
 
 TEST_F(InputRulesTest, TheNamesInAListHaveTheSameRules) {
@@ -105,10 +149,9 @@ TEST_F(InputRulesTest, TheNamesInAListHaveTheSameRules) {
                               {"discover", "web", "--meta", name + "=b"},
                               {"discover", "web", "--version", name},
                               {"register", "web", "h:1", "--tag", name},
-                              {"fleetlock", "--groups", name},
                               {"catalog", "--datacenter", name},
                               {"console", "--expect-services", name}}) {
-      EXPECT_THAT(complaint(words), HasSubstr(words[words.size() - 2] + " must not "))
+      EXPECT_THAT(warnings(words), ElementsAre(HasSubstr(words[words.size() - 2] + " should not ")))
           << words[0] << go_quoted(name);
     }
   }
@@ -132,22 +175,67 @@ TEST_F(InputRulesTest, WhatOnlyDescribesAnInstanceStaysAsItIs) {
   }
 }
 
-TEST_F(InputRulesTest, ASemaphoreWithAWrongNameCanBeStoppedAndFinishedButNotMade) {
-  for (const char* flag : {"--watch", "--freeze", "--unfreeze"}) {
-    EXPECT_EQ(complaint({"semaphore", "a ", flag}), "none") << flag;
-  }
-  EXPECT_EQ(complaint({"semaphore", "a ", "--id", "b ", "--durable", "--resume"}), "none");
-  EXPECT_THAT(complaint({"semaphore", "a ", "--set-limit", "2"}), HasSubstr(" must not "));
-  EXPECT_THAT(complaint({"discover", "a ", "--watch"}), HasSubstr(" must not "));
-}
-
-TEST_F(InputRulesTest, WhatIsStoredUnderAWrongNameCanBeClearedAway) {
+TEST_F(InputRulesTest, WhatIsStoredUnderAWrongNameCanBeReadChangedAndCleared) {
   for (const Line& words : {Line{"lock", "a\r", "--list"},
                             {"lock", "a\r", "--break", "4"},
-                            {"semaphore", "a\r", "--release", "b "},
+                            {"lock", "a\r", "--renew", "t"},
+                            {"elect", "a\r", "--leader"},
+                            {"elect", "a\r", "--listen"},
+                            {"elect", "a\r", "--hand-over", "v"},
+                            {"once", "a\r", "--list"},
+                            {"semaphore", "a\r", "--watch"},
+                            {"semaphore", "a\r", "--freeze"},
+                            {"semaphore", "a\r", "--unfreeze"},
+                            {"semaphore", "a\r", "--set-limit", "2"},
+                            {"semaphore", "a\r", "--id", "b", "--durable", "--resume"},
+                            {"semaphore", "a\r", "--release", "b"},
                             {"user", "delete", "a\r"}}) {
     EXPECT_THAT(parse(words).value().operands, ElementsAre("a\r"));
+    EXPECT_THAT(warnings(words), ElementsAre(HasSubstr("Windows line ends")));
   }
+  EXPECT_THAT(complaint({"lock", "a\r", "--list=false"}), HasSubstr(" must not "));
+  EXPECT_THAT(parse({"lock", "--break", "5", "--", "-x"}).value().operands, ElementsAre("-x"));
+}
+
+TEST_F(InputRulesTest, FlagsThatDoNotGoTogetherAreNamed) {
+  const std::pair<Line, const char*> cases[] = {
+      {{"get", "a", "--from-key", "--prefix"}, "--prefix and --from-key exclude each other"},
+      {{"role", "grant-permission", "r", "read", "a", "--from-key", "--prefix"},
+       "--prefix and --from-key exclude each other"},
+      {{"role", "grant-permission", "r", "read", "a", "b", "--prefix"},
+       "--prefix and RANGE_END exclude each other"},
+      {{"put", "k", "v", "--ignore-value"}, "--ignore-value and VALUE exclude each other"},
+      {{"lock", "a", "--detach", "--", "true"}, "--detach runs no COMMAND"},
+      {{"semaphore", "s", "--reason", "r"}, "--reason needs --freeze"},
+      {{"get", "a", "--from-key", "--prefix=false"}, "none"},
+      {{"lock", "a", "--list", "--break", "4"}, "none"}};
+  for (const auto& [words, expected] : cases) EXPECT_THAT(complaint(words), HasSubstr(expected));
+}
+
+TEST(VerbTables, ExclusionsNameOnlyWhatTheVerbHas) {
+  for (const Verb& verb : all_verbs()) {
+    std::vector<std::string> known{"", "COMMAND"};
+    for (const Flag& flag : verb.flags) known.emplace_back(flag.name);
+    for (std::string_view word : items_of(verb.operands, ' ')) {
+      known.emplace_back(word.starts_with('[') ? word.substr(1, word.size() - 2) : word);
+    }
+    for (const Flag& flag : verb.flags) {
+      for (const std::string_view list : {flag.excludes, flag.needs}) {
+        for (const auto word : items_of(list, ' ')) EXPECT_THAT(known, Contains(word)) << verb.name;
+      }
+    }
+  }
+}
+
+TEST_F(InputRulesTest, APathKeepsItsLineEndIfOnlyThatFileExists) {
+  const auto directory = test::FreshDirectory::in_memory();
+  const std::string path = directory.path() + "/backup.db";
+  const auto operand = [&] { return parse({"snapshot", "status", path + "\r"})->operands.at(0); };
+  EXPECT_EQ(operand(), path);
+  std::ofstream(path + "\r") << "of release 0.1";
+  EXPECT_EQ(operand(), path + "\r");
+  std::ofstream(path) << "of release 0.2";
+  EXPECT_EQ(operand(), path);
 }
 
 TEST_F(InputRulesTest, KeysValuesAndCommandsStayAsTheyAre) {
@@ -181,6 +269,7 @@ TEST_F(InputRulesTest, APasswordIsTheSameFromEverySource) {
   }
   EXPECT_EQ(login({"--user", "ann:secret\r"}), "ann secret");
   EXPECT_EQ(login({"--user", "ann", "--password", "secret\r\n"}), "ann secret");
+  EXPECT_EQ(parse({"services", "--password", "secret\r"})->raw_text("password"), "secret\r");
   EXPECT_EQ(parse({"user", "add", "ann:secret\r"})->operands[0], "ann:secret");
   file_ = "secret";
   EXPECT_EQ(

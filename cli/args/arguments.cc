@@ -1,0 +1,89 @@
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/parse.h"
+
+namespace conclave::cli {
+
+std::optional<bool> parse_boolean(std::string_view text) {
+  for (const std::string_view yes : {"true", "True", "TRUE", "t", "T", "1"}) {
+    if (text == yes) return true;
+  }
+  for (const std::string_view no : {"false", "False", "FALSE", "f", "F", "0"}) {
+    if (text == no) return false;
+  }
+  return std::nullopt;
+}
+
+const Arguments::Value& Arguments::value(std::string_view flag) const {
+  const auto found = values_.find(flag);
+  CONCLAVE_CHECK(found != values_.end(), flag);
+  return found->second;
+}
+
+bool Arguments::has(std::string_view flag) const {
+  return value(flag).given;
+}
+bool Arguments::is_set(std::string_view flag) const {
+  return parse_boolean(value(flag).text).value_or(false);
+}
+bool Arguments::is_in_effect(const Flag& flag) const {
+  return flag.kind == FlagKind::boolean ? is_set(flag.name) : has(flag.name);
+}
+std::string Arguments::text(std::string_view flag) const {
+  return value(flag).text;
+}
+std::string Arguments::raw_text(std::string_view flag) const {
+  return value(flag).raw_text.value_or(value(flag).text);
+}
+std::int64_t Arguments::number(std::string_view flag) const {
+  return parse_number(value(flag).text).value_or(0);
+}
+std::chrono::milliseconds Arguments::duration(std::string_view flag) const {
+  return parse_duration(value(flag).text).value_or(std::chrono::milliseconds(0));
+}
+std::vector<std::string> Arguments::list(std::string_view flag) const {
+  std::vector<std::string> pieces;
+  for (const std::string_view piece : items_of(value(flag).text, ',')) {
+    if (!piece.empty()) pieces.emplace_back(piece);
+  }
+  return pieces;
+}
+
+Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view flag) const {
+  std::map<std::string, std::string> values;
+  for (const std::string& pair : list(flag)) {
+    const std::size_t equals = pair.find('=');
+    if (equals == 0 || equals == std::string::npos) {
+      return Error{Errc::invalid_argument,
+                   "--" + std::string(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair};
+    }
+    values[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  return values;
+}
+
+Result<void> Arguments::read_password_files(const FileReader& read) {
+  for (const std::string prefix : {"", "dest-"}) {
+    const auto file = values_.find(prefix + "password-file");
+    if (file == values_.end() || !file->second.given) continue;
+    const Value& named = file->second;
+    const Result<std::string> bytes = read(named.text);
+    if (!bytes) return Error{Errc::io, named.origin + ": " + bytes.error().message};
+    const std::string password = password_in(*bytes);
+    if (password.empty()) {
+      return Error{Errc::io, named.origin + ": the first line of " + named.text + " is empty"};
+    }
+    if (prefix.empty()) {
+      values_["password"] = {.text = password, .given = true, .origin = named.origin};
+      continue;
+    }
+    std::string& login = values_["dest-user"].text;
+    if (login.empty() || login.find(':') != std::string::npos) {
+      return Error{Errc::invalid_argument, named.origin + " needs --dest-user with a NAME alone"};
+    }
+    login += ":" + password;
+    values_["dest-user"].raw_text.reset();
+  }
+  return {};
+}
+
+}  // namespace conclave::cli
