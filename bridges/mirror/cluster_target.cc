@@ -93,7 +93,7 @@ Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origi
 Result<void> ClusterTarget::read_many_others(MirrorState& state) {
   if (state.many_others_digest == 0) return {};
   const Result<GetResult> got = target_.get({.key = list_key_}, Peer::Size::large);
-  if (!got && got.error().code != Errc::permission_denied) return got.error();
+  if (!got && got.error().reason != ErrorReason::missing_right) return got.error();
   has_list_ = got && !got->kvs.empty();
   if (has_list_ && digest_of(got->kvs.front().value) == state.many_others_digest) {
     state.many_others = std::make_shared<std::set<Digest>>(digests_in(got->kvs.front().value));
@@ -120,7 +120,8 @@ Result<void> ClusterTarget::store_many_others(
     if (!stored) {
       const Errc code = stored.error().code;
       // etcd refuses a request far above its limit with resource_exhausted.
-      const bool is_refused = exceeds_limit(stored.error()) || code == Errc::permission_denied ||
+      const bool is_refused = exceeds_limit(stored.error()) ||
+                              stored.error().reason == ErrorReason::missing_right ||
                               (code == Errc::resource_exhausted && !is_full(stored.error()));
       if (!is_refused) return stored.error();
       offered_ = others;
@@ -158,13 +159,13 @@ Result<std::vector<MirrorState>> ClusterTarget::feeders() {
   const std::string prefix = state_.origin.prefix.value_or("");
   if (may_read_states_) {
     got = source_.get({.key = kMirrorStates, .range_end = kMirrorLists});
-    may_read_states_ = got || got.error().code != Errc::permission_denied;
+    may_read_states_ = got || got.error().reason != ErrorReason::missing_right;
   }
   if (!may_read_states_) {
     // Only this mirror's own state then, and only at the start.
     if (tells_via_ || !overlap(prefix, options_.prefix)) return std::vector<MirrorState>();
     got = source_.get({.key = state_key_});
-    if (!got && got.error().code == Errc::permission_denied) got = GetResult();
+    if (!got && got.error().reason == ErrorReason::missing_right) got = GetResult();
   }
   if (!got) return got.error();
   std::vector<MirrorState> states;

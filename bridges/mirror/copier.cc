@@ -20,19 +20,13 @@ constexpr std::size_t kBacklogBytes = 32'000'000;
 constexpr std::size_t kBytesBesides = 100;  // of a change or an event, besides key and value
 // Of MirrorState::behind: twice the puts that one revision of an etcd usually can have.
 constexpr std::size_t kBehindMax = 256;
-constexpr std::size_t kNamesTold = 5;
+// The state is written with each change, so it has few witnesses. They matter only after a
+// pause, which is the rule with --once, and the exception otherwise.
+constexpr std::size_t kWitnessesOfOnce = 64;
+constexpr std::size_t kWitnesses = 4;
 
 Error doubt(const std::string& why) {
   return {Errc::mismatch, why};
-}
-
-// Makes a key fit on one line.
-std::string key_text(std::string key) {
-  constexpr std::size_t kLengthMax = 80;
-  if (key.size() > kLengthMax) key = key.substr(0, kLengthMax) + "…";
-  std::ranges::replace_if(
-      key, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, '?');
-  return key;
 }
 
 }  // namespace
@@ -69,7 +63,12 @@ Result<void> Copier::run() {
       too_large_.names.size() +
       static_cast<std::size_t>(std::ranges::count_if(
           left_.names, [this](const std::string& name) { return known_.find(name) != nullptr; }));
-  if (lacking == 0) return {};
+  if (lacking == 0 && kept_.names.empty()) return {};
+  if (lacking == 0) {
+    const std::size_t count = kept_.names.size();
+    return Error{Errc::refused, "the copy has " + std::to_string(count) +
+                                    (count == 1 ? " key" : " keys") + " that the source lacks"};
+  }
   return Error{Errc::refused, "the copy lacks " + std::to_string(lacking) + " of " +
                                   std::to_string(known_.keys().size()) + " keys"};
 }
@@ -105,7 +104,7 @@ Result<void> Copier::compare() {
       replays ? wishes_for(*past, past, *history) : wishes_for(*now, past, *history);
   known_ = replays && stored ? std::move(*stored) : std::move(*now);
   known_.drop_values();
-  for (Exceptions* exceptions : {&kept_, &left_, &too_large_}) exceptions->names.clear();
+  for (Differences* each : {&kept_, &left_, &too_large_}) each->names.clear();
   if (Result<void> done = carry_out(std::move(wishes)); !done) return done;
 
   has_compared_ = true;
@@ -155,12 +154,15 @@ Result<History> Copier::take_stock(const Snapshot& now, const Snapshot* past) {
 std::vector<Copier::Wish> Copier::wishes_for(const Snapshot& keys, const Snapshot* past,
                                              History history) const {
   std::vector<Wish> wishes;
+  const bool is_witnessed = history == History::witnessed;
+  const std::set<Digest> unproven =
+      is_witnessed ? unwitnessed(state_, keys, ledger_.keys()) : std::set<Digest>();
   for (const auto& [name, held] : ledger_.keys()) {
     if (keys.find(name) != nullptr) continue;
     const bool was_there = past != nullptr && past->find(name) != nullptr;
     // A key with a lease was never meant to outlive its owner.
-    const bool was_deleted = history == History::witnessed || held.is_leased ||
-                             (history == History::unbroken && was_there);
+    const bool was_deleted = (is_witnessed && !unproven.contains(digest_of(name))) ||
+                             held.is_leased || (history == History::unbroken && was_there);
     wishes.push_back({.name = name, .was_deleted = was_deleted});
   }
   for (const auto& [name, key] : keys.keys()) wishes.push_back({.name = name, .wanted = key});
@@ -313,8 +315,7 @@ Action Copier::action_of(const Wish& wish) const {
   key.is_own = held->author == Author::mirror;
   key.replaces = options_.replaces && held->author != Author::stranger;
   key.is_same = wish.wanted && wish.wanted->digest == held->digest &&
-                held->is_leased == (target_.has_leases() && wish.wanted->lease != 0) &&
-                !(wish.is_event && key.is_own);
+                held->is_leased == needs_lease(wish) && !(wish.is_event && key.is_own);
   return action_for(key);
 }
 
@@ -333,7 +334,7 @@ Result<void> Copier::carry_out(std::vector<Wish> wishes) {
     if (!rest.empty()) tell(std::ssize(wishes) - std::ssize(rest), std::ssize(wishes));
   } while (!rest.empty());
   target_.keep_leases();
-  tell_of_exceptions();
+  for (Differences* each : {&kept_, &left_, &too_large_}) each->report(process_, options_.prefix);
   return {};
 }
 
@@ -357,8 +358,9 @@ Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
   }
   MirrorState state = state_;
   const bool has_deleted = count == wishes.size() || wishes[count].wanted;
-  if (has_deleted) state.point = known_.point();
-  state.has_kept = !kept_.names.empty() || (state.has_kept && !has_deleted);
+  if (has_deleted) state.point = known_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
+  // Until all deletions are dealt with, the keys that the last run has kept stay on record.
+  state.record_kept(kept_.names, /*forgets_earlier=*/has_deleted);
   state.is_complete = count == wishes.size() && too_large_.names.empty();
   record_behind(wishes.subspan(count), state);
   const Result<Written> written = write(changes, state);
@@ -371,8 +373,7 @@ Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
     return std::size_t{0};
   }
   const std::string& name = changes.front().name;
-  too_large_.names.insert(name);
-  if (too_large_.told.insert(name).second) too_large_.news.push_back(name);
+  too_large_.add(name);
   state.is_complete = false;
   ledger_.record_as_behind(name, state);
   const Result<Written> without = write({}, state);
@@ -393,16 +394,8 @@ void Copier::record_behind(std::span<const Wish> rest, MirrorState& state) const
 
 void Copier::note(const Wish& wish, Action action) {
   too_large_.names.erase(wish.name);
-  for (const auto& [exceptions, its_action] :
-       {std::pair(&kept_, Action::keep), std::pair(&left_, Action::leave)}) {
-    if (action != its_action) {
-      exceptions->names.erase(wish.name);
-      exceptions->told.erase(wish.name);
-      continue;
-    }
-    exceptions->names.insert(wish.name);
-    if (exceptions->told.insert(wish.name).second) exceptions->news.push_back(wish.name);
-  }
+  action == Action::keep ? kept_.add(wish.name) : kept_.remove(wish.name);
+  action == Action::leave ? left_.add(wish.name) : left_.remove(wish.name);
   std::optional<Held> held = ledger_.find(wish.name);
   if (action != Action::none || !held || held->author == Author::mirror) return;
   // Who undoes a change in the copy gives the key back to the mirror.
@@ -411,12 +404,19 @@ void Copier::note(const Wish& wish, Action action) {
   target_.settle(wish.name, *held);
 }
 
+// Nothing renews the leases after --once, so copies would vanish while their originals live on.
+// Only a recipe's key gets one then, since a copied lock must not block for ever.
+bool Copier::needs_lease(const Wish& wish) const {
+  if (!wish.wanted || wish.wanted->lease == 0 || !target_.has_leases()) return false;
+  return !options_.once || is_recipe_key(options_.prefix + wish.name, wish.wanted->lease);
+}
+
 Result<Change> Copier::change_of(const Wish& wish) {
   Change change{.name = wish.name, .expected = ledger_.find(wish.name)};
   if (!wish.wanted) return change;
   change.value = wish.wanted->value;
   const LeaseId lease = wish.wanted->lease;
-  if (lease == 0 || !target_.has_leases()) return change;
+  if (!needs_lease(wish)) return change;
   if (!std::exchange(has_told_of_leases_, true)) {
     process_.inform("keys with a lease, such as " + key_text(options_.prefix + wish.name) +
                     ", get one in the copy, too; they expire there once no mirror runs");
@@ -427,7 +427,7 @@ Result<Change> Copier::change_of(const Wish& wish) {
       return source_.link().lease_info(lease, timeout);
     });
     const bool is_unknown = !info && (info.error().code == Errc::not_found ||
-                                      info.error().code == Errc::permission_denied);
+                                      info.error().reason == ErrorReason::missing_right);
     if (!info && !is_unknown) return info.error();
     ttls_[lease] =
         std::max(std::chrono::seconds(1),
@@ -473,18 +473,6 @@ Progress Copier::progress(const char* doing) {
     process_.inform(std::string(doing) + " " + std::to_string(done) + " of " + std::to_string(all) +
                     " keys");
   };
-}
-
-void Copier::tell_of_exceptions() {
-  for (Exceptions* exceptions : {&kept_, &left_, &too_large_}) {
-    const std::vector<std::string> news = std::exchange(exceptions->news, {});
-    for (std::size_t i = 0; i < std::min(news.size(), kNamesTold); ++i) {
-      process_.warn(key_text(options_.prefix + news[i]) + " is " + exceptions->reason);
-    }
-    if (news.size() > kNamesTold) {
-      process_.warn("and so are " + std::to_string(news.size() - kNamesTold) + " more keys");
-    }
-  }
 }
 
 }  // namespace conclave::mirror

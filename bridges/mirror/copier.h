@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/mirror/differences.h"
 #include "conclave/mirror/keys.h"
 #include "conclave/mirror/peer.h"
 #include "conclave/mirror/rules.h"
@@ -32,7 +33,8 @@ class Copier {
   Copier(Peer& source, MirrorTarget& target, CopierOptions options);
 
   // Blocks until a signal (cancelled) or, with `once`, until the copy is made. Errors: refused: the
-  // copy would come to harm, or with `once` it lacks keys; those of the peers and the target.
+  // copy would come to harm, or with `once` it differs from the source; those of the peers and the
+  // target.
   Result<void> run();
   // Call this while the target does not answer, so that the source's events do not pile up.
   void drop_watch();
@@ -65,11 +67,11 @@ class Copier {
   Result<std::size_t> write_some(std::span<const Wish> wishes);
   void record_behind(std::span<const Wish> rest, MirrorState& state) const;
   void note(const Wish& wish, Action action);
+  bool needs_lease(const Wish& wish) const;
   Result<Change> change_of(const Wish& wish);
   Result<Written> write(std::span<const Change> changes, const MirrorState& state);
 
   Progress progress(const char* doing);
-  void tell_of_exceptions();
 
   Peer& source_;
   Process& process_;
@@ -91,18 +93,11 @@ class Copier {
   std::map<LeaseId, std::chrono::seconds> ttls_{};
   bool has_told_of_leases_ = false;
 
-  // Names at which the copy differs from the source, for one reason.
-  struct Exceptions {
-    const char* reason;
-    std::set<std::string> names{};
-    std::set<std::string> told{};
-    std::vector<std::string> news{};
-  };
-  Exceptions kept_{
+  Differences kept_{
       "kept, since the source has lost it and its history does not show a deletion (--replace "
       "deletes it)"};
-  Exceptions left_{"left as it is, since others may have written it (--replace does not care)"};
-  Exceptions too_large_{"left out, since --to refuses it; see its --max-request-bytes"};
+  Differences left_{"left as it is, since others may have written it (--replace does not care)"};
+  Differences too_large_{"left out, since --to refuses it; see its --max-request-bytes"};
 };
 
 }  // namespace conclave::mirror

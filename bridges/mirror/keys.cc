@@ -47,11 +47,11 @@ const std::string* Snapshot::youngest() const {
   return births_.empty() ? nullptr : &births_.rbegin()->second;
 }
 
-SourcePoint Snapshot::point() const {
+SourcePoint Snapshot::point(std::size_t witnesses_max) const {
   SourcePoint point{.revision = revision_, .fingerprint = fingerprint_};
-  if (!births_.empty()) {
-    point.youngest = digest_of(births_.rbegin()->second);
-    point.youngest_created = births_.rbegin()->first;
+  for (auto birth = births_.rbegin();
+       birth != births_.rend() && point.witnesses.size() < witnesses_max; ++birth) {
+    point.witnesses.push_back({digest_of(birth->second), birth->first});
   }
   return point;
 }
@@ -81,6 +81,15 @@ void Snapshot::set(const std::string& name, const std::optional<Original>& key) 
 
 void Snapshot::drop_values() {
   for (auto& [name, key] : keys_) key.value.reset();
+}
+
+bool is_recipe_key(std::string_view key, LeaseId lease) {
+  for (const char* root : {"+elect/", "+once/", "+rollout/", "+sem/", "+shards/", "+svc/"}) {
+    if (key.starts_with(root)) return true;
+  }
+  const std::string_view last = key.substr(key.rfind('/') + 1);
+  return last == hex(static_cast<std::uint64_t>(lease)) || last.find("+lock-") != last.npos ||
+         last.find("+elect-") != last.npos;
 }
 
 Digest share_of(std::string_view name, const Held& held) {

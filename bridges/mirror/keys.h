@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -39,7 +40,7 @@ class Snapshot {
   std::int64_t revision() const { return revision_; }
   // The name of the key without a lease that was created last; nullptr: there is none.
   const std::string* youngest() const;
-  SourcePoint point() const;
+  SourcePoint point(std::size_t witnesses_max = 0) const;
 
   // Whether the event can follow these keys. If not, it is of another history.
   bool leads_to(const std::string& name, const Event& event) const;
@@ -98,6 +99,10 @@ class Ledger {
   std::shared_ptr<const std::set<Digest>> many_others_{};  // a copy of them
   bool others_changed_ = false;                            // since that copy
 };
+
+// Whether a key with this lease belongs to a lock, an election or another recipe, of Conclave or of
+// etcd's clients.
+bool is_recipe_key(std::string_view key, LeaseId lease);
 
 // The share of one key in MirrorState::own_sum.
 Digest share_of(std::string_view name, const Held& held);

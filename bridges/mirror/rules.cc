@@ -17,6 +17,39 @@ bool contradicts(const Original* key, const Held& held, std::int64_t revision) {
   return key != nullptr && key->modified <= revision && key->digest != held.digest;
 }
 
+bool is_unchanged(const std::string& name, const Original& key, const SourcePoint& point,
+                  const Holdings& copy) {
+  const auto held = copy.find(name);
+  return key.modified <= point.revision && held != copy.end() && held->second.digest == key.digest;
+}
+
+// The create revision of the youngest witness that the source still has; 0: it has none. Another
+// history may give a name the same revision by chance. Many witnesses would multiply that chance,
+// so all but the first must also have their values.
+std::int64_t witnessed_revision(const SourcePoint& point, const Snapshot& now,
+                                const Holdings& copy) {
+  std::int64_t revision = 0;
+  for (const auto& [name, key] : now.keys()) {
+    for (const Witness& witness : point.witnesses) {
+      if (witness.created != key.created || witness.name != digest_of(name)) continue;
+      if (&witness == &point.witnesses.front() || is_unchanged(name, key, point, copy)) {
+        revision = std::max(revision, witness.created);
+      }
+    }
+  }
+  return revision;
+}
+
+// A restore usually skips at least a billion revisions, or brings back old keys or values.
+bool shows_no_restore(const SourcePoint& point, const Snapshot& now, const Holdings& copy) {
+  constexpr std::int64_t kRestoreGap = 500'000'000;
+  return now.revision() - point.revision < kRestoreGap &&
+         std::ranges::all_of(now.keys(), [&](const auto& entry) {
+           return entry.second.modified > point.revision ||
+                  is_unchanged(entry.first, entry.second, point, copy);
+         });
+}
+
 bool adds_up(const Holdings& copy, const MirrorState& state, const Snapshot& now) {
   Digest sum = 0;
   for (const auto& [name, held] : copy) {
@@ -60,10 +93,23 @@ Result<History> judge_history(const MirrorState& state, const Snapshot& now, con
     shares_key = shares_key || key->digest == held.digest;
   }
   if (CONCLAVE_PLANTED(trust_compaction)) return History::witnessed;
-  const bool has_witness = std::ranges::any_of(now.keys(), [&point](const auto& key) {
-    return key.second.created == point.youngest_created && digest_of(key.first) == point.youngest;
-  });
-  return has_witness && shares_key && !state.has_kept ? History::witnessed : History::unknown;
+  if (state.has_kept && state.kept.empty()) return History::unknown;
+  const bool has_witness = witnessed_revision(point, now, copy) != 0 ||
+                           (point.lacks_witnesses && shows_no_restore(point, now, copy));
+  // A key with a lease was never meant to outlive its owner.
+  const bool had_only_leased =
+      state.is_complete && !point.lacks_witnesses && point.witnesses.empty();
+  return (has_witness && shares_key) || had_only_leased ? History::witnessed : History::unknown;
+}
+
+std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const Holdings& copy) {
+  if (CONCLAVE_PLANTED(trust_compaction) || CONCLAVE_PLANTED(trust_revision)) return {};
+  std::set<Digest> names = state.kept;
+  const std::int64_t revision = witnessed_revision(state.point, now, copy);
+  for (const Witness& witness : state.point.witnesses) {
+    if (witness.created > revision) names.insert(witness.name);
+  }
+  return names;
 }
 
 void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, const Snapshot* past,

@@ -16,7 +16,7 @@ namespace conclave::mirror {
 // How the source relates to the one that was copied.
 enum class History : std::uint8_t {
   unbroken,   // it still has the copy's revision, with the same keys
-  witnessed,  // it has compacted that revision, but still has the key that was created last
+  witnessed,  // it has compacted that revision, but a key that has survived vouches for it
   unknown,    // it has compacted that revision, or nothing was copied yet
 };
 
@@ -28,11 +28,19 @@ enum class History : std::uint8_t {
 //   has other keys at that revision than were copied               refused
 //   has the same keys at that revision                             unbroken
 //   compacted; has a key that old, with another value than copied  refused
-//   compacted; has the youngest key, created when it was           witnessed, unless keys were kept
-//     and some key that is unchanged
+//   compacted; the copy has kept keys whose names are not known    unknown
+//   compacted; has a witness, and some key that is unchanged       witnessed
+//   compacted; had only keys with a lease                          witnessed
+//   compacted; an earlier release recorded too few witnesses,      witnessed
+//     and there is no sign of a wipe or a restore
 //   compacted; anything else                                       unknown
 Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
                               const Holdings& copy);
+
+// Where the history is witnessed, a key that the source lacks was deleted, unless its name is among
+// these: it is younger than every witness that has survived, so a backup may lack it, or an earlier
+// run has kept it.
+std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const Holdings& copy);
 
 // Decides for each key of an unknown or probable author whether a mirror has written it. The first
 // line that applies counts:

@@ -13,6 +13,24 @@ void set_digests(session::Fields& fields, const char* name, const std::set<Diges
   if (!digests.empty()) fields.set(name, text_of_digests(digests));
 }
 
+std::string text_of_witnesses(const std::vector<Witness>& witnesses) {
+  std::string text;
+  for (const Witness& witness : witnesses) {
+    text += hex(witness.name) + ":" + hex(static_cast<std::uint64_t>(witness.created)) + " ";
+  }
+  return text;
+}
+
+std::vector<Witness> witnesses_in(std::string_view text) {
+  std::vector<Witness> witnesses;
+  while (!text.empty()) {
+    const std::uint64_t created = from_hex(text.substr(text.find(':') + 1));
+    witnesses.push_back({from_hex(text), static_cast<std::int64_t>(created)});
+    text.remove_prefix(std::min(text.find(' '), text.size() - 1) + 1);
+  }
+  return witnesses;
+}
+
 }  // namespace
 
 std::string text_of_digests(const std::set<Digest>& digests) {
@@ -45,6 +63,21 @@ bool MirrorState::is_of_others(std::string_view name) const {
   return others.contains(digest) || (many_others && many_others->contains(digest));
 }
 
+void MirrorState::record_kept(const std::set<std::string>& names, bool forgets_earlier) {
+  constexpr std::size_t kKeptMax = 64;
+  if (forgets_earlier) {
+    has_kept = false;
+    kept.clear();
+  }
+  const bool is_listed = !has_kept || !kept.empty();
+  has_kept = has_kept || !names.empty();
+  if (is_listed && names.size() <= kKeptMax) {
+    for (const std::string& name : names) kept.insert(digest_of(name));
+  } else {
+    kept.clear();
+  }
+}
+
 std::string MirrorState::encode() const {
   session::Fields fields;
   const auto set_unless_0 = [&fields](const char* name, std::int64_t number) {
@@ -55,8 +88,13 @@ std::string MirrorState::encode() const {
   fields.set("revision", is_complete ? point.revision : 0);
   set_unless_0("towards", is_complete ? 0 : point.revision);
   if (point.fingerprint) fields.set("fingerprint", hex(*point.fingerprint));
-  if (point.youngest_created != 0) fields.set("youngest", hex(point.youngest));
-  set_unless_0("youngest_created", point.youngest_created);
+  if (!point.witnesses.empty()) {
+    // Release 0.2 reads these two.
+    fields.set("youngest", hex(point.witnesses.front().name));
+    fields.set("youngest_created", point.witnesses.front().created);
+    if (!point.lacks_witnesses) fields.set("witnesses", text_of_witnesses(point.witnesses));
+  }
+  set_digests(fields, "kept", kept);
   set_unless_0("has_kept", has_kept ? 1 : 0);
   if (own_sum) fields.set("own_sum", hex(*own_sum));
   set_digests(fields, "others", others);
@@ -82,8 +120,14 @@ MirrorState MirrorState::decode(std::string_view text) {
   state.is_complete = number("revision") > 0;
   state.point.revision = std::max<std::int64_t>({0, number("revision"), number("towards")});
   if (fields.has("fingerprint")) state.point.fingerprint = from_hex(fields.text("fingerprint"));
-  state.point.youngest = from_hex(fields.text("youngest"));
-  state.point.youngest_created = number("youngest_created");
+  state.point.witnesses = witnesses_in(fields.text("witnesses"));
+  state.point.lacks_witnesses = !state.point.fingerprint;
+  if (state.point.witnesses.empty() && fields.has("youngest")) {
+    state.point.witnesses.push_back(
+        {from_hex(fields.text("youngest")), number("youngest_created")});
+    state.point.lacks_witnesses = true;
+  }
+  state.kept = digests_in(fields.text("kept"));
   state.has_kept = number("has_kept") != 0;
   if (fields.has("own_sum")) state.own_sum = from_hex(fields.text("own_sum"));
   state.others = digests_in(fields.text("others"));

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/base/digest.h"
 
@@ -24,14 +25,21 @@ struct MirrorOrigin {
   std::optional<std::string> prefix{};  // nullopt: not known
 };
 
+// A key of the source. A store that has it, created at the same revision, has had all older keys.
+struct Witness {
+  Digest name = 0;
+  std::int64_t created = 0;
+};
+
 // A revision of the source, with the marks by which its history can be told from another one. A
 // store that was wiped or restored may have the same cluster id and the same revision numbers.
 struct SourcePoint {
   std::int64_t revision = 0;            // 0: none
   std::optional<Digest> fingerprint{};  // of all keys: names, revisions and values
-  // The name of the key that was created last, and its create revision; 0: there is none.
-  Digest youngest = 0;
-  std::int64_t youngest_created = 0;
+  // The keys without a lease that were created last, the youngest first.
+  std::vector<Witness> witnesses{};
+  // Release 0.1 recorded no witness, and release 0.2 only the youngest.
+  bool lacks_witnesses = false;
 };
 
 // What a mirror stores at its target. Earlier releases wrote only the origin, the revision and the
@@ -41,6 +49,7 @@ struct MirrorState {
   SourcePoint point{};       // every deletion up to it has been dealt with
   bool is_complete = false;  // and so has every put
   bool has_kept = false;     // the copy has keys that the source has lost without deleting them
+  std::set<Digest> kept{};   // their names; empty if they are too many, or were not recorded
 
   // The sum over the names and values that mirrors have written, and the names of the other keys.
   std::optional<Digest> own_sum{};
@@ -62,6 +71,7 @@ struct MirrorState {
 
   std::uint64_t nonce() const;
   bool is_of_others(std::string_view name) const;
+  void record_kept(const std::set<std::string>& names, bool forgets_earlier);
   std::string encode() const;
   // A malformed text gives an empty state.
   static MirrorState decode(std::string_view text);

@@ -105,7 +105,7 @@ TEST_P(MirrorCaseOfBoth, ACompactedDeletionNeedsAWitness) {
   source_.put("b", "2");
   for (int i = 0; i < 2; ++i) {
     compact();
-    ASSERT_TRUE(rig_.run_once());
+    ASSERT_FALSE(rig_.run_once());
     EXPECT_EQ(rig_.copy(), (Texts{{"b", "2"}, {"c", "1"}}));
   }
   EXPECT_THAT(rig_.said, HasSubstr("p/c is kept"));
@@ -113,6 +113,60 @@ TEST_P(MirrorCaseOfBoth, ACompactedDeletionNeedsAWitness) {
   source_.erase("c");
   EXPECT_TRUE(rig_.run(5s));
   EXPECT_EQ(rig_.copy(), (Texts{{"b", "2"}, {"c", "1"}}));
+}
+
+TEST_P(MirrorCaseOfBoth, AKeptKeyHoldsUpNoOtherDeletion) {
+  put_abc();
+  source_.put("newest", "1");
+  ASSERT_TRUE(rig_.run_once());
+  source_.erase("newest");
+  for (const char* name : {"a", "b"}) {
+    source_.erase(name);
+    compact();
+    EXPECT_FALSE(rig_.run_once());
+    EXPECT_FALSE(rig_.copy().contains(name));
+  }
+  EXPECT_EQ(rig_.copy(), (Texts{{"c", "1"}, {"newest", "1"}}));
+  EXPECT_THAT(rig_.said, HasSubstr("the copy has 1 key that the source lacks"));
+  EXPECT_TRUE(rig_.run_once(/*replaces=*/true));
+  EXPECT_EQ(rig_.copy(), source_.texts());
+}
+
+TEST_P(MirrorCaseOfBoth, KeysThatABackupLacksAreKeptAlsoWhenYoungerOnesCome) {
+  source_.put("a", "1");
+  const ModelStore backup = source_.store;
+  for (const char* name : {"b", "c"}) source_.put(name, "1");
+  ASSERT_TRUE(rig_.run_once());
+  source_.store = backup;
+  source_.advance(5);
+  for (const char* name : {"d", "e"}) {
+    source_.put(name, "1");
+    compact();
+    EXPECT_FALSE(rig_.run_once());
+  }
+  EXPECT_EQ(rig_.copy().size(), 5U);
+}
+
+TEST_P(MirrorCaseOfBoth, TheCopyOfTheFirstReleaseGetsACompactedDeletion) {
+  put_abc();
+  copy_without_record();
+  source_.erase("c");
+  compact();
+  EXPECT_TRUE(rig_.run_once()) << rig_.said;
+  EXPECT_EQ(rig_.copy(), source_.texts());
+}
+
+TEST_P(MirrorCaseOfBoth, ACopyMadeOnceStaysUntilItsLeasedOriginalHasGone) {
+  ASSERT_TRUE(source_.store.grant(3s, 3, rig_.now()));
+  source_.put("master", "10.0.0.7", 3);
+  ASSERT_TRUE(rig_.run(5s));
+  ASSERT_TRUE(rig_.run_once());
+  rig_.pass(10min);
+  EXPECT_EQ(rig_.copy(), source_.texts());
+  source_.erase("master");
+  compact();
+  EXPECT_TRUE(rig_.run_once()) << rig_.said;
+  EXPECT_EQ(rig_.copy(), Texts());
 }
 
 TEST_P(MirrorCaseOfBoth, ARunningMirrorCopiesDeletionsAfterACompaction) {
@@ -361,14 +415,15 @@ TEST_F(MirrorCase, WhatFillsARequestIsCopiedAndWhatExceedsItIsNamed) {
 
 TEST_F(MirrorCase, ALeasedKeyLivesAsLongAsAMirrorRuns) {
   ASSERT_TRUE(source_.store.grant(3s, 3, rig_.now()));
-  source_.put("lock", "held", 3);
+  source_.put("lock/3+lock-5f", "held", 3);
+  source_.put("lock/3", "held by etcdctl", 3);
   ASSERT_TRUE(rig_.run_once());
-  EXPECT_EQ(rig_.copy().size(), 1U);
+  EXPECT_EQ(rig_.copy().size(), 2U);
   rig_.pass(5s);
   EXPECT_EQ(rig_.copy().size(), 0U);
   rig_.world.after(20s, [this] { source_.away_until = rig_.now() + 1h; });
   EXPECT_TRUE(rig_.run(10min));
-  EXPECT_EQ(rig_.copy().size(), 1U);
+  EXPECT_EQ(rig_.copy().size(), 2U);
   rig_.pass(65s);
   EXPECT_EQ(rig_.copy().size(), 0U);
 }

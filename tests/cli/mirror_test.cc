@@ -161,11 +161,12 @@ TEST_F(MirrorCommandTest, TheMirrorThatClosesACircleIsRefused) {
 }
 
 TEST_F(MirrorCommandTest, ACopiedLockExpires) {
-  queue_other_contender();
+  ASSERT_EQ(run({"lock", name_, "--detach", "--ttl", "1h"}).status, 0);
   Words once = to_cluster();
   once.emplace_back("--once");
   EXPECT_THAT(run(once).output, HasSubstr("keys with a lease"));
-  EXPECT_THAT(run({"get", name_ + "-copy/squatter", "-w", "json"}).output, HasSubstr("\"lease\":"));
+  EXPECT_THAT(run({"get", "--prefix", name_ + "-copy/", "-w", "json"}).output,
+              HasSubstr("\"lease\":"));
 }
 
 TEST_F(MirrorCommandTest, AnEmptiedCopyIsMadeAgain) {

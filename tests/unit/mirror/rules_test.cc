@@ -44,7 +44,7 @@ TEST(MirrorRules, TellsTheCopiedHistoryFromOthers) {
   const KeyValue b{"b", "1", 4, 4};
   const Snapshot copied = snapshot_of(5, {a, b});
   MirrorState state;
-  state.point = copied.point();
+  state.point = copied.point(/*witnesses_max=*/1);
   state.is_complete = true;
   const Held own{.digest = digest_of("1"), .author = Author::mirror};
   const auto judge = [&](const Snapshot& now, const Snapshot* past) -> std::optional<History> {
@@ -63,6 +63,21 @@ TEST(MirrorRules, TellsTheCopiedHistoryFromOthers) {
   EXPECT_EQ(judge(snapshot_of(9, {a, {"b", "1", 7, 7}}), nullptr), History::unknown);
   state.has_kept = true;
   EXPECT_EQ(judge(snapshot_of(9, {b}), nullptr), History::unknown);
+}
+
+TEST(MirrorRules, ASurvivorVouchesOnlyForOlderKeys) {
+  const KeyValue a{"a", "1", 2, 2};
+  const KeyValue b{"b", "1", 3, 3};
+  MirrorState written;
+  written.point = snapshot_of(5, {a, b, {"c", "1", 4, 4}}).point(/*witnesses_max=*/8);
+  written.kept = {digest_of("lost")};
+  const MirrorState state = MirrorState::decode(written.encode());
+  const Held own{.digest = digest_of("1"), .author = Author::mirror};
+  const Holdings copy{{"a", own}, {"b", own}, {"c", own}};
+  EXPECT_EQ(unwitnessed(state, snapshot_of(9, {b}), copy),
+            (std::set{digest_of("c"), digest_of("lost")}));
+  EXPECT_EQ(unwitnessed(state, snapshot_of(9, {a, {"b", "1", 7, 7}}), copy),
+            (std::set{digest_of("b"), digest_of("c"), digest_of("lost")}));
 }
 
 TEST(MirrorRules, FindsOutWhoHasWritten) {
