@@ -131,15 +131,13 @@ class Filler {
 
   void write_variable(const Part& part) {
     std::string key;
-    const Datum found = find(part, input_.keys != nullptr ? &key : nullptr);
+    const Datum found = find(part, &key);
     if (found.shape == Shape::text || found.shape == Shape::tag) {
       if (!key.empty() && found.values == input_.keys) filled_.had.insert(std::move(key));
       filled_.text += part.is_json ? json_string(found.text) : found.text;
       return;
     }
-    if (part.text.starts_with("set.")) {
-      fail(part, "--set does not give " + tag_text(part) + "; a section can ask whether it does");
-    } else if (!key.empty()) {
+    if (!key.empty()) {
       const auto [hole, is_new] = filled_.lacked.try_emplace(
           key, Hole{.template_line = part.line, .before = filled_.text.substr(line_begin_)});
       if (is_new) open_holes_.push_back(&hole->second);
@@ -186,7 +184,9 @@ class Filler {
       filled_.lists["instance of " + name + input_.selection] =
           !input_.view->service(name)->instances().empty();
     };
-    if (list.shape == Shape::keys && input_.keys != nullptr) {
+    if (list.shape == Shape::keys && input_.keys == nullptr) {
+      filled_.lists["--prefix for the keys"] = false;
+    } else if (list.shape == Shape::keys) {
       filled_.lists["key that begins with \"" + input_.prefix + "\""] = !input_.keys->empty();
     }
     if (!input_.view) return;
@@ -210,12 +210,15 @@ class Filler {
         if (!visit(datum)) return;
       }
     };
+    const auto instance_of = [](const InstancePointer& known) {
+      return Datum{.shape = Shape::instance, .known = known.get()};
+    };
     if (list.shape == Shape::services) {
       each(services(), [](const Datum& service) { return service; });
     } else if (list.shape == Shape::instances) {
-      each(list.instances, [](const InstancePointer& known) {
-        return Datum{.shape = Shape::instance, .known = known.get()};
-      });
+      each(list.instances, instance_of);
+    } else if (list.shape == Shape::shares) {
+      each(repeated_by_weight(list.instances), instance_of);
     } else if (list.shape == Shape::tags) {
       each(list.known->instance.tags,
            [](const std::string& tag) { return Datum{.shape = Shape::tag, .text = tag}; });
@@ -226,7 +229,7 @@ class Filler {
       });
     } else if (list.shape == Shape::service) {
       if (input_.view) visit(list);
-    } else if (list.shape != Shape::absent && list.shape != Shape::no) {
+    } else if (list.shape != Shape::absent && list.shape != Shape::no && !list.is_unset) {
       visit(list);
     }
   }

@@ -68,20 +68,16 @@ backend {{label}}
 {{/services}}
 )";
 
-// Caddy knows weights from 2.7 on, so they are written only where they differ.
+// Caddy before 2.7, as in Debian 12, knows no weights. So an address is listed several times.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
 {{#services}}
   handle_path /{{label}}/* {
     reverse_proxy {
-{{#available}}
+{{#shares}}
       to {{address}}
-{{/available}}
-{{#weighted}}
-      lb_policy weighted_round_robin{{#available}} {{weight}}{{/available}}
-{{/weighted}}{{^weighted}}
+{{/shares}}
       lb_policy random
-{{/weighted}}
       lb_try_duration 2s
       fail_duration 2s
     }
@@ -122,12 +118,9 @@ constexpr std::string_view kCaddyUpstreams =
 #   import upstreams-NAME
 {{#services}}
 (upstreams-{{label}}) {
-{{#available}}
+{{#shares}}
   to {{address}}
-{{/available}}
-{{#weighted}}
-  lb_policy weighted_round_robin{{#available}} {{weight}}{{/available}}
-{{/weighted}}
+{{/shares}}
   fail_duration 2s
 }
 {{/services}}

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <numeric>
 
 #include "conclave/base/bytes.h"
 
@@ -39,14 +40,17 @@ std::string label(std::string_view text, bool (*is_plain)(char)) {
 Datum text(std::string text) {
   return {.shape = Shape::text, .text = std::move(text)};
 }
+Datum optional_text(const std::string& text) {
+  return {.shape = Shape::text, .text = text, .is_unset = text.empty()};
+}
 Datum object(const Values* values) {
   return {.shape = Shape::object, .values = values};
 }
 Datum list(Shape shape) {
   return {.shape = shape};
 }
-Datum list(std::span<const InstancePointer> instances) {
-  return {.shape = Shape::instances, .instances = instances};
+Datum list(std::span<const InstancePointer> instances, Shape shape = Shape::instances) {
+  return {.shape = shape, .instances = instances};
 }
 Datum flag(bool is_set) {
   return {.shape = is_set ? Shape::flag : Shape::no};
@@ -91,6 +95,8 @@ constexpr auto kFields = std::to_array<Field>({
    [](In in, Of of) { return list(in.view->service(of.text)->instances()); }},
   {Shape::service, "available", Shape::instances,
    [](In in, Of of) { return list(in.view->service(of.text)->available()); }},
+  {Shape::service, "shares", Shape::shares,
+   [](In in, Of of) { return list(in.view->service(of.text)->available(), Shape::shares); }},
   {Shape::instance, "id", Shape::text, [](In, Of of) { return text(of.known->instance.id); }},
   {Shape::instance, "label", Shape::text,
    [](In, Of of) { return text(label(of.known->instance.id, is_letter_or_colon)); }},
@@ -103,9 +109,10 @@ constexpr auto kFields = std::to_array<Field>({
    [](In, Of of) { return text(std::string(name_of(of.known->instance.status))); }},
   {Shape::instance, "weight", Shape::text,
    [](In, Of of) { return text(std::to_string(of.known->instance.weight)); }},
-  {Shape::instance, "zone", Shape::text, [](In, Of of) { return text(of.known->instance.zone); }},
+  {Shape::instance, "zone", Shape::text,
+   [](In, Of of) { return optional_text(of.known->instance.zone); }},
   {Shape::instance, "version", Shape::text,
-   [](In, Of of) { return text(of.known->instance.version); }},
+   [](In, Of of) { return optional_text(of.known->instance.version); }},
   {Shape::instance, "missing", Shape::flag, [](In, Of of) { return flag(of.known->missing); }},
   {Shape::instance, "tags", Shape::tags,
    [](In, Of of) { return Datum{.shape = Shape::tags, .known = of.known}; }},
@@ -131,6 +138,25 @@ constexpr auto kFields = std::to_array<Field>({
 
 std::span<const Field> fields() {
   return kFields;
+}
+
+std::vector<InstancePointer> repeated_by_weight(std::span<const InstancePointer> instances) {
+  constexpr std::int64_t kItemsMax = 1024;
+  std::int64_t sum = 0;
+  std::int64_t divisor = 0;
+  for (const InstancePointer& known : instances) {
+    sum += known->instance.weight;
+    divisor = std::gcd(divisor, std::int64_t{known->instance.weight});
+  }
+  // Rounding must leave a large service enough items to tell its weights apart.
+  const std::int64_t items_max = std::max(kItemsMax, 4 * std::ssize(instances));
+  divisor = std::max({divisor, (sum + items_max - 1) / items_max, std::int64_t{1}});
+  std::vector<InstancePointer> items;
+  for (const InstancePointer& known : instances) {
+    const std::int64_t count = (known->instance.weight + divisor / 2) / divisor;
+    items.insert(items.end(), static_cast<std::size_t>(std::max<std::int64_t>(count, 1)), known);
+  }
+  return items;
 }
 
 Datum member_of(const Datum& object, std::string_view name) {

@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/render/render_text.h"
 
@@ -19,6 +20,7 @@ namespace conclave::render {
 //     caseless_label: the label, unless another service's differs only in capital letters; then
 //              the small_label
 //     weighted: whether those that get requests have different weights
+//     shares: those that get requests, each repeated in proportion to its weight
 //     instances: all; available: only those that get requests. Each instance has
 //       id label address host port status weight zone version missing metadata.<name>
 //       tags tagged.<tag>, where ":" stays as it is in the label
@@ -28,7 +30,8 @@ namespace conclave::render {
 //   value      value.<name> is the value of that key
 //   set        set.<name> is the value of --set
 //
-// Each item of a list has the flags first and last.
+// Each item of a list has the flags first and last. A section on zone or version is left out if
+// that is empty; one on metadata.<name>, value.<name> or set.<name> asks whether the name exists.
 //
 // Values are not escaped unless "json " stands before the name; addresses and labels contain no
 // character that ends a word.
@@ -43,6 +46,7 @@ enum class Shape : std::uint8_t {
   services,
   service,
   instances,
+  shares,  // instances, each of them repeated by its weight
   instance,
   keys,
   key,
@@ -61,6 +65,7 @@ struct Datum {
   std::span<const InstancePointer> instances{};
   const KnownInstance* known = nullptr;
   const std::string* value = nullptr;  // of a key
+  bool is_unset = false;               // an empty zone or version, which a section takes for absent
   // Of an item of a list.
   bool is_first = true;
   bool is_last = true;
@@ -74,6 +79,10 @@ struct Field {
   Datum (*of)(const RenderInput& input, const Datum& owner);
 };
 std::span<const Field> fields();
+
+// For gateways that know no weights. The proportions are exact, unless that would take more than
+// about a thousand items; each instance is there at least once.
+std::vector<InstancePointer> repeated_by_weight(std::span<const InstancePointer> instances);
 
 // `object` may also be a service_by_name or a tag_by_name. `name` may have dots.
 Datum member_of(const Datum& object, std::string_view name);

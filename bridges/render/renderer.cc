@@ -107,9 +107,10 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
 
 Result<void> Renderer::write(const Filled& filled, const std::optional<std::string>& old) {
   Record record = Record::decode(place_.read_record());
-  Result<void> safe = check_values(filled, old, record, options_.allows_missing);
-  if (safe && !options_.allows_missing) safe = check_lists(filled, old, record);
-  if (!safe) return safe;
+  if (!options_.allows_missing) {
+    if (Result<void> safe = check_values(filled, old, record); !safe) return safe;
+    if (Result<void> safe = check_lists(filled, old, record); !safe) return safe;
+  }
   if (old == filled.text) {
     const Record fresh = record_of(filled);
     if (record.digests.contains(*fresh.digests.begin()) && record.had == fresh.had &&

@@ -66,7 +66,7 @@ struct RendererOptions {
   Values values{};  // of --set
   bool once = false;
   bool quiet = false;
-  bool allows_missing = false;  // see rules.h
+  bool allows_missing = false;  // skips check_values() and check_lists()
 };
 
 struct Round {

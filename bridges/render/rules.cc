@@ -97,7 +97,7 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min) {
 }
 
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
-                          const Record& record, bool allows_missing) {
+                          const Record& record) {
   if (filled.lacked.empty() || old == filled.text || CONCLAVE_PLANTED(write_holes)) return {};
   const std::string text = old.value_or("");
   const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
@@ -109,12 +109,11 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
         !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, hole);
     if (line == OldLine::with_hole) continue;
     const bool may_be_typo = loses_all || (loses_some && !has_word(hole.before));
-    if (line == OldLine::none && (allows_missing || !may_be_typo)) continue;
+    if (line == OldLine::none && !may_be_typo) continue;
     std::string why = "value." + name + " in line " + std::to_string(hole.template_line);
     why += " of the template has no key";
     if (line == OldLine::with_value) why += ", and the file has a value there";
-    why += "; if it may be absent, ask with {{#value." + name + "}}";
-    if (line == OldLine::none) why += ", or give --allow-missing";
+    why += "; if it may be absent, ask with {{#value." + name + "}}, or give --allow-missing";
     return Error{Errc::refused, std::move(why)};
   }
   return {};
@@ -137,6 +136,20 @@ Result<void> check_lists(const Filled& filled, const std::optional<std::string>&
                      "; if that is no typo, give --allow-missing to replace the file"};
   }
   return {};
+}
+
+Result<void> check_template(const Template& text, const std::optional<std::string>& old) {
+  if (text.has_tags() || !old) return {};
+  // A file that was being saved during a crash may end with zeros.
+  const auto content_of = [](std::string all) {
+    all.erase(all.find_last_not_of(std::string_view(" \t\r\n{\0", 6)) + 1);
+    return all;
+  };
+  const std::string made = content_of(text.fill({}).value().text);
+  if (made == content_of(*old) || !old->starts_with(made)) return {};
+  return Error{Errc::invalid_argument,
+               std::string(made.empty() ? "it is empty" : "it seems cut off before its first tag") +
+                   ", and the file would lose its text; if that is meant, remove the file first"};
 }
 
 Step step_for(const std::string& text, const std::optional<std::string>& old,

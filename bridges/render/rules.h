@@ -49,9 +49,9 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min);
 //
 // The last four are for a file that has no record, or was made from another template.
 // If no word stands before the hole, a line counts by the words that end it, and one lost value is
-// enough for *. * is written with `allows_missing`. Errors: refused, with the reason.
+// enough for *. Errors: refused, with the reason.
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
-                          const Record& record, bool allows_missing = false);
+                          const Record& record);
 
 // If one of Filled::lists is empty, its name may be a typo. The first line that applies:
 //
@@ -66,6 +66,11 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
 // Errors: refused, with the reason.
 Result<void> check_lists(const Filled& filled, const std::optional<std::string>& old,
                          const Record& record);
+
+// A template without a tag whose text is only the beginning of the old file, or is empty, was
+// probably cut off: by a full disk, a crash, or an editor that is still saving it. Errors:
+// invalid_argument, with the reason.
+Result<void> check_template(const Template& text, const std::optional<std::string>& old);
 
 enum class Step : std::uint8_t { keep, replace, save_and_replace };
 

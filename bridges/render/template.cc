@@ -25,7 +25,7 @@ constexpr std::string_view kJsonWord = "json ";
 
 Shape item_of(Shape list) {
   if (list == Shape::services) return Shape::service;
-  if (list == Shape::instances) return Shape::instance;
+  if (list == Shape::instances || list == Shape::shares) return Shape::instance;
   if (list == Shape::tags) return Shape::tag;
   return list == Shape::keys ? Shape::key : list;
 }
@@ -87,7 +87,7 @@ class Reader {
       if (field.owner == Shape::root && field.name != "set") into.looks_outside = true;
     }
     const std::optional<Shape> shape = shape_of(part);
-    if (!shape) return wrong_at(part.line, "there is no name " + tag_text(part) + hint(part));
+    if (!shape) return wrong_at(part.line, "there is no name " + tag_text(part) + hint());
     if (part.kind == Part::Kind::variable) {
       if (*shape != Shape::text && *shape != Shape::tag && *shape != Shape::absent) {
         return wrong_at(part.line, tag_text(part) + " is no text; it can only begin a section");
@@ -105,9 +105,7 @@ class Reader {
   }
 
   bool has(const Field& field) const {
-    if (field.owner != Shape::root || field.name == "set") return true;
-    if (data_ == Template::Data::both) return true;
-    return field.name.starts_with("service") == (data_ == Template::Data::services);
+    return data_ != Template::Data::keys || !field.name.starts_with("service");
   }
   static bool has_members(const Field& field) {
     return field.shape == Shape::object || needs_member(field.shape);
@@ -132,10 +130,7 @@ class Reader {
     return is_open && !part.text.empty() ? std::optional(Shape::absent) : std::nullopt;
   }
 
-  std::string hint(const Part& part) const {
-    const std::string head = part.text.substr(0, part.text.find('.'));
-    const bool has_keys = data_ != Template::Data::services;
-    if (!has_keys && (head == "keys" || head == "value")) return " without --prefix";
+  std::string hint() const {
     std::string names;
     for (const Field& field : fields()) {
       if (!has(field) || std::ranges::find(around_, field.owner) == around_.end()) continue;
@@ -152,7 +147,35 @@ class Reader {
   std::vector<Shape> around_{Shape::root};
 };
 
+// Skips a section on a name that --set does not give: the template expects that.
+void collect_unset(const Part& section, const Values& values, std::map<std::string, int>& lines) {
+  for (const Part& part : section.parts) {
+    const bool is_unset =
+        part.text.starts_with("set.") && !part.fields.empty() &&
+        member_of({.shape = Shape::object, .values = &values}, part.member).shape == Shape::absent;
+    if (is_unset && part.kind == Part::Kind::variable) lines.try_emplace(tag_text(part), part.line);
+    if (!is_unset || part.kind == Part::Kind::inverted) collect_unset(part, values, lines);
+  }
+}
+
 }  // namespace
+
+std::vector<std::string> Template::warnings(const Values& values) const {
+  std::map<std::string, int> lines;
+  collect_unset(*root_, values, lines);
+  std::vector<std::string> warnings;
+  warnings.reserve(lines.size());
+  for (const auto& [name, line] : lines) {
+    warnings.push_back(wrong_at(line, "--set does not give " + name + ", so it is empty").message);
+  }
+  return warnings;
+}
+
+bool Template::has_tags() const {
+  return std::ranges::any_of(root_->parts, [](const Part& part) {
+    return part.kind != Part::Kind::text && part.kind != Part::Kind::line_end;
+  });
+}
 
 Result<Template> Template::parse(std::string_view text, Data data) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") ||

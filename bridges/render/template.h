@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/render/render_text.h"
@@ -41,12 +42,17 @@ class Template {
   static Result<Template> parse(std::string_view text, Data data);
 
   // Errors: invalid_argument, with the line: a name that only these data show to be wrong, such as
-  // one that --set does not give.
+  // a service that is not among those of --service.
   //
   // With `pieces`, the text of a service that has not changed is taken from the last call. They are
   // for one template and one set of --set.
   struct Pieces;
   Result<Filled> fill(const RenderInput& input, Pieces* pieces = nullptr) const;
+
+  // One line for each set.NAME that is written although `values` lacks it.
+  std::vector<std::string> warnings(const Values& values) const;
+  // Whether anything in it depends on the data.
+  bool has_tags() const;
 
   struct Part;
   // What a section has written for a service.

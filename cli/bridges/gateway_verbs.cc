@@ -31,7 +31,7 @@ constexpr Flag kRenderFlags[] = {
      .fallback = "0",
      .help = "least number of instances that a service keeps in FILE, or of keys"},
     {.name = "allow-missing",
-     .help = "write FILE although it loses its instances or keys to a name that has none"},
+     .help = "write FILE although a value.NAME, a service or the keys that it had are missing"},
     {.name = "owner", .kind = FlagKind::text, .help = "USER, USER:GROUP or :GROUP for a new FILE"},
     {.name = "mode", .kind = FlagKind::text, .help = "permissions for a new FILE, as 640"},
     {.name = "check",
@@ -95,12 +95,14 @@ constexpr std::string_view kRenderDetails =
     "capital letters, too, and {{caseless_label}} only where two services differ in nothing else.\n"
     "Only labels, addresses and numbers are sure to be one word; {{json NAME}} writes any text as\n"
     "a string of JSON, with its quotes. The items of a list have first and last, as in\n"
-    "{{^last}},{{/last}}. {{#weighted}} asks whether a service's weights differ.\n"
+    "{{^last}},{{/last}}. {{#weighted}} asks whether a service's weights differ, and {{#shares}}\n"
+    "repeats each available instance in proportion to its weight.\n"
     "With --prefix there are {{#keys}} {{name}} {{value}} {{/keys}} and {{value.NAME}}.\n"
-    "{{set.NAME}} is a value of --set. Any other name is an error. FILE stays if a value.NAME "
-    "that\n"
-    "it had has no key, or if it would lose its instances or keys to a name that has none.\n"
-    "A section asks whether a name exists:\n"
+    "{{set.NAME}} is a value of --set. Without their flags, these are empty. Any other name is an\n"
+    "error. FILE stays if a value.NAME that it had has no key, or if it would lose its instances\n"
+    "or keys to a name that has none; --allow-missing overrides both.\n"
+    "A section gives a default for an empty zone or version, and for a name that does not exist:\n"
+    "  {{zone}}{{^zone}}anywhere{{/zone}}\n"
     "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
     "\n"
     "Checks, where MAIN is your own configuration:\n"

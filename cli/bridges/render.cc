@@ -58,21 +58,27 @@ TemplateData data_for(const Arguments& arguments, const std::string& text) {
                                                            : TemplateData::both;
 }
 
-// Reports a wrong template at once, without waiting for the store.
+// Makes the same checks at the start as after SIGHUP, and does not wait for the store.
 Result<render::Template> parse_template(const Arguments& arguments, const std::string& text,
-                                        TemplateData data, const render::Values& values) {
+                                        TemplateData data, const render::Values& values,
+                                        render::Place& file) {
+  const std::string& name = arguments.operands.at(0);
   auto parsed = render::Template::parse(text, data);
-  const render::Values no_keys;
-  const auto tried = parsed ? parsed->fill({.services = arguments.list("service"),
-                                            .keys = arguments.has("prefix") ? &no_keys : nullptr,
-                                            .values = values})
-                            : parsed.error();
-  if (tried) return parsed;
-  return Error{Errc::invalid_argument, arguments.operands.at(0) + ": " + tried.error().message};
+  const auto tried = parsed
+                         ? parsed->fill({.services = arguments.list("service"), .values = values})
+                         : parsed.error();
+  const auto old = file.read();
+  const auto good =
+      tried ? render::check_template(*parsed, old ? *old : std::nullopt) : tried.error();
+  if (!good) return Error{Errc::invalid_argument, name + ": " + good.error().message};
+  if (arguments.is_set("quiet")) return parsed;
+  if (text.empty()) say("the template " + name + " is empty");
+  for (const std::string& warning : parsed->warnings(values)) say(name + ": " + warning);
+  return parsed;
 }
 
 Result<render::Template> reread_template(const Arguments& arguments, TemplateData data,
-                                         const render::Values& values) {
+                                         const render::Values& values, render::Place& file) {
   const std::string& name = arguments.operands.at(0);
   std::error_code absent;
   if (!std::filesystem::is_regular_file(name, absent)) {
@@ -80,9 +86,7 @@ Result<render::Template> reread_template(const Arguments& arguments, TemplateDat
   }
   const Result<std::string> text = read_file(name);
   if (!text) return text.error();
-  // An editor may be in the middle of saving it.
-  if (text->empty()) return Error{Errc::invalid_argument, name + " is empty"};
-  return parse_template(arguments, *text, data, values);
+  return parse_template(arguments, *text, data, values, file);
 }
 
 // SIGHUP as a request to reload, also under nohup. Must be constructed before Signals, which leaves
@@ -121,7 +125,7 @@ class Hangups {
 
 // Without `hangups`, there is only one round, and one more if the reload must be repeated.
 int keep_rendering(const Arguments& arguments, render::Renderer& renderer, RenderSource& source,
-                   TemplateData data, const render::Values& values,
+                   TemplateData data, const render::Values& values, render::Place& file,
                    const std::optional<Hangups>& hangups, const std::stop_token& stop) {
   const bool is_built_in = built_in_for(arguments).has_value();
   while (!stop.stop_requested()) {
@@ -137,7 +141,7 @@ int keep_rendering(const Arguments& arguments, render::Renderer& renderer, Rende
     const auto wait = [&](const std::stop_token& wake) { source.wait(wake, deadline); };
     if (!hangups->during(stop, wait)) continue;
     if (is_built_in) continue;
-    Result<render::Template> text = reread_template(arguments, data, values);
+    Result<render::Template> text = reread_template(arguments, data, values, file);
     if (!text) {
       say("the template stays as it was: " + text.error().message);
       continue;
@@ -172,11 +176,10 @@ int run_render(const Invocation& invocation) {
   auto values = arguments.pairs("set");
   if (!values) return fail(values.error());
   const TemplateData data = data_for(arguments, *text);
-  auto parsed = parse_template(arguments, *text, data, *values);
-  if (!parsed) return fail(parsed.error());
-  if (text->empty() && !arguments.is_set("quiet")) say("the template " + name + " is empty");
   auto file = RenderedFile::open(invocation, arguments.operands.at(1));
   if (!file) return fail(file.error());
+  auto parsed = parse_template(arguments, *text, data, *values, **file);
+  if (!parsed) return fail(parsed.error());
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
   std::optional<Hangups> hangups;
@@ -194,7 +197,8 @@ int run_render(const Invocation& invocation) {
         std::move(*parsed), **file, hosts,
         {arguments.operands.at(1), arguments.number("min"), *values, arguments.is_set("once"),
          arguments.is_set("quiet"), arguments.is_set("allow-missing")});
-    return keep_rendering(arguments, renderer, **source, data, *values, hangups, stop.token());
+    return keep_rendering(arguments, renderer, **source, data, *values, **file, hangups,
+                          stop.token());
   }();
   if (const auto signal = stop.finish()) die_by(*signal);
   return status;

@@ -55,21 +55,25 @@ TEST_F(RenderCommandTest, AValueThatIsGoneStaysAlsoAfterARestart) {
   EXPECT_TRUE(says(running, "value.a in line 1")) << running.output();
   EXPECT_EQ(run(words({"--once"})).status, 1);
   EXPECT_EQ(contents("out"), "a=1");
+  EXPECT_EQ(run(words({"--once", "--allow-missing"})).status, 0);
+  EXPECT_EQ(contents("out"), "a=");
 }
 
-TEST_F(RenderCommandTest, AnEmptyTemplateMakesAnEmptyFile) {
-  std::ofstream(file("out")) << "by hand";
+TEST_F(RenderCommandTest, AnEmptyTemplateMakesAnEmptyFileButEmptiesNone) {
   std::ofstream(file("template")) << "";
   const auto first = run(words({"--once", "--exec", "echo reloaded"}));
   EXPECT_EQ(first.status, 0);
   EXPECT_THAT(first.output, HasSubstr("is empty"));
   EXPECT_THAT(first.output, HasSubstr("reloaded"));
-  EXPECT_EQ(contents("out") + contents(".out.saved-1"), "by hand");
+  EXPECT_EQ(std::filesystem::file_size(file("out")), 0U);
   std::ofstream(file("template")) << "a={{value.a}}";
   EXPECT_EQ(run(words({"--once"})).status, 0);
-  std::ofstream(file("template")) << "";
-  EXPECT_EQ(run(words({"--once", "-q"})).output, "");
-  EXPECT_EQ(std::filesystem::file_size(file("out")), 0U);
+  for (const char* damaged : {"", "\n", "a="}) {
+    std::ofstream(file("template")) << damaged;
+    EXPECT_EQ(run(words({"--once"})).status, 123);
+    EXPECT_EQ(run(words({"--allow-missing"})).status, 123);
+    EXPECT_EQ(contents("out"), "a=1");
+  }
 }
 
 TEST_F(RenderCommandTest, ATemplateOfTheUsersMayHaveTheNameOfALaterBuiltIn) {

@@ -1,5 +1,6 @@
 #include "conclave/render/render_text.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <set>
@@ -12,6 +13,7 @@
 #include <gtest/gtest.h>
 #include <kainjow/mustache.hpp>
 
+#include "conclave/render/names.h"
 #include "conclave/render/rules.h"
 #include "conclave/render/template.h"
 
@@ -206,8 +208,7 @@ TEST(RenderText, ANameThatTheDataCanNeverHaveIsAnErrorWithItsLine) {
       {"{{{nothing}}}", false},
       {"{{> part}}", false},
       {"{{}}", false},
-      {"{{set.prot}}", false},
-      {"{{value.a}}", false},
+      {"{{sett.port}}", false},
       {"{{#services}}", false},
       {"{{#services}}{{/services}}", true},
       {"{{values.a}}", true},
@@ -222,6 +223,80 @@ TEST(RenderText, ANameThatTheDataCanNeverHaveIsAnErrorWithItsLine) {
   }
   EXPECT_FALSE(fill(std::string("\xff\xfe{\0{\0", 6), {}));
   EXPECT_EQ(fill("\xef\xbb\xbfx", {}).value(), "x");
+}
+
+TEST(RenderText, ValuesOfSetAndKeysMayBeAbsent) {
+  const std::string text =
+      "a{{set.extra}}{{#set.port}}:{{set.port}}{{/set.port}}{{#keys}}{{name}}{{/keys}}{{value.b}};";
+  const Filled made = filled(text, two_services()).value();
+  EXPECT_EQ(made.text, "a;");
+  const Template parsed = Template::parse(text, Template::Data::services).value();
+  EXPECT_THAT(parsed.warnings({}), ::testing::ElementsAre(HasSubstr("\"set.extra\"")));
+  EXPECT_TRUE(parsed.warnings({{"extra", ""}}).empty());
+  // To forget --prefix must not empty a file that has keys.
+  EXPECT_FALSE(check_lists(made, "old", {.lists = {{"key that begins with \"a/\"", true}}}));
+  EXPECT_FALSE(check_values(made, "old", {.had = {"b"}}));
+}
+
+RenderInput one_service(const std::vector<Instance>& instances) {
+  std::vector<InstancePointer> known;
+  known.reserve(instances.size());
+  for (const Instance& instance : instances) {
+    known.push_back(std::make_shared<const KnownInstance>(KnownInstance{.instance = instance}));
+  }
+  DirectoryView::Services services;
+  services["web"] = std::make_shared<const ServiceView>(std::move(known));
+  return {.view = std::make_shared<const DirectoryView>(1, std::move(services),
+                                                        std::vector<std::string>())};
+}
+
+TEST(RenderText, AnEmptyZoneOrVersionCanHaveADefault) {
+  const RenderInput input = one_service({{.id = "a", .address = "h:1", .zone = "rack"},
+                                         {.id = "b", .address = "h:2", .version = "2"}});
+  EXPECT_EQ(fill("{{#services}}{{#instances}}{{#zone}}in {{.}}{{/zone}}{{^zone}}anywhere{{/zone}} "
+                 "{{version}}{{^version}}0{{/version}};{{/instances}}{{/services}}",
+                 input)
+                .value(),
+            "in rack 0;anywhere 2;");
+}
+
+TEST(RenderText, CaddyGetsWeightsAsRepeatedAddresses) {
+  const auto counts = [](const char* name, std::int64_t first, std::int64_t second) {
+    const RenderInput input = one_service({{.id = "a", .address = "a:1", .weight = first},
+                                           {.id = "b", .address = "b:1", .weight = second}});
+    std::istringstream words(fill(std::string(built_in_template(name).value()), input).value());
+    std::map<std::string, int> seen;
+    for (std::string word; words >> word;) ++seen[word];
+    EXPECT_FALSE(seen.contains("weighted_round_robin")) << "Caddy 2.6 refuses it";
+    return std::pair(seen["a:1"], seen["b:1"]);
+  };
+  for (const char* name : {"caddy", "caddy-upstreams"}) {
+    EXPECT_EQ(counts(name, 100, 100), std::pair(1, 1));
+    EXPECT_EQ(counts(name, 100, 10), std::pair(10, 1));
+    EXPECT_EQ(counts(name, 256, 3), std::pair(256, 3));
+    EXPECT_EQ(counts(name, 100, 0), std::pair(1, 0));
+  }
+  std::vector<Instance> many(1000, {.address = "a:1", .weight = 256});
+  many.front().weight = 1;
+  const auto service = one_service(many).view->service("web");
+  const std::vector<InstancePointer> items = repeated_by_weight(service->available());
+  EXPECT_LE(items.size(), 5000U);
+  EXPECT_EQ(std::ranges::count(items, service->available().front()), 1);
+}
+
+TEST(RenderRules, ATemplateThatWasCutOffEmptiesNoFile) {
+  const auto is_taken = [](const std::string& text, const std::optional<std::string>& old) {
+    return check_template(Template::parse(text, Template::Data::services).value(), old).has_value();
+  };
+  for (const std::string& text : {std::string(), std::string(" \n"), std::string(9, '\0'),
+                                  std::string("# head\n{"), std::string("{{! comment }}")}) {
+    EXPECT_FALSE(is_taken(text, "# head\nserver a;\n")) << text;
+    EXPECT_TRUE(is_taken(text, std::nullopt)) << text;
+    EXPECT_TRUE(is_taken(text, "")) << text;
+  }
+  EXPECT_TRUE(is_taken("return 503;\n", "server a;\n"));
+  EXPECT_TRUE(is_taken("return 503;\n", "return 503;\n"));
+  EXPECT_TRUE(is_taken("{{#services}}{{name}}{{/services}}", "web"));
 }
 
 // Files that were made with the library must not change.
@@ -281,8 +356,6 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
   const Filled hollow = filled("pass {{value.pass}}", {.keys = &keys}).value();
   const Record own{.digests = {digest_of("user u")}, .had = {"user"}};
   EXPECT_FALSE(check_values(hollow, "user u", own));
-  EXPECT_TRUE(check_values(hollow, "user u", own, /*allows_missing=*/true));
-  EXPECT_FALSE(check_values(made, "user u\npass secret;\n", {}, /*allows_missing=*/true));
   const Filled asked =
       filled("{{#value.pass}}{{value.pass}}{{/value.pass}}", {.keys = &keys}).value();
   EXPECT_TRUE(check_values(asked, "secret", {.had = {"pass"}}));
@@ -306,7 +379,6 @@ TEST(RenderRules, AHoleThatBeginsALineIsKnownByTheEndOfIt) {
   EXPECT_TRUE(check_values(bare, own, {.digests = {digest_of(own)}, .had = {"user"}}));
   const Record before_a_typo{.digests = {digest_of(own)}, .had = {"user", "aa"}};
   EXPECT_FALSE(check_values(bare, own, before_a_typo));
-  EXPECT_TRUE(check_values(bare, own, before_a_typo, /*allows_missing=*/true));
 }
 
 TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
