@@ -270,8 +270,8 @@ TEST_F(ArgumentsTest, RangesFollowPrefixAndFromKey) {
   EXPECT_EQ(range_request(*parse({"get", "a", "--from-key"}))->range_end(), zero);
   EXPECT_EQ(range_request(*parse({"get", "", "--prefix"}))->key(), zero);
   EXPECT_EQ(range_request(*parse({"get", "", "--prefix"}))->range_end(), zero);
-  EXPECT_FALSE(range_request(*parse({"get", "a", "--prefix", "--from-key"})));
-  EXPECT_FALSE(range_request(*parse({"get", "a", "b", "--prefix"})));
+  EXPECT_FALSE(parse({"get", "a", "--prefix", "--from-key"}));
+  EXPECT_FALSE(parse({"get", "a", "b", "--prefix"}));
 }
 
 TEST_F(ArgumentsTest, RangesCarrySortingAndConsistency) {
@@ -294,7 +294,7 @@ TEST_F(ArgumentsTest, PutsTakeTheirValueFromTheInputIfNoneIsGiven) {
   EXPECT_EQ(put_request(*parse({"put", "a", "--ignore-value"}), from_input)->value(), "");
   EXPECT_EQ(put_request(*parse({"put", "a", "v", "--lease=ff"}), from_input)->lease(), 255);
   EXPECT_FALSE(put_request(*parse({"put", "a", "v", "--lease=zz"}), from_input));
-  EXPECT_FALSE(put_request(*parse({"put", "a", "v", "--ignore-value"}), from_input));
+  EXPECT_FALSE(parse({"put", "a", "v", "--ignore-value"}));
 }
 
 TEST(ParseDuration, ReadsGoFormsAndBareSeconds) {
