@@ -26,7 +26,7 @@ conclave_faults(faults cluster_disk_test.cc cluster_founding_test.cc cluster_mem
 add_library(hung_disk MODULE hung_disk.cc)
 target_link_libraries(hung_disk PRIVATE conclave_warnings)
 target_compile_definitions(cluster_faults_test PRIVATE HUNG_DISK_LIBRARY="$<TARGET_FILE:hung_disk>")
-add_dependencies(cluster_faults_test hung_disk)
+add_dependencies(cluster_faults_test conclave hung_disk)
 conclave_faults(cut cluster_cut_test.cc)
 conclave_faults(reach cluster_reach_test.cc)
 conclave_faults(damage cluster_damage_test.cc)

@@ -1,6 +1,7 @@
 // Members whose disks hang while many callers use all of them.
 
 #include <chrono>
+#include <cstdint>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -9,17 +10,23 @@
 #include <thread>
 #include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "conclave/api/stall.h"
 #include "conclave/base/random.h"
 
 #include "tests/faults/cluster_rounds.h"
+#include "tests/faults/command.h"
+#include "tests/support/http_connection.h"
 
 namespace conclave::test {
 namespace {
 
 using namespace std::chrono_literals;
+using testing::AllOf;
+using testing::HasSubstr;
+using testing::StartsWith;
 
 // Starts each member with the library of hung_disk.cc.
 class HungDisks final : public MemberNetwork {
@@ -43,6 +50,31 @@ class HungDisks final : public MemberNetwork {
   TempDir directory_;
 };
 
+std::string response_to(const std::string& endpoint, const std::string& page) {
+  const int port = std::stoi(endpoint.substr(endpoint.find(':') + 1));
+  HttpConnection http(static_cast<std::uint16_t>(port));
+  EXPECT_TRUE(
+      http.send("GET " + page + " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"));
+  return http.rest();
+}
+
+void expect_reports_of_a_stall(const std::string& stalled, const std::string& healthy) {
+  const std::string cause = "stalled: its disk has not finished a write to the log";
+  for (const char* page : {"/health", "/readyz"}) {
+    EXPECT_THAT(response_to(stalled, page), AllOf(StartsWith("HTTP/1.1 503"), HasSubstr(cause)));
+  }
+  EXPECT_THAT(response_to(stalled, "/livez"), StartsWith("HTTP/1.1 200"));
+  EXPECT_THAT(response_to(stalled, "/metrics"), HasSubstr("\nconclave_member_stalled 1\n"));
+
+  Command command;
+  const Ended health = command.run({"--endpoints", stalled, "endpoint", "health"});
+  EXPECT_NE(health.status, 0);
+  EXPECT_THAT(health.output, HasSubstr(cause));
+  const Ended status = command.run({"--endpoints", healthy, "status"});
+  EXPECT_EQ(status.status, 2);
+  EXPECT_THAT(status.output, HasSubstr(cause));
+}
+
 TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoAndItsWatchersMove) {
   HungDisks disks;
   ConclaveCluster cluster(3, {100, 1000}, &disks);
@@ -64,8 +96,9 @@ TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoAndItsWatchersMove) {
     const auto status = cluster.status(hung);
     return status && !api::stall_in(*status).empty();
   };
-  EXPECT_TRUE(wait_until(is_stalled));
   EXPECT_TRUE(wait_until([&] { return cluster.says(hung, "is stalled: its disk"); }));
+  EXPECT_TRUE(is_stalled());
+  expect_reports_of_a_stall(cluster.endpoint(hung), healthy);
   EXPECT_TRUE(cluster.read(hung, /*serializable=*/true, 10s));
 
   disks.heal(hung);
