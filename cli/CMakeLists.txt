@@ -12,7 +12,7 @@ cli_folder(args account_requests.cc arguments.cc help.cc input_rules.cc member_r
 cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
   member_text.cc printer.cc simple.cc table.cc text.cc)
 
-cli_folder(verbs context.cc recipe_rights.cc repeated_command.cc verb_table.cc)
+cli_folder(verbs context.cc recipe_rights.cc verb_table.cc)
 
 cli_folder(keys key_verbs.cc kv.cc lease.cc watch.cc watch_handler.cc)
 
@@ -23,12 +23,11 @@ cli_folder(accounts accounts.cc)
 
 cli_folder(completion completion_verbs.cc typed_line.cc)
 
-cli_folder(turns holding.cc queue_pace.cc queue_text.cc turn_queue.cc turn_wait.cc)
+cli_folder(turns holding.cc queue_pace.cc queue_text.cc supervised.cc turn_queue.cc turn_wait.cc)
 
 cli_folder(lock lock.cc lock_verbs.cc)
 
-cli_folder(election candidacy.cc candidacy_flags.cc elect.cc election_operator.cc election_verbs.cc
-  priority_source.cc)
+cli_folder(election elect.cc election_operator.cc election_verbs.cc)
 
 cli_folder(once once.cc once_text.cc once_verbs.cc)
 
@@ -47,7 +46,7 @@ cli_folder(status status.cc status_json.cc status_text.cc)
 cli_folder(console console.cc)
 
 conclave_room(cli
-  SOURCES ${sources} exit_status.cc signals.cc
+  SOURCES ${sources} exit_status.cc
   DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
           console
   LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)

@@ -2,29 +2,6 @@
 
 namespace conclave::cli {
 
-ExitStatus status_of(Errc code) {
-  switch (code) {
-    case Errc::would_block:
-      return ExitStatus::timed_out;
-    case Errc::timed_out:
-    case Errc::unavailable:
-    case Errc::unknown_outcome:
-      return ExitStatus::unreachable;
-    case Errc::not_held:
-    case Errc::session_lost:
-      return ExitStatus::lost;
-    case Errc::invalid_argument:
-      return ExitStatus::usage;
-    default:
-      return ExitStatus::failed;
-  }
-}
-
-bool is_ambiguous(int command_status) {
-  return command_status >= static_cast<int>(ExitStatus::timed_out) &&
-         command_status <= static_cast<int>(ExitStatus::usage);
-}
-
 std::string exit_status_help(bool holding) {
   std::string text =
       "    0  done\n"

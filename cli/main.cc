@@ -12,6 +12,7 @@
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/client/grpc/own_program.h"
+#include "conclave/runner/guardian/notice.h"
 
 namespace {
 
@@ -43,7 +44,7 @@ int main(int argc, char** argv) {
                                                          : help_text(all_verbs());
     if (!words.empty()) return print(text);
     std::fputs(text.c_str(), stderr);
-    return static_cast<int>(ExitStatus::usage);
+    return static_cast<int>(conclave::ExitStatus::usage);
   }
   if (arguments->verb == nullptr) {
     return fail({conclave::Errc::invalid_argument, "no command is named; see conclave --help"});
@@ -53,5 +54,6 @@ int main(int argc, char** argv) {
     return fail(read.error());
   }
   explain_failures_with(unread_variables(*arguments, variable));
+  conclave::explain_remarks_with(explanation_of);
   return run_verb({*arguments, command_line(argc, argv)});
 }

@@ -8,6 +8,8 @@
 namespace conclave::runner {
 
 struct PlantedBugs {
+  // A waiter that has lost its session queues again as soon as it has a new one.
+  bool requeues_at_once = false;
   // The exit status of a command that an outage has ended counts as its own end.
   bool free_after_outage = false;
   // So does that of a command that was told to end by a signal.
@@ -22,6 +24,8 @@ struct PlantedBugs {
   bool checkpoint_copied_once = false;
   // A demotion that has failed counts as done.
   bool failed_demotion_counts = false;
+  // A candidate whose demotion still fails exits as if it had succeeded.
+  bool forgets_failed_demotion = false;
   // The guardian waits for the candidate's order to stop, whatever the time.
   bool demotes_on_order_only = false;
   // A demotion goes on beyond the deadline.

@@ -11,10 +11,6 @@
 namespace conclave::runner {
 namespace {
 
-bool is_cut_off(const CommandEnd& end) {
-  return end.cause == EndCause::lost || end.cause == EndCause::deadline;
-}
-
 // The signal that has ended the command; 0: none. A shell whose child a signal ends exits with
 // 128 + N, but programs use such statuses for their own ends, too: only the usual signals count.
 int fatal_signal(int wait_status) {
@@ -100,6 +96,10 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
     return {{.status = 128 + WTERMSIG(end.wait_status), .signal = WTERMSIG(end.wait_status)}};
   }
   return {{.status = WEXITSTATUS(end.wait_status)}};
+}
+
+bool is_cut_off(const CommandEnd& end) {
+  return end.cause == EndCause::lost || end.cause == EndCause::deadline;
 }
 
 bool came_too_late(const CommandEnd& end) {

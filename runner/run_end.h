@@ -1,8 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "conclave/base/error.h"
+#include "conclave/runner/exit_status.h"
 #include "conclave/runner/guardian/message.h"
 
 namespace conclave::runner {
@@ -10,16 +13,17 @@ namespace conclave::runner {
 // What follows from the way in which a run has ended. Pure; docs/semaphore.md has a table of cases.
 
 // The exit statuses that stand for what has happened to the command.
-inline constexpr int kGuardianKilledStatus = 1;
-inline constexpr int kLostStatus = 121;
-inline constexpr int kOvertimeStatus = 124;
-inline constexpr int kCannotExecuteStatus = 126;
-inline constexpr int kNotFoundStatus = 127;
+inline constexpr int kGuardianKilledStatus = static_cast<int>(ExitStatus::failed);
+inline constexpr int kLostStatus = static_cast<int>(ExitStatus::lost);
+inline constexpr int kOvertimeStatus = static_cast<int>(ExitStatus::overtime);
+inline constexpr int kCannotExecuteStatus = static_cast<int>(ExitStatus::cannot_execute);
+inline constexpr int kNotFoundStatus = static_cast<int>(ExitStatus::not_found);
 
 // How the runner's process ends after its command: with an exit status or, if not 0, by a signal.
 struct Outcome {
   int status = 0;
   int signal = 0;
+  std::optional<Error> failed_wait{};  // why the turn was not acquired, for the caller to print
 };
 
 struct Report {
@@ -54,6 +58,8 @@ struct RunResult {
   friend bool operator==(const RunResult&, const RunResult&) = default;
 };
 
+// Whether the command was ended because its turn was lost, or was not renewed in time.
+bool is_cut_off(const CommandEnd& end);
 // Whether the permit ran out before the command could begin. Such a run has no result.
 bool came_too_late(const CommandEnd& end);
 

@@ -1,29 +1,34 @@
-#include <optional>
+#include <chrono>
+#include <cstdio>
 #include <string>
 
-#include "conclave/cli/election/candidacy_flags.h"
+#include "conclave/base/text/text.h"
 #include "conclave/cli/election/election_operator.h"
-#include "conclave/cli/turns/held_turn.h"
+#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/election/election.h"
+#include "conclave/runner/policies/election.h"
 
 namespace conclave::cli {
 namespace {
 
-// Reads the leader's key at a revision (0: the newest). If the key no longer exists, makes the
-// reply from `leader`.
-Result<etcdserverpb::RangeResponse> leader_reply(Client& client, const Arguments& arguments,
-                                                 const Leader& leader, std::int64_t revision) {
-  etcdserverpb::RangeRequest request;
-  request.set_key(leader.key);
-  request.set_revision(revision);
-  auto reply = call<etcdserverpb::RangeResponse>(client, arguments, "/etcdserverpb.KV/Range",
-                                                 request, CallKind::read);
-  if (reply && reply->kvs_size() > 0) return reply;
+// The leader's key as the store has it at a revision (0: the newest). If the key cannot be read, or
+// the format shows only key and value, makes the reply from `leader`.
+etcdserverpb::RangeResponse leader_reply(Client& client, const Arguments& arguments,
+                                         const Leader& leader, std::int64_t revision) {
+  if (arguments.text("write-out") != "simple") {
+    etcdserverpb::RangeRequest request;
+    request.set_key(leader.key);
+    request.set_revision(revision);
+    const auto reply = call<etcdserverpb::RangeResponse>(
+        client, arguments, "/etcdserverpb.KV/Range", request, CallKind::read);
+    if (reply && reply->kvs_size() > 0) return *reply;
+  }
   etcdserverpb::RangeResponse known;
-  known.mutable_header()->set_revision(revision);
+  known.mutable_header()->set_revision(leader.mod_revision);
   auto* kv = known.add_kvs();
   kv->set_key(leader.key);
   kv->set_value(leader.value);
@@ -56,18 +61,9 @@ int listen(const Arguments& arguments, const std::string& name) {
       if (status != 0) return status;
       continue;
     }
-    if (simple) {
-      etcdserverpb::RangeResponse reply;
-      auto* kv = reply.add_kvs();
-      kv->set_key(change->leader->key);
-      kv->set_value(change->leader->value);
-      if (const int status = print((*printer)->get(reply)); status != 0) return status;
-      continue;
-    }
     auto reply = leader_reply(*client, arguments, *change->leader, change->leader->mod_revision);
-    if (!reply) return fail(reply.error());
-    reply->clear_count();
-    if (const int status = print((*printer)->get(*reply)); status != 0) return status;
+    reply.clear_count();
+    if (const int status = print((*printer)->get(reply)); status != 0) return status;
   }
 }
 
@@ -95,74 +91,84 @@ int show_leader(const Arguments& arguments, const std::string& name) {
 int print_leader(Client& client, const Arguments& arguments, const Leader& leader) {
   auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
-  auto reply = leader_reply(client, arguments, leader, 0);
-  if (!reply) return fail(reply.error());
-  return print((*printer)->get(*reply));
+  return print((*printer)->get(leader_reply(client, arguments, leader, 0)));
 }
 
-// The function for --listen, --leader, --list or --break, if one is given: `elect` does not
-// campaign then.
-using Look = int (*)(const Arguments&, const std::string& name);
-std::optional<Look> look_of(const Arguments& arguments) {
-  if (arguments.is_set("listen")) return listen;
-  if (arguments.is_set("leader")) return show_leader;
-  if (arguments.is_set("list")) return list_elections;
-  if (arguments.has("hand-over")) return hand_over_election;
-  if (arguments.has("break")) return break_holder;
-  return std::nullopt;
+// Errors: invalid_argument, naming the flag.
+Result<runner::ElectionRequest> election_request(const Arguments& arguments) {
+  for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
+    if (arguments.has(flag) && trimmed(arguments.text(flag)).empty()) {
+      return Error{Errc::invalid_argument, std::string("--") + flag + " takes a shell line"};
+    }
+  }
+  const auto check = check_options(arguments);
+  if (!check) return check.error();
+  runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
+                                                .value = arguments.operands.at(1),
+                                                .rank = arguments.number("priority"),
+                                                .preempts = arguments.is_set("preempt"),
+                                                .stays = arguments.is_set("stay")},
+                                  .check = *check,
+                                  .priority_from = arguments.text("priority-from"),
+                                  .on_leader = arguments.text("on-leader"),
+                                  .on_follower = arguments.text("on-follower"),
+                                  .on_demote = arguments.text("on-demote"),
+                                  .endpoints = endpoints_of(arguments)};
+  if (arguments.has("register")) request.service = arguments.text("register");
+  if (arguments.has("hook-timeout")) {
+    const std::chrono::milliseconds timeout = arguments.duration("hook-timeout");
+    if (timeout.count() <= 0 || timeout > std::chrono::hours(8760)) {
+      return Error{Errc::invalid_argument, "--hook-timeout is longer than 0, and at most 8760h"};
+    }
+    request.hook_timeout = timeout;
+  }
+  return request;
+}
+
+// A flag of a check that never runs would let the user believe that something is checked.
+Result<void> refuse_unused_check_flags(const Arguments& arguments) {
+  for (const Flag& flag : kCheckFlags) {
+    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
+    const bool has_use = arguments.has("check") || (is_pace && arguments.has("priority-from"));
+    if (arguments.has(flag.name) && !has_use) {
+      return Error{Errc::invalid_argument, std::string("--").append(flag.name) + " needs --check"};
+    }
+  }
+  return {};
+}
+
+int campaign(const Invocation& invocation) {
+  const Arguments& arguments = invocation.arguments;
+  if (const auto printer = printer_of(arguments); !printer) return fail(printer.error());
+  const auto options = supervisor_options(invocation);
+  if (!options) return fail(options.error());
+  const auto request = election_request(arguments);
+  if (!request) return fail(request.error());
+  const auto print = [&](Client& client, const Leader& leader) {
+    return print_leader(client, arguments, leader);
+  };
+  return finish(arguments, runner::run_candidate(*options, *request, print));
 }
 
 }  // namespace
 
 int run_elect(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  if (const auto good = check_election_flags(arguments); !good) return fail(good.error());
-  if (arguments.operands.empty()) return list_elections(arguments, "");
+  if (const auto good = refuse_unused_check_flags(arguments); !good) return fail(good.error());
+  if (arguments.operands.empty()) {
+    if (arguments.is_set("list")) return list_elections(arguments, "");
+    return fail({Errc::invalid_argument, "elect needs a NAME; only --list goes without one"});
+  }
   const std::string& name = arguments.operands.at(0);
   if (name.empty()) return fail({Errc::invalid_argument, "NAME must not be empty"});
-  if (const auto look = look_of(arguments)) {
-    if (arguments.operands.size() > 1) {
-      return fail({Errc::invalid_argument,
-                   "a VALUE is for a candidate, not for --listen, --leader, "
-                   "--list and --break"});
-    }
-    return (*look)(arguments, name);
-  }
-  if (arguments.operands.size() < 2) {
-    return fail(
-        {Errc::invalid_argument,
-         "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break"});
-  }
-  if (candidacy_flag(arguments) != nullptr) return run_candidacy(invocation);
-  const std::string& value = arguments.operands.at(1);
-  const std::string what = "the leadership " + name_text(name);
-  return run_turn<Leadership>(
-      invocation,
-      {.what = what,
-       .wait =
-           [&](Client&, Session& session, const WaitTerms& terms) {
-             const StandOptions options{.priority = arguments.number("priority"),
-                                        .preempt = arguments.is_set("preempt"),
-                                        .only_if_free = terms.only_if_free,
-                                        .wait = terms.only_if_free ? AcquireOptions{terms.stop}
-                                                                   : queue_options(name, terms)};
-             Result<Leadership> term = Election(session, name).stand(value, options);
-             if (term || (options.priority == 0 && !options.preempt)) return term;
-             return Result<Leadership>(with_election_rights(name, term.error()));
-           },
-       .obstacle = [&](Client& client) { return obstacle_in_queue(client, name, what); },
-       .holding =
-           [&](const Leadership& term) {
-             Holding holding = fenced_holding(term, what, "CONCLAVE_ELECTION_NAME", name);
-             holding.asked_back = term.asked_to_resign();
-             return holding;
-           },
-       .give_up = [](Leadership& term) { return term.resign(); },
-       .print =
-           [&](Client& client, const Leadership& term) {
-             return print_leader(client, arguments,
-                                 {.key = term.key(), .value = value, .fence = term.fence()});
-           }});
+  if (arguments.is_set("listen")) return listen(arguments, name);
+  if (arguments.is_set("leader")) return show_leader(arguments, name);
+  if (arguments.is_set("list")) return list_elections(arguments, name);
+  if (arguments.has("hand-over")) return hand_over_election(arguments, name);
+  if (arguments.has("break")) return break_holder(arguments, name);
+  if (arguments.operands.size() == 2) return campaign(invocation);
+  return fail({Errc::invalid_argument,
+               "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break"});
 }
 
 }  // namespace conclave::cli

@@ -3,13 +3,11 @@
 #include <optional>
 #include <utility>
 
-#include "conclave/cli/election/candidacy_flags.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/election/election.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/runner/policies/election.h"
 
 namespace conclave::cli {
 namespace {
@@ -76,45 +74,6 @@ Result<bool> wants_election_json(const Arguments& arguments, const std::string& 
 
 }  // namespace
 
-Result<void> check_election_flags(const Arguments& arguments) {
-  const auto wrong = [](const char* why) { return Error{Errc::invalid_argument, why}; };
-  const bool looks = arguments.is_set("listen") || arguments.is_set("leader") ||
-                     arguments.is_set("list") || arguments.has("break");
-  const bool hands_over = arguments.has("hand-over");
-  if (arguments.operands.empty() && !arguments.is_set("list")) {
-    return wrong("elect needs a NAME; only --list goes without one");
-  }
-  if (arguments.is_set("vacancies") && !arguments.is_set("listen")) {
-    return wrong("--vacancies needs --listen");
-  }
-  if (hands_over && (looks || arguments.operands.size() > 1 || !arguments.command.empty())) {
-    return wrong("--hand-over goes with NAME and --timeout only");
-  }
-  if ((looks || hands_over) && (arguments.has("priority") || arguments.is_set("preempt"))) {
-    return wrong("--priority and --preempt are for a candidate");
-  }
-  if (const char* flag = candidacy_flag(arguments); flag != nullptr && (looks || hands_over)) {
-    return Error{Errc::invalid_argument, std::string("--") + flag + " is for a candidate"};
-  }
-  for (const Flag& flag : kCheckFlags) {
-    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
-    const bool has_use = arguments.has("check") || (is_pace && arguments.has("priority-from"));
-    if (arguments.has(flag.name) && !has_use) {
-      return Error{Errc::invalid_argument, std::string("--").append(flag.name) + " needs --check"};
-    }
-  }
-  return {};
-}
-
-Error with_election_rights(const std::string& name, Error error) {
-  if (error.reason != ErrorReason::missing_right) return error;
-  const election::Keys keys(name);
-  error.message += "; beside '" + keys.queue +
-                   "' the user needs: conclave role grant-permission ROLE readwrite '" + keys.root +
-                   "' --prefix";
-  return error;
-}
-
 int list_elections(const Arguments& arguments, const std::string& name) {
   const Result<bool> json = wants_election_json(arguments, "--list");
   if (!json) return fail(json.error());
@@ -147,7 +106,7 @@ int hand_over_election(const Arguments& arguments, const std::string& name) {
   if (!client) return fail(client.error());
   const auto done = Election::hand_over(*client, name, arguments.text("hand-over"), {}, deadline);
   if (!done) {
-    Error error = with_election_rights(name, of_store(done.error()));
+    Error error = runner::with_election_rights(name, of_store(done.error()));
     if (error.code == Errc::would_block) error.code = Errc::refused;
     error.message = printable(error.message);
     return fail(error);

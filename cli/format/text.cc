@@ -107,30 +107,6 @@ std::string lease_text(std::int64_t lease) {
   return std::string(16 - digits.size(), '0') + digits;
 }
 
-std::string printable(std::string text) {
-  std::replace_if(
-      text.begin(), text.end(),
-      [](unsigned char letter) { return letter < 0x20 || letter == 0x7f; }, '?');
-  return text;
-}
-
-std::string shell_word(std::string_view word) {
-  constexpr std::string_view plain =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_./:=,@%+-";
-  if (!word.empty() && word.find_first_not_of(plain) == std::string_view::npos) {
-    return std::string(word);
-  }
-  std::string out = "'";
-  for (const char letter : word) {
-    if (letter == '\'') {
-      out += "'\\''";
-    } else {
-      out += letter;
-    }
-  }
-  return out + "'";
-}
-
 std::string human_size(std::uint64_t bytes) {
   constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
   if (bytes < 10) return std::to_string(bytes) + " B";
@@ -142,21 +118,6 @@ std::string human_size(std::uint64_t bytes) {
   }
   value = std::floor(value * 10 + 0.5) / 10;
   return formatted(value < 10 ? "%.1f " : "%.0f ", value) + units[unit];
-}
-
-std::string go_duration(Duration duration) {
-  const auto count = static_cast<double>(duration.count());
-  const auto trimmed = [](std::string text) {
-    if (text.find('.') == std::string::npos) return text;
-    while (text.back() == '0') text.pop_back();
-    if (text.back() == '.') text.pop_back();
-    return text;
-  };
-  if (count == 0) return "0s";
-  if (count < 1e3) return formatted("%.0fns", count);
-  if (count < 1e6) return trimmed(formatted("%.3f", count / 1e3)) + "µs";
-  if (count < 1e9) return trimmed(formatted("%.6f", count / 1e6)) + "ms";
-  return trimmed(formatted("%.9f", count / 1e9)) + "s";
 }
 
 }  // namespace conclave::cli

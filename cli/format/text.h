@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "conclave/base/clock.h"
+#include "conclave/base/text/display.h"
 
 namespace conclave::cli {
 
@@ -17,27 +17,9 @@ std::string go_quoted(std::string_view text);
 std::size_t utf8_length(std::string_view text, std::size_t at);
 // "\x61\x62"
 std::string hex_bytes(std::string_view bytes);
-// The text with "?" for control characters, which could steer the reader's terminal.
-std::string printable(std::string text);
-// The texts, separated by `between`.
-template <class Texts>
-std::string joined(const Texts& texts, std::string_view between) {
-  std::string out;
-  bool first = true;
-  for (const auto& text : texts) {
-    if (!first) out += between;
-    out += text;
-    first = false;
-  }
-  return out;
-}
 // A lease's id as `conclave lease` takes it and etcdctl writes it.
 std::string lease_text(std::int64_t lease);
-// A word quoted for a shell, within single quotes if necessary.
-std::string shell_word(std::string_view word);
 // "20 kB", "1.5 MB": thousands, one decimal below ten.
 std::string human_size(std::uint64_t bytes);
-// "1.679708ms", "2s"
-std::string go_duration(Duration duration);
 
 }  // namespace conclave::cli

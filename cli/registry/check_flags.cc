@@ -2,17 +2,13 @@
 
 #include <cstdint>
 #include <cstdlib>
-#include <memory>
 #include <string>
 #include <utility>
 
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/repeated_command.h"
-#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/health/probe.h"
 
 namespace conclave::cli {
@@ -53,16 +49,10 @@ Result<void> refuse_flags_without_effect(const Arguments& arguments, const Probe
       return wrong_check_flag(flag, " needs --check https://… or grpcs://…");
     }
   }
-  if (arguments.has("check-cert") != arguments.has("check-key")) {
-    return wrong_check_flag("check-cert", " and --check-key go together");
-  }
-  if (arguments.is_set("check-insecure") && arguments.has("check-cacert")) {
-    return wrong_check_flag("check-insecure", " and --check-cacert exclude each other");
-  }
   return {};
 }
 
-Result<HealthCheck::Check> probe_check(const Arguments& arguments, ProbeTarget target) {
+Result<ProbeTarget> with_probe_flags(const Arguments& arguments, ProbeTarget target) {
   if (const auto set = target.set_statuses(arguments.text("check-status")); !set) {
     return wrong_check_flag("check-status", ": " + set.error().message);
   }
@@ -79,52 +69,8 @@ Result<HealthCheck::Check> probe_check(const Arguments& arguments, ProbeTarget t
   target.certificate = arguments.text("check-cert");
   target.private_key = arguments.text("check-key");
   target.trusts_any = arguments.is_set("check-insecure");
-  Result<Probe> probe = Probe::make(std::move(target));
-  if (!probe) return probe.error();
-  return HealthCheck::Check(
-      [probe = *std::move(probe), timeout = arguments.duration("check-timeout")](
-          const std::stop_token& stop) { return probe.run(timeout, stop); });
+  return target;
 }
-
-// A check has failed at its deadline, although it may ignore SIGTERM, or hang in the kernel on a
-// dead disk. So the verdict does not wait for its end, and the next check kills what is left.
-class CheckLine {
- public:
-  explicit CheckLine(GuardedCommand line) : line_(std::move(line)) {}
-
-  Result<void> run(Duration timeout, const std::stop_token& stop) {
-    const Instant deadline = BootClock::now() + timeout;
-    if (runs_) line_.end_now();
-    std::optional<CommandEnd> end;
-    if (!runs_ || await_end(deadline, stop)) {
-      start_once(line_, {});
-      end = await_end(deadline, stop);
-      if (!end) line_.terminate();
-    }
-    if (runs_ && stop.stop_requested()) await_end(BootClock::now() + 2 * KillSchedule::kGrace, {});
-    if (!end || BootClock::now() >= deadline) {
-      return Error{Errc::io, "the check has not ended in time"};
-    }
-    if (!end->started) return Error{Errc::io, "the check cannot be run"};
-    if (end->cause == EndCause::abandoned) {
-      return Error{Errc::io, "the check's guardian was killed; start conclave again"};
-    }
-    const int ended = end->wait_status;
-    const int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
-    if (status == 0) return {};
-    return Error{Errc::io, "the check has ended with " + std::to_string(status)};
-  }
-
- private:
-  std::optional<CommandEnd> await_end(Instant deadline, const std::stop_token& stop) {
-    const std::optional<CommandEnd> end = cli::await_end(line_, stop, deadline);
-    runs_ = !end;
-    return end;
-  }
-
-  GuardedCommand line_;
-  bool runs_ = false;
-};
 
 bool names_a_program(const std::string& word) {
   if (word.find('/') != word.npos) return ::access(word.c_str(), X_OK) == 0;
@@ -146,38 +92,33 @@ bool is_check_address(std::string_view text) {
          !names_a_program(std::string(text.substr(0, text.find_first_of(" \t"))));
 }
 
-Result<HealthCheck::Check> line_check(const Invocation& invocation, const std::string& text) {
-  // Blanks, as of "$PROGRAM $FLAGS", are a shell line; but they must not make a leader.
-  const bool is_blank = trimmed(text).empty();
-  if (text.empty() || (is_blank && invocation.arguments.verb->name != "register")) {
-    return wrong_check_flag("check",
-                            " takes an address, as http://HOST:PORT/PATH, or a shell line");
-  }
-  if (is_blank) say("--check is blank, and so always succeeds");
-  auto line =
-      GuardedCommand::prepare({"/bin/sh", "-c", text}, {.repeated = true, .outlasts_readers = true},
-                              invocation.command_line);
-  if (!line) return line.error();
-  return HealthCheck::Check([line = std::make_shared<CheckLine>(*std::move(line)),
-                             timeout = invocation.arguments.duration("check-timeout")](
-                                const std::stop_token& stop) { return line->run(timeout, stop); });
-}
-
 }  // namespace
 
-Result<std::optional<HealthCheck>> prepare_health_check(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+Result<runner::CheckOptions> check_options(const Arguments& arguments) {
   const Result<HealthCheck::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
+  runner::CheckOptions options{.pace = *pace, .timeout = arguments.duration("check-timeout")};
   const std::string what = arguments.text("check");
   const bool is_address = is_check_address(what);
   const Result<ProbeTarget> target = is_address ? ProbeTarget::parse(what) : ProbeTarget{};
   if (!target) return wrong_check_flag("check", ": " + target.error().message);
   if (const auto good = refuse_flags_without_effect(arguments, *target); !good) return good.error();
-  if (!arguments.has("check")) return std::optional<HealthCheck>();
-  auto check = is_address ? probe_check(arguments, *target) : line_check(invocation, what);
-  if (!check) return check.error();
-  return std::optional(HealthCheck(*pace, *std::move(check)));
+  if (!arguments.has("check")) return options;
+  if (is_address) {
+    const Result<ProbeTarget> probe = with_probe_flags(arguments, *target);
+    if (!probe) return probe.error();
+    options.probe = *probe;
+    return options;
+  }
+  // Blanks, as of "$PROGRAM $FLAGS", are a shell line; but they must not make a leader.
+  const bool is_blank = trimmed(what).empty();
+  if (what.empty() || (is_blank && arguments.verb->name != "register")) {
+    return wrong_check_flag("check",
+                            " takes an address, as http://HOST:PORT/PATH, or a shell line");
+  }
+  if (is_blank) say("--check is blank, and so always succeeds");
+  options.line = what;
+  return options;
 }
 
 }  // namespace conclave::cli

@@ -3,12 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
-#include <optional>
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/spec.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/runner/health/health_check.h"
+#include "conclave/runner/health/check_options.h"
 
 namespace conclave::cli {
 
@@ -74,12 +73,7 @@ constexpr auto with_check_flags(const Flag (&own)[kCount]) {
   return all;
 }
 
-// The check that the flags ask for; nullopt without --check.
-//
-// Forks a process for a shell line. So call it while this process has only one thread, and before
-// forking the command's guardian, which otherwise could not notice at once that this process was
-// killed. Call ignore_broken_pipes() before the check starts. Errors: invalid_argument, naming the
-// flag; io: a TLS file cannot be used, or the kernel refuses.
-Result<std::optional<HealthCheck>> prepare_health_check(const Invocation& invocation);
+// Errors: invalid_argument, naming the flag.
+Result<runner::CheckOptions> check_options(const Arguments& arguments);
 
 }  // namespace conclave::cli

@@ -9,16 +9,10 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/turns/queue_text.h"
+#include "conclave/registry/following/outage_report.h"
 
 namespace conclave::cli {
 namespace {
-
-// A directory asks the store every few seconds, so its age stays below this while the store
-// answers.
-constexpr std::chrono::seconds kAgeMax(8);
-constexpr std::chrono::seconds kFirstInterval(30);
-constexpr std::chrono::hours kLongestInterval(1);
 
 Error no_format(const std::string& format, const char* known) {
   return {Errc::invalid_argument, "--write-out is here " + std::string(known) + ", not " + format};
@@ -28,7 +22,7 @@ Json json_head(const DirectoryView& view, const DirectoryStatus& status) {
   return Json::object()
       .add("revision", view.revision())
       .add("age_ms", status.age.count())
-      .add("live", !is_away(status));
+      .add("live", !is_unreachable(status));
 }
 
 Json decided_json(const InstanceOverride& decided) {
@@ -100,28 +94,6 @@ std::string columns(const Rows& rows) {
 }
 
 }  // namespace
-
-bool is_away(const DirectoryStatus& status) {
-  return !status.live || status.age > kAgeMax;
-}
-
-std::optional<std::string> StoreAbsence::look(Instant now, const DirectoryStatus& status) {
-  if (!is_away(status)) {
-    if (std::exchange(is_told_, false)) return "the store answers again";
-    if (std::exchange(reloads_, status.reloads) != status.reloads) {
-      return "the store was restored, replaced or compacted meanwhile; all services were read "
-             "again";
-    }
-    const bool copy_fails = status.problem && status.problem->code == Errc::io;
-    if (!std::exchange(copy_fails_, copy_fails) && copy_fails) return status.problem->message;
-    return std::nullopt;
-  }
-  if (is_told_ && now < next_at_) return std::nullopt;
-  interval_ = is_told_ ? std::min<Duration>(interval_ * 2, kLongestInterval) : kFirstInterval;
-  next_at_ = now + interval_;
-  is_told_ = true;
-  return "the store does not answer; what is known of it is " + age_text(status.age) + " old";
-}
 
 Result<std::string> instances_text(const std::string& format, const std::string& service,
                                    const DirectoryView& view, const DirectoryStatus& status) {

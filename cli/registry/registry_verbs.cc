@@ -9,7 +9,6 @@ namespace conclave::cli {
 
 int run_register(const Invocation& invocation);
 int run_discover(const Invocation& invocation);
-int run_services(const Invocation& invocation);
 int run_override(const Invocation& invocation);
 
 namespace {
@@ -139,7 +138,7 @@ constexpr VerbRow kRegistryRows[] = {
       .example = "  conclave services\n"
                  "  conclave services --watch -w json",
       .flags = kServicesFlags},
-     run_services},
+     run_discover},
     {{.name = "override",
       .operands = "[SERVICE] [ID]",
       .operands_min = 0,

@@ -221,8 +221,8 @@ std::string PermitWaiting::obstacle(Client& client) const {
     case Obstacle::own_process:
       return "the permit of " + own_name() + " is in use by another process of this machine";
     case Obstacle::lock:
-      return obstacle_in_queue(client, semaphore::Keys(name_).user_lock(options_.id),
-                               "the permit of " + own_name());
+      return runner::obstacle_in_queue(client, semaphore::Keys(name_).user_lock(options_.id),
+                                       "the permit of " + own_name());
     case Obstacle::semaphore:
       break;
   }

@@ -14,35 +14,6 @@
 #include "conclave/runner/guardian/notice.h"
 
 namespace conclave::cli {
-namespace {
-
-// Longer than any use needs, but short enough not to overflow times in the store or on this
-// machine.
-constexpr std::chrono::hours kLongestTtl(8760);
-
-static_assert(static_cast<int>(ExitStatus::lost) == runner::kLostStatus &&
-              static_cast<int>(ExitStatus::overtime) == runner::kOvertimeStatus &&
-              static_cast<int>(ExitStatus::cannot_execute) == runner::kCannotExecuteStatus &&
-              static_cast<int>(ExitStatus::not_found) == runner::kNotFoundStatus);
-
-}  // namespace
-
-Result<std::chrono::seconds> ttl_of(const Arguments& arguments) {
-  const auto ttl = std::chrono::ceil<std::chrono::seconds>(arguments.duration("ttl"));
-  if (arguments.duration("ttl") < std::chrono::seconds(1)) {
-    return Error{Errc::invalid_argument, "--ttl is at least 1 s"};
-  }
-  if (ttl > kLongestTtl) return Error{Errc::invalid_argument, "--ttl is at most 8760h (a year)"};
-  return ttl;
-}
-
-Result<int> conflict_status_of(const Arguments& arguments) {
-  if (!arguments.has("conflict-exit-code")) return static_cast<int>(ExitStatus::timed_out);
-  const std::int64_t status = arguments.number("conflict-exit-code");
-  if (status >= 0 && status <= 255) return static_cast<int>(status);
-  return Error{Errc::invalid_argument, "--conflict-exit-code is a number from 0 to 255"};
-}
-
 int wait_failed(const Arguments& arguments, const std::string& what, const Error& error,
                 const std::function<std::string()>& obstacle) {
   if (error.code == Errc::timed_out || error.code == Errc::would_block) {
@@ -73,24 +44,6 @@ bool can_start_command(const Holding& holding, Duration ttl, const std::stop_tok
     ::poll(&source, 1, /*timeout=*/50);
   }
   return false;
-}
-
-Result<GuardOptions> guard_options(const Arguments& arguments) {
-  GuardOptions options{.leave_running = arguments.is_set("leave-running")};
-  if (!arguments.has("max-runtime")) return options;
-  if (arguments.command.empty()) {
-    return Error{Errc::invalid_argument, "--max-runtime needs a COMMAND"};
-  }
-  const std::chrono::milliseconds most = arguments.duration("max-runtime");
-  if (most.count() <= 0)
-    return Error{Errc::invalid_argument, "--max-runtime must be longer than 0"};
-  options.max_runtime = std::min<std::chrono::milliseconds>(most, 100 * kLongestTtl);
-  return options;
-}
-
-void remark(const std::string& text) {
-  try_to_tell("conclave: " + text);
-  if (const std::string more = explanation_of(text); !more.empty()) remark(more);
 }
 
 CommandEnd run_while_held(GuardedCommand& command, const Holding& holding, Duration ttl,

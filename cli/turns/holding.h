@@ -9,8 +9,10 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/cli/signals.h"
+#include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/guardian/guarded_command.h"
+#include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/run_end.h"
 #include "conclave/session/session.h"
 
@@ -28,14 +30,6 @@ struct Holding {
   std::stop_token asked_back{};  // fires when the turn is to be given up in good order
 };
 
-// The session's lease time, from --ttl. Errc::invalid_argument: less than a second, or more
-// than a year.
-Result<std::chrono::seconds> ttl_of(const Arguments& arguments);
-
-// The exit status if the turn was not acquired in time: 120, or --conflict-exit-code. Errors:
-// invalid_argument: the value of that flag is no exit status.
-Result<int> conflict_status_of(const Arguments& arguments);
-
 // Says on stderr why a wait failed, and returns the exit status for it. If another process holds
 // the turn, `obstacle` returns who: "the lock deploy is held by …", or "" if unknown. --quiet
 // suppresses that.
@@ -45,12 +39,6 @@ int wait_failed(const Arguments& arguments, const std::string& what, const Error
 // Whether the command may start now. If too little of the lease is left, waits until the lease is
 // renewed or lost. Also returns true once `stop` is requested.
 bool can_start_command(const Holding& holding, Duration ttl, const std::stop_token& stop);
-
-// --leave-running and --max-runtime. Errors: invalid_argument, naming the flag.
-Result<GuardOptions> guard_options(const Arguments& arguments);
-
-// Like say(), for a process that waits or holds: it drops the line if nobody reads stderr.
-void remark(const std::string& text);
 
 // Runs the command until it ends, and passes each renewal to its guardian. Ends the command if the
 // holding is lost.

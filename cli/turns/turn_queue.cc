@@ -23,12 +23,6 @@ Error not_the_holder(const std::string& name, std::int64_t fence, const QueueSta
 
 }  // namespace
 
-std::string obstacle_in_queue(Client& client, const std::string& name, const std::string& what) {
-  const auto queue = Mutex::list(client, name);
-  if (!queue || queue->contenders.empty()) return {};
-  return what + " is " + holder_text(queue->contenders.front());
-}
-
 int list_queue(const Arguments& arguments, const std::string& name) {
   const std::string format = arguments.text("write-out");
   if (format != "simple" && format != "json") {

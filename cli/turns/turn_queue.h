@@ -6,10 +6,6 @@
 
 namespace conclave::cli {
 
-// Says why a wait for `what` ("the lock deploy") has failed: "the lock deploy is held by …". Empty
-// if nobody holds it any more, or the store does not answer.
-std::string obstacle_in_queue(Client& client, const std::string& name, const std::string& what);
-
 // The operator's commands on the queue of a lock or an election. Each returns the exit status.
 
 // Prints the holder and those who wait.

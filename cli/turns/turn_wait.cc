@@ -9,7 +9,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/runner/hold_back.h"
+#include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/session/session_core.h"
 
 namespace conclave::cli {
@@ -52,7 +52,7 @@ AcquireOptions queue_options(const std::string& name, const WaitTerms& terms) {
   if (!terms.tell) return options;
   options.on_wait = [name, tell = terms.tell](const WaitStatus& status) {
     const std::string holder_key = status.holder ? status.holder->key : "";
-    tell(std::to_string(status.position) + " " + holder_key, waiting_text(name, status));
+    tell(std::to_string(status.position) + " " + holder_key, runner::waiting_text(name, status));
   };
   return options;
 }
@@ -108,7 +108,7 @@ Result<Session> TurnWait::open(Client& client) {
 void TurnWait::hold_back() const {
   const Duration left = deadline_ ? *deadline_ - opened_at_ : Duration::max();
   // The wait that follows sees a stop, too.
-  static_cast<void>(terms().pause(runner::hold_back_after_loss(ttl_, left)));
+  static_cast<void>(terms().pause(runner::requeue_delay(ttl_, left)));
 }
 
 // Waits for the renewal that gives a new holder its whole validity, or for the session's end.

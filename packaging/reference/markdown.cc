@@ -41,7 +41,7 @@ std::string block(std::string_view text) {
 }
 
 std::string table_row(const std::vector<std::string>& cells) {
-  return "| " + cli::joined(cells, " | ") + " |\n";
+  return "| " + joined(cells, " | ") + " |\n";
 }
 
 constexpr std::string_view kFlagsHead = "\n| Flag | Default | Meaning |\n|---|---|---|\n";
@@ -100,12 +100,12 @@ std::string idle_table(bool refused) {
   for (const server::IdleFlag& flag : server::idle_flags()) {
     if ((flag.harmless != nullptr) != refused) continue;
     if (flag.why != why && !names.empty()) {
-      out += table_row({cli::joined(std::exchange(names, {}), ", "), plain(why)});
+      out += table_row({joined(std::exchange(names, {}), ", "), plain(why)});
     }
     why = flag.why;
     names.push_back(code(std::string("--") + flag.name));
   }
-  return out + table_row({cli::joined(names, ", "), plain(why)});
+  return out + table_row({joined(names, ", "), plain(why)});
 }
 
 }  // namespace

@@ -15,6 +15,11 @@ std::chrono::milliseconds renew_interval_for(Duration ttl) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(ttl / 10);
 }
 
+Duration extend_interval_for(Duration ttl) {
+  return std::clamp<Duration>(ttl / 50, std::chrono::milliseconds(20),
+                              std::chrono::milliseconds(200));
+}
+
 KillSchedule::KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at)
     : margins_(margins_for(ttl)), overtime_at_(overtime_at) {
   extend(valid_until);

@@ -26,6 +26,8 @@ struct KillMargins {
 KillMargins margins_for(Duration ttl);
 // How often the session of a command is to renew its lease.
 std::chrono::milliseconds renew_interval_for(Duration ttl);
+// How often the keeper is to pass the latest renewal on to the guardian.
+Duration extend_interval_for(Duration ttl);
 
 // Why a command is being, or has been, ended.
 enum class EndCause : std::uint8_t {

@@ -9,6 +9,21 @@
 #include <unistd.h>
 
 namespace conclave {
+namespace {
+
+std::string (*explain_remark)(const std::string& text) = nullptr;
+
+}  // namespace
+
+void explain_remarks_with(std::string (*explain)(const std::string& text)) {
+  explain_remark = explain;
+}
+
+void remark(const std::string& text) {
+  try_to_tell("conclave: " + text);
+  const std::string more = explain_remark != nullptr ? explain_remark(text) : "";
+  if (!more.empty()) remark(more);
+}
 
 void try_to_tell(std::string_view line) {
   const std::string text = std::string(line) + "\n";

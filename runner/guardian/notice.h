@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 
 namespace conclave {
@@ -10,6 +11,12 @@ namespace conclave {
 // Waits up to a second for room. It may still block if another process takes that room first, so it
 // is for the keeper, whose command the guardian ends in any case. Threads: any.
 void try_to_tell(std::string_view line);
+
+// try_to_tell() with the program's name before the text.
+void remark(const std::string& text);
+// After each later remark(), prints what `explain` returns for its text, unless that is empty.
+// Call it before any thread starts.
+void explain_remarks_with(std::string (*explain)(const std::string& text));
 
 // Returns within 20 ms. Only for a process with one thread that blocks SIGALRM and has no other use
 // for it.

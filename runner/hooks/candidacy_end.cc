@@ -2,6 +2,24 @@
 
 namespace conclave::runner {
 
+const char* stop_reason_text(election::StopReason reason) {
+  switch (reason) {
+    case election::StopReason::hand_over:
+      return "a hand-over was asked for";
+    case election::StopReason::quit:
+      return "the candidate ends";
+    case election::StopReason::ill:
+      return "the check fails";
+    case election::StopReason::promotion_failed:
+      return "--on-leader has failed";
+    case election::StopReason::out_of_time:
+      return "the lease was not renewed in time";
+    case election::StopReason::lost:
+      break;
+  }
+  return "the leadership is lost";
+}
+
 CandidacyEnd end_of(const CandidacyEnding& ending) {
   using election::StopReason;
   using Kind = CandidacyEnd::Kind;

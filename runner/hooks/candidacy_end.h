@@ -8,7 +8,7 @@
 
 namespace conclave::runner {
 
-// How the process of a candidate with hooks ends. Pure.
+// How the process of a candidate ends. Pure.
 
 struct CandidacyEnding {
   std::optional<election::StopReason> last_term{};  // nullopt: it has never led
@@ -34,5 +34,8 @@ struct CandidacyEnd {
 };
 
 CandidacyEnd end_of(const CandidacyEnding& ending);
+
+// "the check fails"
+const char* stop_reason_text(election::StopReason reason);
 
 }  // namespace conclave::runner

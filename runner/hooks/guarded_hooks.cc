@@ -78,7 +78,7 @@ void GuardedHooks::pass_signal(int signal) {
   send_hook_request(connection_, HookRequest::signal, {.signal = signal, .environment = {}});
 }
 
-std::optional<GuardedHooks::News> GuardedHooks::next() {
+std::optional<GuardedHooks::Message> GuardedHooks::next() {
   if (is_gone()) return std::nullopt;
   continue_if_stopped(guardian_);
   char bytes[256];
@@ -93,11 +93,11 @@ std::optional<GuardedHooks::News> GuardedHooks::next() {
     return std::nullopt;
   }
   const auto end = decode_command_end({bytes + 1, static_cast<std::size_t>(size - 1)});
-  return News{static_cast<election::Report>(bytes[0]), end.value_or(CommandEnd{})};
+  return Message{static_cast<election::Report>(bytes[0]), end.value_or(CommandEnd{})};
 }
 
 bool take_over_demotion(const std::string& identity, int cancel_fd) {
-  const UniqueFd guardian = connect_as_heir(identity);
+  const UniqueFd guardian = connect_to_earlier_guardian(identity);
   if (!guardian.valid()) return false;
   pollfd sources[2] = {{guardian.get(), POLLIN, 0}, {cancel_fd, POLLIN, 0}};
   while (::poll(sources, 2, -1) < 0 && errno == EINTR) continue;

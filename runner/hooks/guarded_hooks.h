@@ -37,7 +37,7 @@ struct HookSetting {
 class GuardedHooks {
  public:
   using Environment = std::vector<std::pair<std::string, std::string>>;
-  struct News {
+  struct Message {
     election::Report report;
     CommandEnd command;  // how the command of this term has ended, if it has
   };
@@ -56,7 +56,7 @@ class GuardedHooks {
 
   // Becomes readable when next() may have a result.
   int fd() const { return connection_.get(); }
-  std::optional<News> next();
+  std::optional<Message> next();
   // The guardian was killed, and what it ran has ended. Known after next().
   bool is_gone() const { return !connection_.valid(); }
 

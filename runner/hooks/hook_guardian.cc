@@ -58,7 +58,7 @@ class HookGuardian {
     sigaddset(&heard, SIGTERM);
     signals_ = UniqueFd(::signalfd(-1, &heard, SFD_CLOEXEC | SFD_NONBLOCK));
     for (;;) {
-      while (hear_keeper()) act();
+      while (read_request()) act();
       collect();
       machine_.on_timer(BootClock::now());
       act();
@@ -68,7 +68,7 @@ class HookGuardian {
   }
 
  private:
-  bool hear_keeper() {
+  bool read_request() {
     if (!connection_.valid()) return false;
     std::string bytes;
     ssize_t size = ::recv(connection_.get(), nullptr, 0, MSG_PEEK | MSG_TRUNC | MSG_DONTWAIT);
@@ -80,18 +80,18 @@ class HookGuardian {
     if (size < 0 && errno == ECONNRESET) return true;
     if (size <= 0) {
       connection_.reset();
-      if (machine_.is_demotion_due()) listener_ = listen_for_heir(setting_.identity);
+      if (machine_.is_demotion_due()) listener_ = listen_for_next_process(setting_.identity);
       machine_.abandon(BootClock::now());
       return true;
     }
     auto body = decode_to_guardian(std::string_view(bytes).substr(2));
-    CONCLAVE_CHECK(body, "the keeper is of the same program");
-    obey(static_cast<HookRequest>(bytes[0]), static_cast<election::StopReason>(bytes[1]),
-         std::move(body).value());
+    CONCLAVE_CHECK(body, "the supervisor is of the same program");
+    on_request(static_cast<HookRequest>(bytes[0]), static_cast<election::StopReason>(bytes[1]),
+               std::move(body).value());
     return true;
   }
 
-  void obey(HookRequest request, election::StopReason reason, ToGuardian body) {
+  void on_request(HookRequest request, election::StopReason reason, ToGuardian body) {
     const Instant now = BootClock::now();
     switch (request) {
       case HookRequest::lead:
@@ -143,7 +143,7 @@ class HookGuardian {
 
   void start_hook(HookJob job) {
     job_ = job;
-    has_tried_ = is_dismissed_;
+    has_tried_ = got_sigterm_;
     const std::string& line = job == HookJob::promote  ? setting_.on_leader
                               : job == HookJob::follow ? setting_.on_follower
                                                        : setting_.on_demote;
@@ -194,16 +194,17 @@ class HookGuardian {
   }
 
   bool may_end() {
-    // A service manager signals all processes at once; the keeper knows what to do then.
+    // A service manager signals all processes at once; the supervisor knows what to do then.
     signalfd_siginfo info{};
     const bool is_signalled = ::read(signals_.get(), &info, sizeof(info)) == sizeof(info);
     if (connection_.valid()) return false;
-    is_dismissed_ = is_dismissed_ || is_signalled;
-    if (!heir_.valid() && listener_.valid()) heir_ = accept_heir(listener_);
+    got_sigterm_ = got_sigterm_ || is_signalled;
+    if (!next_process_.valid() && listener_.valid()) next_process_ = accept_next_process(listener_);
     char byte = 0;
-    if (heir_.valid() && ::recv(heir_.get(), &byte, 1, MSG_DONTWAIT) == 0) heir_.reset();
+    if (next_process_.valid() && ::recv(next_process_.get(), &byte, 1, MSG_DONTWAIT) == 0)
+      next_process_.reset();
     if (!machine_.runs_nothing()) return false;
-    return !machine_.is_demotion_due() || heir_.valid() || has_tried_;
+    return !machine_.is_demotion_due() || next_process_.valid() || has_tried_;
   }
 
   void wait() const {
@@ -231,10 +232,10 @@ class HookGuardian {
   CommandEnd command_end_;
   std::string told_;  // the last failure
 
-  // Once the keeper is gone.
+  // Once the supervisor is gone.
   UniqueFd listener_;
-  UniqueFd heir_;
-  bool is_dismissed_ = false;
+  UniqueFd next_process_;
+  bool got_sigterm_ = false;
   // An attempt has begun since SIGTERM, which may have hit the one before it, too.
   bool has_tried_ = false;
 };
@@ -246,7 +247,8 @@ void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
   sigset_t all;
   sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
-  // Signals for the keeper's process group, or for all processes of its name, must not come here.
+  // Signals for the supervisor's process group, or for all processes of its name, must not reach
+  // the guardian.
   ::setpgid(0, 0);
   constexpr std::string_view name = "hook-guardian";
   ::prctl(PR_SET_NAME, std::string(name).c_str());
@@ -254,7 +256,7 @@ void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
     std::ranges::fill(command_line, '\0');
     std::ranges::copy(name, command_line.begin());
   }
-  // The keeper's other guardians end when its ends of their connections are closed everywhere.
+  // The supervisor's other guardians end when its ends of their connections are closed everywhere.
   for (int fd = STDERR_FILENO + 1; fd < connection.get(); ++fd) {
     if (::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
   }

@@ -18,8 +18,8 @@ enum class HookRequest : std::uint8_t { lead, stop, follow, wait, extend, adopt,
 
 // The local socket at which a guardian without a candidate waits for the next one. Invalid if that
 // cannot be made, or nobody of this user listens.
-UniqueFd listen_for_heir(const std::string& identity);
-UniqueFd accept_heir(const UniqueFd& listener);
-UniqueFd connect_as_heir(const std::string& identity);
+UniqueFd listen_for_next_process(const std::string& identity);
+UniqueFd accept_next_process(const UniqueFd& listener);
+UniqueFd connect_to_earlier_guardian(const std::string& identity);
 
 }  // namespace conclave::runner

@@ -9,7 +9,7 @@ namespace conclave::runner {
 
 void HookMachine::lead(Instant now, Instant valid_until) {
   term_ = Term::due;
-  haste_ = Haste::patient;
+  urgency_ = Urgency::patient;
   // A lost turn is valid until the earliest Instant; subtracting a margin from that would overflow.
   valid_until_ = std::max(valid_until, Instant{});
   following_due_ = follows_newest_ = false;
@@ -24,10 +24,10 @@ void HookMachine::extend(Instant now, Instant valid_until) {
 
 void HookMachine::stop(Instant now, election::StopReason reason) {
   using election::StopReason;
-  begin_stop(reason == StopReason::lost          ? Haste::lost
-             : reason == StopReason::out_of_time ? Haste::urgent
-             : reason == StopReason::quit        ? Haste::patient
-                                                 : Haste::orderly);
+  begin_stop(reason == StopReason::lost          ? Urgency::lost
+             : reason == StopReason::out_of_time ? Urgency::urgent
+             : reason == StopReason::quit        ? Urgency::patient
+                                                 : Urgency::orderly);
   advance(now);
 }
 
@@ -40,7 +40,7 @@ void HookMachine::follow(Instant now, bool is_due) {
 
 void HookMachine::adopt_demotion(Instant now) {
   term_ = Term::stopping;
-  haste_ = Haste::lost;
+  urgency_ = Urgency::lost;
   demotion_due_ = true;
   advance(now);
 }
@@ -48,7 +48,7 @@ void HookMachine::adopt_demotion(Instant now) {
 void HookMachine::abandon(Instant now) {
   following_due_ = follows_newest_ = false;
   if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
-  begin_stop(Haste::orderly);
+  begin_stop(Urgency::orderly);
   advance(now);
 }
 
@@ -56,7 +56,7 @@ void HookMachine::on_end(Instant now, HookJob job, bool succeeded) {
   if (job == HookJob::command) {
     command_.reset();
     if (acts()) report(succeeded ? election::Report::work_ended : election::Report::out_of_time);
-    if (!succeeded) begin_stop(Haste::urgent);
+    if (!succeeded) begin_stop(Urgency::urgent);
   } else {
     // A hook that was cut short may exit with 0 all the same.
     const bool was_left_alone = hook_ && hook_->force == HookAction::Kind::start;
@@ -72,7 +72,7 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
     if (term_ != Term::promoting) return;
     if (!succeeded) {
       report(Report::promotion_failed);
-      return begin_stop(Haste::orderly);
+      return begin_stop(Urgency::orderly);
     }
     if (now >= valid_until_ - margins_.terminate) return;
     term_ = Term::leading;
@@ -94,10 +94,10 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
   }
 }
 
-void HookMachine::begin_stop(Haste haste) {
+void HookMachine::begin_stop(Urgency urgency) {
   if (term_ == Term::none) return;
   term_ = Term::stopping;
-  haste_ = std::max(haste_, haste);
+  urgency_ = std::max(urgency_, urgency);
 }
 
 void HookMachine::advance(Instant now) {
@@ -105,7 +105,7 @@ void HookMachine::advance(Instant now) {
   if (term_ != Term::none && !CONCLAVE_PLANTED(demotes_on_order_only) &&
       has_come(now, valid_until_ - margins_.terminate)) {
     if (acts()) report(election::Report::out_of_time);
-    begin_stop(Haste::urgent);
+    begin_stop(Urgency::urgent);
   }
   if (term_ == Term::stopping) wind_down(now);
   if (!hook_ && term_ == Term::due) {
@@ -122,11 +122,11 @@ void HookMachine::advance(Instant now) {
 
 void HookMachine::wind_down(Instant now) {
   using Kind = HookAction::Kind;
-  const bool hurries = haste_ >= Haste::urgent;
+  const bool hurries = urgency_ >= Urgency::urgent;
   const Instant kill_at = valid_until_ - margins_.kill;
   if (command_) {
-    const Kind gently = haste_ == Haste::patient ? Kind::ask : Kind::terminate;
-    force(*command_, haste_ == Haste::lost || has_come(now, kill_at) ? Kind::kill : gently);
+    const Kind gently = urgency_ == Urgency::patient ? Kind::ask : Kind::terminate;
+    force(*command_, urgency_ == Urgency::lost || has_come(now, kill_at) ? Kind::kill : gently);
   }
   if (hook_ && hook_->job == HookJob::promote)
     force(*hook_, hurries ? Kind::kill : Kind::terminate);
@@ -139,7 +139,7 @@ void HookMachine::wind_down(Instant now) {
     demotion.has_deadline = now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
     hook_ = demotion;
   }
-  if (hook_ && hook_->has_deadline && haste_ != Haste::lost && has_come(now, kill_at)) {
+  if (hook_ && hook_->has_deadline && urgency_ != Urgency::lost && has_come(now, kill_at)) {
     force(hook_.value(), Kind::kill);
   }
   if (demotion_due_ || command_) return;

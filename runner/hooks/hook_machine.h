@@ -62,7 +62,7 @@ class HookMachine {
 
  private:
   enum class Term : std::uint8_t { none, due, promoting, leading, stopping };
-  enum class Haste : std::uint8_t { patient, orderly, urgent, lost };
+  enum class Urgency : std::uint8_t { patient, orderly, urgent, lost };
   struct Running {
     HookJob job;
     Instant limit = Instant::max();
@@ -72,7 +72,7 @@ class HookMachine {
 
   void advance(Instant now);
   void wind_down(Instant now);
-  void begin_stop(Haste haste);
+  void begin_stop(Urgency urgency);
   void on_hook_end(Instant now, HookJob job, bool succeeded);
   Running start(HookJob job, Instant limit);
   void force(Running& running, HookAction::Kind kind);
@@ -88,7 +88,7 @@ class HookMachine {
   Instant wake_at_ = Instant::max();
 
   Term term_ = Term::none;
-  Haste haste_ = Haste::patient;
+  Urgency urgency_ = Urgency::patient;
   Instant valid_until_{};
   std::optional<Running> hook_;
   std::optional<Running> command_;

@@ -23,8 +23,8 @@ conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_t
   LINKS conclave_base PkgConfig::LDNS)
 # Candidates with hooks, and rollouts.
 conclave_python_test(elect_hooks processes elect_test.OnConclaved)
-conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_test.FaultsOnEtcd)
-conclave_python_test(elect_hooks_faults long elect_test.FaultsOnConclaved)
+conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_faults_test.FaultsOnEtcd)
+conclave_python_test(elect_hooks_faults long elect_faults_test.FaultsOnConclaved)
 conclave_python_test(rollout_command processes rollout_test.OnConclaved)
 conclave_python_test(rollout_units processes rollout_test.Units)
 conclave_python_test(rollout_command_etcd long rollout_test.OnEtcd)

@@ -1,11 +1,13 @@
 """`conclave elect` with hooks, checks and the registry, on real processes."""
 import fcntl
+import json
 import os
 import pathlib
 import pty
 import shutil
 import signal
 import subprocess
+import time
 import urllib.request
 from typing import cast
 
@@ -80,6 +82,13 @@ class Candidates(Rig):
         second = self.stand(B, *flags)
         self.serves("db-replica", B)
         return first, second
+
+    def wipe(self) -> None:
+        self.member.kill()
+        self.member.wait()
+        [data] = self.folder.glob("m[0-9]*")
+        shutil.rmtree(data)
+        self.member = self.start(*cast(list[str], self.member.args))
 
     def assert_one_at_a_time(self) -> None:
         leader = None
@@ -227,6 +236,36 @@ class OnConclaved(Candidates):
         ended = self.ask("elect", "other", C, "--stay", "--on-demote", "echo demoted", "--", "sh", "-c", "exit 7")
         self.assertEqual((ended.returncode, ended.stdout), (7, "demoted\n"))
 
+    def test_after_a_wipe_a_waiter_lets_the_forgotten_leader_end(self) -> None:
+        command = ("sh", "-c", "flock -n held sh -c 'echo command runs >> events; exec sleep 600' ||"
+                   " echo command overlaps >> events")
+        for flags in ((), ("--stay",)):
+            with self.subTest(flags=flags):
+                self.doCleanups()
+                self.setUp()
+                leader = self.conclave("elect", "db", A, "--ttl", 60, *flags, "--", *command)
+                self.sees("command runs")
+                self.conclave("elect", "db", B, "--ttl", 10, *flags, "--", *command)
+                self.until("B waits", lambda: B in self.ask("get", "db/", "--prefix").stdout)
+                leader.send_signal(signal.SIGSTOP)  # it learns of the wipe late, and its command goes on
+                self.wipe()
+                self.until("B has a new session", lambda: self.ask("get", "+elect/db/", "--prefix").stdout)
+                time.sleep(0.5)  # time for a waiter that does not wait to start its command
+                leader.send_signal(signal.SIGCONT)
+                self.sees("command", 2)
+                self.assertEqual(self.events("command"), ["command runs"] * 2)
+
+    def test_json_has_the_same_fields_with_and_without_hooks(self) -> None:
+        fields = []
+        for name, *flags in (("plain",), ("staying", "--stay")):
+            self.start(BIN / "conclave", "--endpoints", self.endpoints, "elect", name, A, "-w", "json", *flags,
+                       output=name)
+            self.until("the key", lambda: (self.folder / name).read_text().endswith("\n"))
+            reply = json.loads((self.folder / name).read_text())
+            fields.append((sorted(reply), sorted(reply["header"]), sorted(reply["kvs"][0])))
+        self.assertEqual(fields[0], fields[1])
+        self.assertEqual(fields[1][1], ["cluster_id", "member_id", "raft_term", "revision"])
+
     def test_hooks_that_hang_or_leave_children(self) -> None:
         ended = self.ask("elect", "db", A, "--hook-timeout", "1s", "--on-leader", "sleep 600", "--on-demote",
                          "sleep 600 & echo demoted")
@@ -346,128 +385,3 @@ class OnConclaved(Candidates):
 
 class OnEtcd(OnConclaved):
     store = PEERS / "etcd"
-
-
-class FaultsOnConclaved(Candidates):
-    """Each waits for leases to end."""
-    ttl = 5
-    restorer = BIN / "conclave"
-
-    def test_a_killed_leader_is_demoted(self) -> None:
-        self.pair()[0].kill()
-        self.serves("db", B)
-        self.assert_one_at_a_time()
-
-    def test_a_stopped_leader_is_demoted_and_follows(self) -> None:
-        first, _ = self.pair()
-        first.send_signal(signal.SIGSTOP)
-        self.serves("db", B)
-        self.assert_one_at_a_time()
-        first.send_signal(signal.SIGCONT)
-        self.serves("db-replica", A)
-
-    def test_a_demotion_that_hangs_without_the_store_is_ended_and_repeated(self) -> None:
-        self.stand(A)
-        self.serves("db", A)
-        self.touch(f"{A}.demote.hangs")
-        self.member.send_signal(signal.SIGSTOP)
-        self.sees(f"{A} demote begins", 2)
-        self.assertIn("a tenth of --ttl", self.recent())
-        self.member.send_signal(signal.SIGCONT)
-        self.remove(f"{A}.demote.hangs")
-        self.sees(f"{A} lead {A}", 2)
-        self.serves("db", A)
-        self.assert_one_at_a_time()
-
-    def test_a_wiped_store(self) -> None:
-        self.pair()
-        self.member.kill()
-        self.member.wait()
-        [data] = self.folder.glob("m[0-9]*")
-        shutil.rmtree(data)
-        self.start(*cast(list[str], self.member.args))
-        self.sees(f"{A} demote {A}")
-        self.until("a leader", lambda: self.ask("discover", "db", "-w", "addr").stdout)
-        self.until("a follower", lambda: self.ask("discover", "db-replica", "-w", "addr").stdout)
-
-    def restore(self) -> None:
-        """From the file `backup`, with the member's own flags."""
-        flags = cast(list[str], self.member.args)
-        self.member.kill()
-        self.member.wait()
-        shutil.rmtree(self.folder / flags[flags.index("--data-dir") + 1])
-        kept = ("--name", "--data-dir", "--initial-advertise-peer-urls", "--initial-cluster")
-        words = [word for flag in kept for word in (flag, flags[flags.index(flag) + 1])]
-        self.assertEqual(self.start(self.restorer, "snapshot", "restore", "backup", *words).wait(), 0, self.recent())
-        self.start(*flags)
-
-    def test_a_restored_store_passes_the_turn_on_after_the_demotion(self) -> None:
-        self.ttl = 120
-        self.pair()
-        self.do("snapshot", "save", "backup")
-        keys = self.ask("get", "db/", "--prefix", "--keys-only").stdout
-        self.touch(f"{A}.demote.hangs")
-        for _ in range(30):  # or the restored etcd could have caught up before a candidate reconnects
-            self.do("put", "later", "x")
-        self.do("put", "+elect/db/s/later", "x")
-        self.restore()
-        self.sees(f"{A} demote begins")
-        self.until("a new key", lambda: self.ask("get", "db/", "--prefix", "--keys-only").stdout not in ("", keys)
-                   and B in self.ask("get", "db/", "--prefix").stdout)
-        self.assertEqual(self.events(f"{B} lead"), [])
-        self.remove(f"{A}.demote.hangs")
-        self.serves("db", B)
-        self.serves("db-replica", A)
-        self.assert_one_at_a_time()
-
-    def test_a_backup_from_an_earlier_term(self) -> None:
-        self.ttl = 120
-        self.pair()
-        self.do("snapshot", "save", "backup")
-        for _ in range(30):
-            self.do("put", "later", "x")
-        self.do("elect", "db", "--hand-over", B)
-        self.serves("db-replica", A)
-        self.restore()
-        self.sees(f"{B} demote {B}")
-        self.until("a third term", lambda: len(self.events(f"{A} lead {A}") + self.events(f"{B} lead {B}")) == 3)
-        self.until("a leader and a follower", lambda: sorted("".join(
-            self.ask("discover", name, "-w", "addr").stdout for name in ("db", "db-replica")).split()) == [A, B])
-        self.assertEqual(self.ask("get", "db/", "--prefix", "--keys-only").stdout.count("db/"), 2)
-
-    def interrupt(self, step: str, victim: str, how: signal.Signals) -> None:
-        """A hand-over from A to B, while the hook `step` runs."""
-        processes = dict(zip((A, B), self.pair()), store=self.member)
-        self.stand(C)
-        self.touch(step.replace(" ", ".") + ".hangs")
-        operator = self.conclave("elect", "db", "--hand-over", B)
-        self.sees(f"{step} begins")
-        processes[victim].send_signal(how)
-        if victim == "store":
-            self.sees(f"{step[:3]} demote begins", 2 if step.startswith(A) else 1)
-            self.member.send_signal(signal.SIGCONT)
-        self.remove(step.replace(" ", ".") + ".hangs")
-        living = {A, B, C} - {victim}
-
-        def has_settled() -> bool:
-            leaders = self.ask("discover", "db", "-w", "addr").stdout.split()
-            followers = self.ask("discover", "db-replica", "-w", "addr").stdout.split()
-            self.assertLessEqual(len(leaders), 1)
-            return len(leaders) == 1 and sorted(leaders + followers) == sorted(living)
-        self.until("one leader, and all others follow", has_settled)
-        self.until("the operator's answer", lambda: operator.poll() is not None)
-        self.assert_one_at_a_time()
-
-    def test_faults_at_each_step_of_a_hand_over(self) -> None:
-        for step in (f"{A} demote", f"{B} lead"):
-            for victim, how in ((A, signal.SIGKILL), (A, signal.SIGSTOP), (B, signal.SIGKILL), (B, signal.SIGSTOP),
-                                ("store", signal.SIGSTOP)):
-                with self.subTest(step=step, victim=victim, how=how):
-                    self.doCleanups()
-                    self.setUp()
-                    self.interrupt(step, victim, how)
-
-
-class FaultsOnEtcd(FaultsOnConclaved):
-    store = PEERS / "etcd"
-    restorer = PEERS / "etcdctl"

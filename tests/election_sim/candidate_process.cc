@@ -1,5 +1,6 @@
 #include "tests/election_sim/candidate_process.h"
 
+#include <csignal>
 #include <utility>
 
 namespace conclave::sim {
@@ -22,11 +23,15 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
   if (world_.chance(1, 2)) {
     sessions.renew_interval = renew_interval_for(ttl);
     state_.config.stop_margin = margins_for(ttl).terminate;
-    guardian_.emplace(world_, executor_, checker_, state_, faults_, ttl,
-                      [this](Report what) { executor_.post([this, what] { report(what); }); });
-    pass_on_renewals(ttl / 50);
+    guardian_.emplace(world_, executor_, checker_, state_, faults_, ttl, [this](Report what) {
+      executor_.post([this, what] { candidacy_.value().on_report(what, {}); });
+    });
+    candidacy_.emplace(
+        static_cast<runner::CandidacyPort&>(*this),
+        runner::Candidacy::Config{.stays = state_.config.stays, .has_demote_hook = true});
+    pass_on_renewals(extend_interval_for(ttl));
     state_.config.inherits_demotion = world_.chance(1, 8);
-    if (state_.config.inherits_demotion) guardian_.value().adopt_demotion();
+    if (state_.config.inherits_demotion) candidacy_.value().inherit_demotion();
   }
   if (state_.config.awaits_rank) {
     world_.after(world_.between(0ms, 200ms), [this] { set_rank(state_.config.rank); });
@@ -40,14 +45,21 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
       checker_.fail(state_.config.value + " stands before its demotion has succeeded");
     }
   };
-  listener.finished = [this](const election::Finished& finished) {
-    if (state_.term && !finished.demotion_due) {
-      checker_.fail(state_.config.value + " ends and does not say that a demotion is due");
-    }
-    checker_.count("candidates finished");
-    executor_.post([this] { kill(); });
-  };
+  listener.finished = [this](const election::Finished& finished) { on_finished(finished); };
   core_->start(std::move(listener));
+}
+
+void CandidateProcess::on_finished(const election::Finished& finished) {
+  if (state_.term && !finished.demotion_due) {
+    checker_.fail(state_.config.value + " ends and does not say that a demotion is due");
+  }
+  using Kind = runner::CandidacyEnd::Kind;
+  if (candidacy_ && candidacy_->finish(finished.last_term).kind != Kind::undemoted &&
+      state_.undemoted) {
+    checker_.fail(state_.config.value + " exits as if its service had been demoted");
+  }
+  checker_.count("candidates finished");
+  executor_.post([this] { kill(); });
 }
 
 void CandidateProcess::set_healthy(bool healthy) {
@@ -73,6 +85,11 @@ void CandidateProcess::set_rank(election::Rank rank) {
 
 void CandidateProcess::quit() {
   executor_.post([this] { core_->quit(); });
+}
+
+void CandidateProcess::terminate() {
+  if (!candidacy_) return quit();
+  executor_.post([this] { candidacy_.value().on_signal(SIGTERM); });
 }
 
 void CandidateProcess::pause(Duration length) {
@@ -134,10 +151,13 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
     case Order::Kind::wait:
       break;
   }
-  executor_.post([this, order, turn] {
-    if (!guardian_) return work();
-    guardian_->order(order, turn ? turn->valid_until() : Instant{});
-  });
+  executor_.post([this, order] { candidacy_ ? candidacy_->on_order(order) : work(); });
+}
+
+bool CandidateProcess::order_hooks(const Order& order) {
+  guardian_.value().order(order,
+                          order.kind == Order::Kind::lead ? turn_->valid_until() : Instant{});
+  return true;
 }
 
 void CandidateProcess::work() {

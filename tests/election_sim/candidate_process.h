@@ -3,8 +3,10 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "conclave/election/standing/candidate_core.h"
+#include "conclave/runner/hooks/candidacy.h"
 
 #include "tests/election_sim/election_checker.h"
 #include "tests/election_sim/model_guardian.h"
@@ -12,9 +14,10 @@
 
 namespace conclave::sim {
 
-// A candidate and its service. That is a guardian with hooks, or else it lives in the candidate's
-// process and carries out one order at a time, as the callbacks of a Candidate do.
-class CandidateProcess final : public RecipeProcess {
+// A candidate and its service. That is a guardian with hooks, which the Candidacy of `conclave
+// elect` steers. Or else the service lives in the candidate's process and carries out one order at
+// a time, as the callbacks of a Candidate do.
+class CandidateProcess final : public RecipeProcess, runner::CandidacyPort {
  public:
   CandidateProcess(ModelServer& server, ElectionChecker& checker, const ServiceFaults& faults,
                    Weather weather, election::CandidateConfig config);
@@ -22,7 +25,9 @@ class CandidateProcess final : public RecipeProcess {
   const ServiceState& state() const { return state_; }
   void set_healthy(bool healthy);
   void set_rank(election::Rank rank);
-  void quit();
+  void quit() override;
+  // SIGTERM, or Candidate::close().
+  void terminate();
   void pause(Duration length);
   // The process alone, and the whole machine.
   void kill();
@@ -30,7 +35,14 @@ class CandidateProcess final : public RecipeProcess {
 
  private:
   void take(const election::Order& order, const std::shared_ptr<session::Claim>& turn);
-  void report(election::Report what);
+  void on_finished(const election::Finished& finished);
+  bool order_hooks(const election::Order& order) override;
+  void adopt_demotion(const election::Order&) override { guardian_.value().adopt_demotion(); }
+  void pass_signal(int) override {}
+  bool replace_guardian() override { return false; }
+  void report(election::Report what) override;
+  void tell(const std::string&) override {}
+  void warn(const std::string&) override {}
   void pass_on_renewals(Duration every);
   void work();
   void promote();
@@ -44,6 +56,7 @@ class CandidateProcess final : public RecipeProcess {
   ServiceState& state_;
   std::shared_ptr<election::CandidateCore> core_;
   std::optional<ModelGuardian> guardian_;
+  std::optional<runner::Candidacy> candidacy_;  // with a guardian
   std::shared_ptr<session::Claim> turn_;
   bool busy_ = false;
   bool promotion_due_ = false;

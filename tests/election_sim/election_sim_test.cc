@@ -172,7 +172,7 @@ class ElectionSimulation final : public Simulation {
       case Mishap::foreigner:
         return add_foreigner();
       case Mishap::quit:
-        return victim.quit();
+        return victim.terminate();
       case Mishap::crash:
         return world.chance(1, 2) ? victim.kill() : victim.crash();
       case Mishap::break_turn:
@@ -311,6 +311,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(election, revokes_undemoted), "revokes its lease"},
        {PLANTED_BUG(election, requeues_at_once), "can have noticed the restore"},
        {PLANTED_BUG(runner, failed_demotion_counts), "skips a demotion"},
+       {PLANTED_BUG(runner, forgets_failed_demotion), "exits as if"},
        {PLANTED_BUG(runner, demotes_on_order_only), "is too late"},
        {PLANTED_BUG(runner, demotion_outlasts_deadline), "outlasts its deadline"}});
   // That a better candidate waits is the milder violation, and would mostly come first.

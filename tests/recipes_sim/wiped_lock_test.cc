@@ -1,13 +1,16 @@
 // A store is wiped under the holder of a lock and its waiters, which all can reach it.
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include <gtest/gtest.h>
 
 #include "conclave/runner/guardian/deadline.h"
-#include "conclave/runner/hold_back.h"
+#include "conclave/runner/planted_bugs.h"
+#include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/session/turn/turn.h"
 
 #include "tests/recipes_sim/recipe_process.h"
@@ -19,61 +22,78 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// One `conclave lock -- COMMAND` whose command never ends by itself.
+// One `conclave lock -- COMMAND` whose command never ends by itself. WaitMachine and KillSchedule
+// make its decisions, as they do for the supervisor and its guardian.
 class Locker final : public RecipeProcess {
  public:
-  Locker(ModelServer& server, Duration ttl, Duration hold_back, int& sessions_lost)
-      : RecipeProcess(server, {}, false, sessions_lost), ttl_(ttl), hold_back_(hold_back) {
+  Locker(ModelServer& server, Duration ttl, int& sessions_lost)
+      : RecipeProcess(server, {}, false, sessions_lost),
+        wait_("the lock l", ttl, executor_.now(), std::nullopt) {
     session_config_.ttl = ttl;
     session_config_.margin = session::default_margin(ttl);
     session_config_.renew_interval = renew_interval_for(ttl);
   }
 
-  void start(Duration hold_back = {}) {
-    if (!has_session()) {
-      executor_.run_at(executor_.now() + 100ms, [this, hold_back] { start(hold_back); });
-      return;
-    }
-    session_->relax_while_waiting();
-    executor_.run_at(executor_.now() + hold_back, [this] { queue(); });
+  void open() {
+    session_ =
+        std::make_shared<session::SessionCore>(client_, session_config_, world_.random().next());
+    session_->open([this](const Result<void>& opened) {
+      const Instant now = executor_.now();
+      if (!opened) return take(wait_.on_no_session(now, opened.error()), &Locker::open);
+      session_->relax_while_waiting();
+      take(wait_.on_session(now), &Locker::queue);
+    });
   }
 
-  bool runs_command() const { return runs_command_; }
+  bool runs_command() const { return command_.has_value(); }
+  bool has_given_up() const { return has_given_up_; }
 
  private:
+  void take(const runner::WaitMachine::Step& step, void (Locker::*next)()) {
+    has_given_up_ = !step.pause;
+    if (step.pause) executor_.run_at(executor_.now() + *step.pause, std::bind_front(next, this));
+  }
+
   void queue() {
     lock_ = session::make_turn(session_, {.name = "l", .kind = "lock", .value = {}});
     lock_->start(
         [this](const Result<void>& granted) {
-          if (!granted) return start(hold_back_);
-          runs_command_ = true;
-          guard();
+          if (granted) {
+            command_.emplace(session_config_.ttl, lock_->valid_until());
+            return guard();
+          }
+          take(wait_.on_no_turn(executor_.now(), granted.error()), &Locker::open);
         },
         nullptr);
   }
 
+  // The command ignores SIGTERM.
   void guard() {
-    runs_command_ = !lock_->lost().stop_requested() &&
-                    executor_.now() < lock_->valid_until() - margins_for(ttl_).kill;
-    if (runs_command_) world_.after(50ms, [this] { guard(); });
+    KillSchedule& schedule = command_.value();
+    schedule.extend(lock_->valid_until());
+    if (lock_->lost().stop_requested()) schedule.end(EndCause::lost, executor_.now());
+    if (schedule.decide(executor_.now()).action == KillSchedule::Action::kill) {
+      return command_.reset();
+    }
+    world_.after(extend_interval_for(session_config_.ttl), [this] { guard(); });
   }
 
-  Duration ttl_;
-  Duration hold_back_;
+  runner::WaitMachine wait_;
   std::shared_ptr<session::Claim> lock_;
-  bool runs_command_ = false;
+  std::optional<KillSchedule> command_;
+  bool has_given_up_ = false;
 };
 
 struct AfterWipe {
   std::int64_t most_commands = 0;  // at once
   bool has_passed_on = false;
+  bool has_waiter_given_up = false;
 };
 
-AfterWipe wipe_under_lock(std::uint64_t seed, bool holds_back) {
+AfterWipe wipe_under_lock(std::uint64_t seed) {
   World world(seed);
   ModelServer server(world);
   const Duration ttl = world.between(2s, 60s);
-  const Duration hold_back = holds_back ? runner::hold_back_after_loss(ttl, Duration::max()) : 0s;
   int sessions_lost = 0;
   std::vector<std::unique_ptr<Locker>> lockers;
   AfterWipe seen;
@@ -85,8 +105,8 @@ AfterWipe wipe_under_lock(std::uint64_t seed, bool holds_back) {
     }
   };
   for (int i = 0; i < 4; ++i) {
-    lockers.push_back(std::make_unique<Locker>(server, ttl, hold_back, sessions_lost));
-    lockers.back()->start();
+    lockers.push_back(std::make_unique<Locker>(server, ttl, sessions_lost));
+    lockers.back()->open();
     advance(world.between(500ms, ttl));
   }
   const Duration outage = world.between(0s, ttl);
@@ -97,31 +117,35 @@ AfterWipe wipe_under_lock(std::uint64_t seed, bool holds_back) {
   advance(outage + 2 * ttl + 10s);
   seen.has_passed_on = std::any_of(lockers.begin() + 1, lockers.end(),
                                    [](const auto& each) { return each->runs_command(); });
+  seen.has_waiter_given_up = std::ranges::any_of(lockers, &Locker::has_given_up);
   return seen;
 }
 
 TEST(WipedLock, WaitersLetTheForgottenHolderEnd) {
   const auto [first, last] = seeds(500);
   for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const AfterWipe seen = wipe_under_lock(seed, true);
+    const AfterWipe seen = wipe_under_lock(seed);
     ASSERT_EQ(seen.most_commands, 1) << "seed " << seed;
     ASSERT_TRUE(seen.has_passed_on) << "seed " << seed;
+    ASSERT_FALSE(seen.has_waiter_given_up) << "seed " << seed;
   }
 }
 
-TEST(WipedLock, CommandsOverlapIfNobodyHoldsBack) {
+TEST(WipedLock, CommandsOverlapIfWaitersQueueAgainAtOnce) {
+  runner::planted_bugs.requeues_at_once = true;
   bool found = false;
   for (std::uint64_t seed = 1; seed <= 500 && !found; ++seed) {
-    found = wipe_under_lock(seed, false).most_commands > 1;
+    found = wipe_under_lock(seed).most_commands > 1;
   }
+  runner::planted_bugs = {};
   EXPECT_TRUE(found);
 }
 
-TEST(WipedLock, HoldBackIsBounded) {
-  EXPECT_EQ(runner::hold_back_after_loss(2s, Duration::max()), 1s);
-  EXPECT_EQ(runner::hold_back_after_loss(60s, Duration::max()), 5s);
-  EXPECT_EQ(runner::hold_back_after_loss(60s, 4s), 2s);
-  EXPECT_EQ(runner::hold_back_after_loss(60s, -1s), 0s);
+TEST(WipedLock, TheDelayIsBounded) {
+  EXPECT_EQ(runner::requeue_delay(2s, Duration::max()), 1s);
+  EXPECT_EQ(runner::requeue_delay(60s, Duration::max()), 5s);
+  EXPECT_EQ(runner::requeue_delay(60s, 4s), 2s);
+  EXPECT_EQ(runner::requeue_delay(60s, -1s), 0s);
 }
 
 }  // namespace

@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/runner/policies/once_text.h"
+
 namespace conclave::cli {
 namespace {
 
@@ -19,12 +21,14 @@ JobRun run_on_web3(JobRun::State state, std::chrono::milliseconds duration) {
 TEST(OnceText, SaysWhyAJobDoesNotRunHere) {
   TickAnswer answer{.state = TickState::done};
   answer.newest = run_on_web3(JobRun::State::succeeded, 220s);
-  EXPECT_EQ(not_here_text("report", answer),
+  EXPECT_EQ(runner::not_here_text("report", answer),
             "report is done: web-3:4711 (report.sh) ran it in 3 min 40 s");
   answer.state = TickState::under_way;
-  EXPECT_EQ(not_here_text("report", answer), "report is under way: web-3:4711 (report.sh) runs it");
+  EXPECT_EQ(runner::not_here_text("report", answer),
+            "report is under way: web-3:4711 (report.sh) runs it");
   answer.newest.reset();
-  EXPECT_EQ(not_here_text("report", answer), "report is under way: another machine runs it");
+  EXPECT_EQ(runner::not_here_text("report", answer),
+            "report is under way: another machine runs it");
 }
 
 TEST(OnceText, SaysWhichRunAnEarlyOneReplaces) {
@@ -32,9 +36,9 @@ TEST(OnceText, SaysWhichRunAnEarlyOneReplaces) {
   ::tzset();
   JobRun run = run_on_web3(JobRun::State::running, 0ms);
   run.regular_ms = run.tick_ms + 2'000;
-  EXPECT_EQ(early_text("backup", run), "");
+  EXPECT_EQ(runner::early_text("backup", run), "");
   run.regular_ms = run.tick_ms + 3'600'000;
-  EXPECT_EQ(early_text("backup", run),
+  EXPECT_EQ(runner::early_text("backup", run),
             "this run of backup takes the place of the one at 2025-10-09 10:00:00");
 }
 

@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/registry/following/outage_report.h"
+
 namespace conclave::cli {
 namespace {
 
@@ -61,7 +63,7 @@ TEST(RegistryText, ShowsServices) {
 }
 
 TEST(RegistryText, AnAbsenceOfTheStoreIsToldNowAndThen) {
-  StoreAbsence absence;
+  OutageReport absence;
   const auto told = [&](int at_s, int age_s) {
     return absence.look(Instant(std::chrono::seconds(at_s)),
                         {.live = true, .age = std::chrono::seconds(age_s)});
@@ -74,7 +76,7 @@ TEST(RegistryText, AnAbsenceOfTheStoreIsToldNowAndThen) {
   EXPECT_EQ(told(200, 199), "the store does not answer; what is known of it is 3 min old");
   EXPECT_EQ(told(201, 0), "the store answers again");
   EXPECT_EQ(told(202, 0), std::nullopt);
-  EXPECT_NE(StoreAbsence().look(Instant(), {.live = false}), std::nullopt) << "only a copy";
+  EXPECT_NE(OutageReport().look(Instant(), {.live = false}), std::nullopt) << "only a copy";
 }
 
 TEST(RegistryText, AnOldAnswerIsNotLive) {
@@ -83,7 +85,7 @@ TEST(RegistryText, AnOldAnswerIsNotLive) {
 }
 
 TEST(RegistryText, ARestoreAndAFailingCopyAreReportedOnce) {
-  StoreAbsence absence;
+  OutageReport absence;
   DirectoryStatus status{.live = true, .reloads = 1};
   EXPECT_NE(absence.look({}, status).value_or("").find("restored"), std::string::npos);
   EXPECT_EQ(absence.look({}, status), std::nullopt);

@@ -80,15 +80,16 @@ TEST(QueueText, WaitingLine) {
   WaitStatus status;
   status.position = 2;
   status.holder = contender(1, "rollout");
-  EXPECT_EQ(waiting_text("deploy", status),
+  EXPECT_EQ(runner::waiting_text("deploy", status),
             "waiting for deploy: held by web-3:4711 (rollout), 3 min; you are 2nd");
   status.position = 13;
   status.holder->info.reset();
   status.holder->age.reset();
-  EXPECT_EQ(waiting_text("deploy", status), "waiting for deploy: held by lease 1f; you are 13th");
+  EXPECT_EQ(runner::waiting_text("deploy", status),
+            "waiting for deploy: held by lease 1f; you are 13th");
   status.holder.reset();
   status.position = 3;
-  EXPECT_EQ(waiting_text("deploy", status), "waiting for deploy: you are 3rd");
+  EXPECT_EQ(runner::waiting_text("deploy", status), "waiting for deploy: you are 3rd");
 }
 
 // A candidate's value is shown, because it is the address of the leader.
@@ -97,7 +98,7 @@ TEST(QueueText, ACandidateIsKnownByItsValue) {
   leader.info.reset();
   leader.age.reset();
   leader.value = "10.0.0.7:8080";
-  EXPECT_EQ(waiting_text("master", {.position = 2, .holder = leader}),
+  EXPECT_EQ(runner::waiting_text("master", {.position = 2, .holder = leader}),
             "waiting for master: held by 10.0.0.7:8080; you are 2nd");
   leader.value = std::string(79, 'x') + "\xc3\xa9";
   EXPECT_EQ(contender_text(leader), std::string(79, 'x') + "…");
@@ -154,7 +155,7 @@ TEST(QueueText, AKeyWithoutALeaseIsNamedWithTheWayOut) {
   WaitStatus status;
   status.position = 3;
   status.strays = queue.strays;
-  EXPECT_EQ(waiting_text("deploy", status), "waiting for deploy: you are 3rd\n" + line);
+  EXPECT_EQ(runner::waiting_text("deploy", status), "waiting for deploy: you are 3rd\n" + line);
 }
 
 }  // namespace

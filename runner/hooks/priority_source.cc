@@ -1,4 +1,4 @@
-#include "conclave/cli/election/priority_source.h"
+#include "conclave/runner/hooks/priority_source.h"
 
 #include <cerrno>
 #include <charconv>
@@ -9,11 +9,13 @@
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
-#include "conclave/cli/verbs/repeated_command.h"
+#include "conclave/runner/guardian/repeated_command.h"
 
-namespace conclave::cli {
+namespace conclave::runner {
 
-Result<PrioritySource> PrioritySource::prepare(const Invocation& invocation) {
+Result<PrioritySource> PrioritySource::prepare(const std::string& text,
+                                               std::chrono::milliseconds timeout,
+                                               std::span<char> command_line) {
   const UniqueFd own_output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   int ends[2];
   if (!own_output.valid() || ::pipe2(ends, O_CLOEXEC) != 0) {
@@ -24,13 +26,11 @@ Result<PrioritySource> PrioritySource::prepare(const Invocation& invocation) {
   ::fcntl(read_end.get(), F_SETFL, O_NONBLOCK);
   // The line inherits the standard output that its guardian was forked with.
   ::dup2(write_end.get(), STDOUT_FILENO);
-  auto line = GuardedCommand::prepare({"/bin/sh", "-c", invocation.arguments.text("priority-from")},
-                                      {.repeated = true, .outlasts_readers = true},
-                                      invocation.command_line);
+  auto line = GuardedCommand::prepare({"/bin/sh", "-c", text},
+                                      {.repeated = true, .outlasts_readers = true}, command_line);
   ::dup2(own_output.get(), STDOUT_FILENO);
   if (!line) return line.error();
-  return PrioritySource(*std::move(line), std::move(read_end),
-                        invocation.arguments.duration("check-timeout"));
+  return PrioritySource(*std::move(line), std::move(read_end), timeout);
 }
 
 Result<std::int64_t> PrioritySource::read(const std::stop_token& stop) {
@@ -52,4 +52,4 @@ Result<std::int64_t> PrioritySource::read(const std::stop_token& stop) {
   return number;
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::runner

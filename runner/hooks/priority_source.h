@@ -2,20 +2,22 @@
 
 #include <chrono>
 #include <cstdint>
+#include <span>
 #include <stop_token>
+#include <string>
 #include <utility>
 
 #include "conclave/base/os/unique_fd.h"
-#include "conclave/cli/verbs/context.h"
 #include "conclave/runner/guardian/guarded_command.h"
 
-namespace conclave::cli {
+namespace conclave::runner {
 
 // The shell line of --priority-from, which prints a number. Not thread-safe.
 class PrioritySource {
  public:
   // Forks, so the process must have one thread. Errc::io if the kernel refuses.
-  static Result<PrioritySource> prepare(const Invocation& invocation);
+  static Result<PrioritySource> prepare(const std::string& text, std::chrono::milliseconds timeout,
+                                        std::span<char> command_line);
 
   // Runs the line once, for --check-timeout at most. Errors: io, with the reason.
   Result<std::int64_t> read(const std::stop_token& stop);
@@ -29,4 +31,4 @@ class PrioritySource {
   std::chrono::milliseconds timeout_;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::runner

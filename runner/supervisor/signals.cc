@@ -1,4 +1,4 @@
-#include "conclave/cli/signals.h"
+#include "conclave/runner/supervisor/signals.h"
 
 #include <cstdint>
 
@@ -8,7 +8,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-namespace conclave::cli {
+namespace conclave {
 
 Signals::Signals(bool with_command) {
   sigset_t blocked;
@@ -36,14 +36,6 @@ void ignore_broken_pipes() {
   struct sigaction ignore {};
   ignore.sa_handler = SIG_IGN;
   ::sigaction(SIGPIPE, &ignore, nullptr);
-}
-
-StopEvent::StopEvent(const std::stop_token& token)
-    : event_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)), callback_(token, Raise{event_.get()}) {}
-
-void StopEvent::Raise::operator()() const noexcept {
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const ssize_t size = ::write(fd, &one, sizeof(one));
 }
 
 StopOnSignal::StopOnSignal(const Signals& signals, std::chrono::milliseconds patience)
@@ -95,4 +87,4 @@ void die_by(int signal) {
   ::_exit(128 + signal);
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

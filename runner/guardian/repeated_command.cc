@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/repeated_command.h"
+#include "conclave/runner/guardian/repeated_command.h"
 
 #include <algorithm>
 #include <chrono>
@@ -6,9 +6,9 @@
 
 #include <poll.h>
 
-#include "conclave/cli/signals.h"
+#include "conclave/base/os/stop.h"
 
-namespace conclave::cli {
+namespace conclave {
 
 void start_once(GuardedCommand& command,
                 std::vector<std::pair<std::string, std::string>> environment) {
@@ -39,4 +39,4 @@ CommandEnd run_once(GuardedCommand& command,
   return *end;
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave

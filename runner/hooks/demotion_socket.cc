@@ -15,7 +15,7 @@ namespace {
 // Calls bind() or connect(). The name is abstract, so it ends with its process and needs no
 // directory. Its hash is FNV-1a, which stays the same from one release to the next.
 template <class Call>
-UniqueFd heir_socket(const std::string& identity, Call call) {
+UniqueFd demotion_socket(const std::string& identity, Call call) {
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const unsigned char byte : identity) hash = (hash ^ byte) * 0x100000001b3;
   const std::string name =
@@ -41,18 +41,18 @@ UniqueFd if_of_this_user(UniqueFd socket) {
 
 }  // namespace
 
-UniqueFd listen_for_heir(const std::string& identity) {
-  UniqueFd listener = heir_socket(identity, ::bind);
+UniqueFd listen_for_next_process(const std::string& identity) {
+  UniqueFd listener = demotion_socket(identity, ::bind);
   if (::listen(listener.get(), 4) != 0) listener.reset();
   return listener;
 }
 
-UniqueFd accept_heir(const UniqueFd& listener) {
+UniqueFd accept_next_process(const UniqueFd& listener) {
   return if_of_this_user(UniqueFd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC)));
 }
 
-UniqueFd connect_as_heir(const std::string& identity) {
-  return if_of_this_user(heir_socket(identity, ::connect));
+UniqueFd connect_to_earlier_guardian(const std::string& identity) {
+  return if_of_this_user(demotion_socket(identity, ::connect));
 }
 
 }  // namespace conclave::runner

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <chrono>
+
+#include "conclave/cli/verbs/context.h"
+#include "conclave/runner/supervisor/supervisor.h"
+
+namespace conclave::cli {
+
+// Reads the flags that the supervised verbs share, as far as the verb has them. `invocation` must
+// outlive the result. Errors: invalid_argument, naming the flag.
+Result<runner::SupervisorOptions> supervisor_options(const Invocation& invocation);
+
+// Prints the error of a supervised verb, if it has one, and returns the exit status.
+int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome);
+
+// Parts of supervisor_options().
+Result<std::chrono::seconds> ttl_of(const Arguments& arguments);
+Result<int> conflict_status_of(const Arguments& arguments);
+Result<GuardOptions> guard_options(const Arguments& arguments);
+
+}  // namespace conclave::cli

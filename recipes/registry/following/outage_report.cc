@@ -1,0 +1,65 @@
+#include "conclave/registry/following/outage_report.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/base/os/stop.h"
+#include "conclave/base/text/display.h"
+#include "conclave/machine/actions.h"
+
+namespace conclave {
+namespace {
+
+// A directory asks the store every few seconds, so its age stays below this while the store
+// answers.
+constexpr std::chrono::seconds kLiveAgeMax(8);
+constexpr std::chrono::seconds kFirstReportInterval(30);
+constexpr std::chrono::hours kLongestReportInterval(1);
+
+}  // namespace
+
+bool is_unreachable(const DirectoryStatus& status) {
+  return !status.live || status.age > kLiveAgeMax;
+}
+
+std::optional<std::string> OutageReport::look(Instant now, const DirectoryStatus& status) {
+  if (!is_unreachable(status)) {
+    if (std::exchange(is_told_, false)) return "the store answers again";
+    if (std::exchange(reloads_, status.reloads) != status.reloads) {
+      return "the store was restored, replaced or compacted meanwhile; all services were read "
+             "again";
+    }
+    const bool copy_fails = status.problem && status.problem->code == Errc::io;
+    if (!std::exchange(copy_fails_, copy_fails) && copy_fails) return status.problem->message;
+    return std::nullopt;
+  }
+  if (is_told_ && now < next_at_) return std::nullopt;
+  interval_ =
+      is_told_ ? std::min<Duration>(interval_ * 2, kLongestReportInterval) : kFirstReportInterval;
+  next_at_ = now + interval_;
+  is_told_ = true;
+  return "the store does not answer; what is known of it is " + age_text(status.age) + " old";
+}
+
+Result<Directory> open_patiently(Store& store, DirectoryOptions options, const TellOperator& tell,
+                                 const std::stop_token& stop) {
+  options.open_timeout =
+      std::max<std::chrono::milliseconds>(options.open_timeout, std::chrono::seconds(1));
+  for (bool told = false;; told = true) {
+    Result<Directory> directory = Directory::open(store, options, stop);
+    if (directory || stop.stop_requested()) return directory;
+    if (!machine::is_transient(directory.error().code)) return directory;
+    if (!told) tell("waiting for the store: " + directory.error().message);
+  }
+}
+
+OutageWatch::OutageWatch(const Directory& directory, TellOperator tell)
+    : thread_([&directory, tell = std::move(tell)](const std::stop_token& stop) {
+        OutageReport report;
+        do {
+          if (const auto news = report.look(BootClock::now(), directory.status())) tell(*news);
+        } while (sleep_for(std::chrono::seconds(1), stop));
+      }) {}
+
+}  // namespace conclave

@@ -1,0 +1,77 @@
+#include "conclave/runner/hooks/candidacy.h"
+
+#include "conclave/runner/planted_bugs.h"
+
+namespace conclave::runner {
+
+void Candidacy::inherit_demotion() {
+  port_.tell("an earlier process has left a demotion undone; standing once it has succeeded");
+  ending_.owes_demotion = true;
+  port_.adopt_demotion(term_);
+}
+
+void Candidacy::on_order(const election::Order& order) {
+  using Kind = election::Order::Kind;
+  if (order.kind == Kind::lead) {
+    term_ = order;
+    ending_.owes_demotion = true;
+    told_stop_ = false;
+  }
+  const bool is_sent = port_.order_hooks(order);
+  if (order.kind == Kind::stop && !ending_.command_ended_itself &&
+      !std::exchange(told_stop_, true)) {
+    port_.tell("giving up " + config_.what + ": " + stop_reason_text(order.reason));
+  }
+  if (order.kind != Kind::lead || is_sent) return;
+  port_.warn("the hook guardian cannot be told to lead");
+  ending_.guardian_failed = true;
+  port_.quit();
+  on_report(election::Report::demoted, {});
+}
+
+void Candidacy::on_report(election::Report report, const CommandEnd& command) {
+  using election::Report;
+  port_.report(report);
+  command_end_ = command;
+  if (report == Report::work_ended) ending_.command_ended_itself = true;
+  if (report == Report::demoted) ending_.owes_demotion = false;
+  if (report != Report::demotion_failed) return;
+  port_.warn("the demotion is repeated until it succeeds; not standing meanwhile");
+  if (CONCLAVE_PLANTED(forgets_failed_demotion)) ending_.owes_demotion = false;
+}
+
+void Candidacy::on_guardian_killed() {
+  if (is_unguarded_) return;
+  if (!std::exchange(ending_.guardian_failed, true)) {
+    port_.warn("the hook guardian was killed; ending");
+  }
+  port_.quit();
+  if (!port_.replace_guardian()) {
+    is_unguarded_ = true;
+    port_.report(election::Report::demotion_failed);
+  } else if (ending_.owes_demotion) {
+    port_.adopt_demotion(term_);
+  }
+}
+
+void Candidacy::on_signal(int signal) {
+  if (!asks_for_end(signal) || is_signalled()) return port_.pass_signal(signal);
+  ending_.signal = signal;
+  port_.quit();
+}
+
+CandidacyEnd Candidacy::finish(std::optional<election::StopReason> last_term) {
+  ending_.last_term = last_term;
+  ending_.owes_demotion = ending_.owes_demotion && config_.has_demote_hook;
+  ending_.stays = config_.stays;
+  ending_.has_command = config_.has_command;
+  ending_.command_started = command_end_.started;
+  CandidacyEnd end = end_of(ending_);
+  if (end.kind == CandidacyEnd::Kind::undemoted) {
+    port_.warn(is_unguarded_ ? "--on-demote has not run: the service may still act as the leader"
+                             : "--on-demote has not succeeded; hook-guardian goes on repeating it");
+  }
+  return end;
+}
+
+}  // namespace conclave::runner

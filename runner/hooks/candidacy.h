@@ -1,0 +1,67 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "conclave/election/standing/role.h"
+#include "conclave/runner/hooks/candidacy_end.h"
+
+namespace conclave::runner {
+
+// What a Candidacy acts on. No call may call back.
+class CandidacyPort {
+ public:
+  // To the hook guardian. order_hooks() returns false if the guardian cannot be told.
+  virtual bool order_hooks(const election::Order& order) = 0;
+  virtual void adopt_demotion(const election::Order& term) = 0;
+  virtual void pass_signal(int signal) = 0;
+  // Puts the spare guardian in the place of one that was killed. False: there is no spare.
+  virtual bool replace_guardian() = 0;
+  // To the candidate's machine.
+  virtual void report(election::Report report) = 0;
+  virtual void quit() = 0;
+  // To the operator. A warning is printed even with --quiet.
+  virtual void tell(const std::string& text) = 0;
+  virtual void warn(const std::string& text) = 0;
+
+ protected:
+  ~CandidacyPort() = default;
+};
+
+// Decides what the process of `conclave elect` does between the candidate's machine, the hook
+// guardian and the signals, and how the process ends. Pure.
+class Candidacy {
+ public:
+  struct Config {
+    std::string what{};  // "the leadership db", for messages
+    bool stays = false;
+    bool has_command = false;
+    bool has_demote_hook = false;
+  };
+  Candidacy(CandidacyPort& port, Config config) : port_(port), config_(std::move(config)) {}
+
+  // An earlier process has left a demotion undone.
+  void inherit_demotion();
+  void on_order(const election::Order& order);
+  // `command`: how COMMAND has ended in this term, if it has.
+  void on_report(election::Report report, const CommandEnd& command);
+  void on_guardian_killed();
+  void on_signal(int signal);
+  // The candidate has left the queue for good. `last_term`: nullopt if it has never led.
+  CandidacyEnd finish(std::optional<election::StopReason> last_term);
+
+  bool is_signalled() const { return ending_.signal != 0; }
+  const CommandEnd& command_end() const { return command_end_; }
+
+ private:
+  CandidacyPort& port_;
+  Config config_;
+  CandidacyEnding ending_;
+  election::Order term_;  // the latest order to lead
+  CommandEnd command_end_;
+  bool told_stop_ = false;
+  bool is_unguarded_ = false;  // the last hook guardian was killed
+};
+
+}  // namespace conclave::runner

@@ -1,0 +1,350 @@
+// Carries messages between the candidate's machine (recipes/election/standing), which decides who
+// leads, and whatever serves a term: the hook guardian (runner/hooks), or else the supervisor.
+
+#include "conclave/runner/policies/election.h"
+
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "conclave/election/standing/candidate_core.h"
+#include "conclave/election/standing/entries.h"
+#include "conclave/registry/entries.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/hooks/candidacy.h"
+#include "conclave/runner/policies/election_setup.h"
+#include "conclave/runner/policies/election_wait.h"
+#include "conclave/runner/policies/lock.h"
+#include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/session/turn/claim_wait.h"
+
+namespace conclave::runner {
+namespace {
+
+using election::CandidateCore;
+using election::Order;
+using election::StopReason;
+
+// Calls that other threads hand to the main thread, which polls fd().
+class MainThreadCalls {
+ public:
+  void post(std::function<void()> call) {
+    const std::lock_guard lock(mutex_);
+    calls_.push_back(std::move(call));
+    ::eventfd_write(event_.get(), 1);
+  }
+  std::vector<std::function<void()>> take() {
+    const std::lock_guard lock(mutex_);
+    eventfd_t count = 0;
+    ::eventfd_read(event_.get(), &count);
+    return std::exchange(calls_, {});
+  }
+  int fd() const { return event_.get(); }
+
+ private:
+  std::mutex mutex_;
+  std::vector<std::function<void()>> calls_;
+  UniqueFd event_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+};
+
+class ElectionPolicy final : CandidacyPort {
+ public:
+  ElectionPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print,
+                 CandidateProcesses& processes)
+      : supervisor_(supervisor),
+        options_(supervisor.options()),
+        request_(request),
+        print_(print),
+        processes_(processes),
+        hooks_(processes.hooks),
+        name_(request.candidate.name),
+        what_("the leadership " + name_text(name_)),
+        wait_(supervisor, name_, what_, hooks_.has_value()),
+        candidacy_(*this, {.what = what_,
+                           .stays = request.candidate.stays,
+                           .has_command = !options_.command.empty(),
+                           .has_demote_hook = !request.on_demote.empty()}) {}
+
+  Result<Outcome> run(election::CandidateConfig config) {
+    SessionOptions session_options = supervisor_.session_options();
+    set_deadline(config, session_options, options_, hooks_.has_value(), BootClock::now());
+    const auto sessions = session::config_of(session_options);
+    if (!sessions) return sessions.error();
+    if (!request_.on_demote.empty()) {
+      const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+        config.inherits_demotion = take_over_demotion(identity_of(request_), StopEvent(stop).fd());
+      });
+      if (config.inherits_demotion) candidacy_.inherit_demotion();
+      if (signal != 0) return Outcome{.signal = signal};
+    }
+    core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
+                                            election::draw_candidate_seed());
+    to_core([listener = listener()](CandidateCore& core) { core.start(listener); });
+    const HealthCheck ranking({.fall = 1, .interval = request_.check.pace.interval},
+                              std::bind_front(&ElectionPolicy::read_rank, this));
+    const std::jthread checks = start_checks();
+    const std::jthread ranks = start_ranking(ranking);
+    for (;;) {
+      while (const auto signal = supervisor_.next_signal()) candidacy_.on_signal(*signal);
+      for (const auto& call : calls_->take()) call();
+      if (finished_) return outcome(*finished_);
+      attend_hooks();
+      if (!candidacy_.is_signalled()) wait_.show_place();
+      supervisor_.sleep(extend_interval_for(options_.ttl),
+                        {calls_->fd(), hooks_ ? hooks_->fd() : -1});
+    }
+  }
+
+ private:
+  void to_core(std::function<void(CandidateCore&)> call) const {
+    core_->executor().post([core = core_, call = std::move(call)] { call(*core); });
+  }
+
+  bool order_hooks(const Order& order) override {
+    const Instant valid_until = order.kind == Order::Kind::lead ? turn_->valid_until() : Instant{};
+    const bool is_sent = hooks_.value().order(order, valid_until, variables(order));
+    if (order.kind == Order::Kind::follow) {
+      tell((is_sent ? "following " : "cannot follow ") + name_text(order.value));
+    }
+    return is_sent;
+  }
+  void adopt_demotion(const Order& term) override {
+    hooks_.value().adopt_demotion(variables(term));
+  }
+  void pass_signal(int signal) override {
+    if (hooks_) hooks_->pass_signal(signal);
+  }
+  bool replace_guardian() override {
+    if (!processes_.spare) return false;
+    hooks_ = std::exchange(processes_.spare, std::nullopt);
+    return true;
+  }
+  void report(election::Report what) override {
+    to_core([what](CandidateCore& core) { core.on_report(what); });
+  }
+  void quit() override { to_core(&CandidateCore::quit); }
+  void tell(const std::string& text) override { supervisor_.tell(text); }
+  void warn(const std::string& text) override { remark(text); }
+
+  // Makes a callback for other threads, which calls `method` on the main thread.
+  template <class Method>
+  auto on_main_thread(Method method) {
+    return [this, method, calls = calls_](const auto&... arguments) {
+      calls->post([this, method, arguments...] { (this->*method)(arguments...); });
+    };
+  }
+
+  election::CandidateListener listener() {
+    const auto order = [this, pass_on = on_main_thread(&ElectionPolicy::on_order)](
+                           const Order& given, const std::shared_ptr<session::Claim>& turn) {
+      if (given.kind == Order::Kind::stop) {
+        if (given.reason == StopReason::lost) lost_.request_stop();
+        if (given.reason == StopReason::hand_over) asked_back_.request_stop();
+        if (given.reason == StopReason::out_of_time) out_of_time_.request_stop();
+      }
+      pass_on(given, turn);
+    };
+    return {.order = order,
+            .waiting = on_main_thread(&ElectionPolicy::on_waiting),
+            .trouble = on_main_thread(&ElectionPolicy::on_trouble),
+            .finished = on_main_thread(&ElectionPolicy::on_finished)};
+  }
+  void on_waiting(const std::string& key) { wait_.on_waiting(key); }
+  void on_trouble(const Error& error) {
+    if (!wait_.on_trouble(with_rights(error))) quit();
+  }
+  void on_finished(const election::Finished& finished) { finished_ = finished; }
+
+  void on_order(const Order& order, const std::shared_ptr<session::Claim>& turn) {
+    if (order.kind == Order::Kind::lead) {
+      turn_ = turn;
+      leader_ = {order.key, order.value, order.fence, turn->session().lease(),
+                 order.fence.revision};
+      wait_.on_elected();
+    }
+    if (hooks_) return candidacy_.on_order(order);
+    if (order.kind != Order::Kind::lead) return;
+    if (!candidacy_.is_signalled()) term_outcome_ = hold_term(order);
+    to_core([](CandidateCore& core) {
+      core.quit();
+      core.on_report(election::Report::demoted);
+    });
+  }
+
+  // Without hooks the supervisor holds the leadership as it holds a lock, so that COMMAND has the
+  // terminal and gets the signals. Blocks until the term is over.
+  Result<Outcome> hold_term(const Order& order) {
+    report(election::Report::promoted);
+    const HeldTurn held{
+        .what = what_,
+        // Once the machine has given the term up, a late renewal must not save COMMAND.
+        .valid_until =
+            [this, last = Instant{}]() mutable {
+              if (!out_of_time_.stop_requested()) last = turn_->valid_until();
+              return last;
+            },
+        .lost = lost_.get_token(),
+        .asked_back = asked_back_.get_token(),
+        .environment = variables(order)};
+    if (options_.command.empty()) {
+      const int status = print_(supervisor_.client(), leader_);
+      const Result<void> kept = status == 0 ? supervisor_.hold_until_signal(held) : Result<void>();
+      is_cut_off_ = !kept;
+      if (!kept) return kept.error();
+      return Outcome{.status = status};
+    }
+    const CommandEnd end = supervisor_.run_command(held);
+    is_cut_off_ = is_cut_off(end);
+    Outcome outcome = supervisor_.outcome_of(end, held);
+    if (is_cut_off_ && turn_->lost().stop_requested()) {
+      const Result<void> reason = session::release(turn_, std::chrono::seconds(1));
+      if (!reason) remark(reason.error().message);
+    }
+    return outcome;
+  }
+
+  void attend_hooks() {
+    if (!hooks_) return;
+    if (turn_) hooks_->extend(turn_->valid_until());
+    while (const auto message = hooks_->next()) {
+      candidacy_.on_report(message->report, message->command);
+      if (message->report == election::Report::demoted) turn_.reset();
+      if (message->report != election::Report::promoted || !options_.command.empty()) continue;
+      // This thread has renewals to pass on, so it waits neither for the store nor for a reader. A
+      // leader goes on although nobody reads its key.
+      printer_ = std::jthread([this, leader = leader_] {
+        pollfd output{STDOUT_FILENO, POLLOUT, 0};
+        if (::poll(&output, 1, 0) != 0) print_(supervisor_.client(), leader);
+      });
+    }
+    if (hooks_->is_gone()) candidacy_.on_guardian_killed();
+  }
+
+  // The environment of the hooks and the COMMAND that follow from `order`.
+  Variables variables(const Order& order) const {
+    Variables all = {{"CONCLAVE_ELECTION_NAME", name_}};
+    if (!order.key.empty()) {
+      all = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_);
+      if (order.kind != Order::Kind::lead) {
+        std::erase_if(all, [](const auto& each) { return each.first.starts_with("ETCD_LOCK_"); });
+      }
+    }
+    if (!hooks_) return all;
+    all.emplace_back("CONCLAVE_VALUE", request_.candidate.value);
+    if (!order.key.empty()) all.emplace_back("CONCLAVE_LEADER", order.value);
+    return all;
+  }
+
+  std::jthread start_checks() {
+    if (!processes_.check) return {};
+    return processes_.check->start(on_main_thread(&ElectionPolicy::on_health));
+  }
+  void on_health(HealthCount::State state, const std::string& failure) {
+    const bool is_healthy = state == HealthCount::State::healthy;
+    to_core([is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
+    tell(is_healthy ? "healthy" : "not healthy: " + failure);
+  }
+
+  std::jthread start_ranking(const HealthCheck& ranking) const {
+    if (!processes_.priority) return {};
+    return ranking.start([](HealthCount::State, const std::string& failure) {
+      if (!failure.empty()) remark("--priority-from " + failure + "; ranking last");
+    });
+  }
+  // On the thread of the ranking.
+  Result<void> read_rank(const std::stop_token& stop) {
+    const Result<std::int64_t> number = processes_.priority.value().read(stop);
+    const election::Rank rank = number ? election::Rank(*number) : election::Rank();
+    to_core([rank](CandidateCore& core) { core.set_rank(rank); });
+    if (!number) return number.error();
+    return {};
+  }
+
+  Error with_rights(const Error& error) const {
+    Error explained = with_election_rights(name_, error);
+    if (error.reason != ErrorReason::missing_right || !request_.service) return explained;
+    explained.message += ", and for --register the same on '" +
+                         registry::service_prefix(*request_.service) + "' and '" +
+                         registry::service_prefix(*request_.service + "-replica") + "'";
+    return explained;
+  }
+
+  Result<Outcome> outcome(const election::Finished& finished) {
+    using Kind = CandidacyEnd::Kind;
+    const bool has_led = finished.last_term && (hooks_ || term_outcome_);
+    if (has_led && finished.error && !is_cut_off_) {
+      remark(what_ + " ends with its lease only: " + finished.error->message);
+    }
+    if (term_outcome_) return *term_outcome_;
+    const CandidacyEnd end = candidacy_.finish(has_led ? finished.last_term : std::nullopt);
+    if (end.kind == Kind::of_command) return supervisor_.outcome_of(candidacy_.command_end());
+    if (end.kind == Kind::gave_up && options_.quiet) {
+      remark("gave up " + what_ + ": " + stop_reason_text(finished.last_term.value()));
+    }
+    if (end.kind != Kind::wait_failed) return end.outcome;
+    Error error = wait_.cause_of(finished.error.value_or(Error{Errc::cancelled, "cancelled"}));
+    if (hooks_ && error.code == Errc::permission_denied) return with_rights(error);
+    if (request_.candidate.rank != 0 || request_.candidate.preempts) error = with_rights(error);
+    return supervisor_.wait_failed(
+        what_, error, [this] { return obstacle_in_queue(supervisor_.client(), name_, what_); });
+  }
+
+  Supervisor& supervisor_;
+  const SupervisorOptions& options_;
+  const ElectionRequest& request_;
+  const PrintLeader& print_;
+  CandidateProcesses& processes_;
+  std::optional<GuardedHooks>& hooks_;
+  std::string name_;
+  std::string what_;
+  ElectionWait wait_;
+  Candidacy candidacy_;
+  std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
+  std::shared_ptr<CandidateCore> core_;
+  std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
+  Leader leader_;                         // this candidate in its latest term
+  std::jthread printer_;
+  std::optional<election::Finished> finished_;
+
+  // For hold_term(). The client's thread requests the stops, since the main thread is blocked.
+  std::stop_source lost_;
+  std::stop_source asked_back_;
+  std::stop_source out_of_time_;
+  std::optional<Result<Outcome>> term_outcome_;
+  bool is_cut_off_ = false;  // the term has ended by an outage or a loss
+};
+
+}  // namespace
+
+Error with_election_rights(const std::string& name, Error error) {
+  if (error.reason != ErrorReason::missing_right) return error;
+  const election::Keys keys(name);
+  // The reason is left out, so that nobody adds more advice.
+  return {error.code, error.message + "; beside '" + keys.queue +
+                          "' the user needs: conclave role grant-permission ROLE readwrite '" +
+                          keys.root + "' --prefix"};
+}
+
+Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRequest& request,
+                              const PrintLeader& print) {
+  const Result<election::CandidateConfig> config = candidate_config(options, request);
+  if (!config) return config.error();
+  Result<CandidateProcesses> processes = fork_for_candidate(options, request);
+  if (!processes) return processes.error();
+  Supervisor supervisor(options);
+  // The hook guardian runs COMMAND between promotion and demotion.
+  if (const Result<void> forked = processes->hooks ? Result<void>() : supervisor.fork_guardian();
+      !forked) {
+    return forked.error();
+  }
+  return supervisor.run([&](Supervisor&) {
+    return ElectionPolicy(supervisor, request, print, *processes).run(*config);
+  });
+}
+
+}  // namespace conclave::runner

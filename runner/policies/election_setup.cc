@@ -1,0 +1,121 @@
+#include "conclave/runner/policies/election_setup.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/text/display.h"
+#include "conclave/registry/entries.h"
+#include "conclave/runner/policies/registration.h"
+
+namespace conclave::runner {
+namespace {
+
+constexpr std::chrono::minutes kDefaultHookTimeout(1);
+// All leaders have one id, so the registry cannot name two, not even after --break.
+constexpr const char* kLeaderInstanceId = "leader";
+
+bool needs_hook_guardian(const ElectionRequest& request) {
+  return request.candidate.stays || request.check.has_check() || !request.priority_from.empty() ||
+         !request.on_leader.empty() || !request.on_follower.empty() || !request.on_demote.empty() ||
+         request.hook_timeout || request.service;
+}
+
+Result<election::Announcement> announcement_of(const std::string& service, const std::string& id,
+                                               const std::string& address) {
+  const Instance instance{.service = service, .id = id, .address = address};
+  if (const Result<void> good = instance.check(); !good) {
+    return Error{Errc::invalid_argument,
+                 "--register takes a service, and VALUE as its address: " + good.error().message};
+  }
+  return election::Announcement{registry::instance_key(service, id),
+                                registry::encode(instance, {})};
+}
+
+}  // namespace
+
+Result<election::CandidateConfig> candidate_config(const SupervisorOptions& options,
+                                                   const ElectionRequest& request) {
+  election::CandidateConfig config = request.candidate;
+  const bool has_hook_guardian = needs_hook_guardian(request);
+  config.process = HolderInfo::of_this_process({});
+  config.changing = config.awaits_rank = !request.priority_from.empty();
+  if (config.changing) config.rank.reset();
+  config.healthy = !request.check.has_check();
+  config.follows = !request.on_follower.empty() || request.service;
+  config.needs_entry = has_hook_guardian || config.rank != 0 || config.preempts;
+  config.requeue_delay = requeue_delay(options.ttl);
+  if (has_hook_guardian || !options.command.empty()) {
+    config.stop_margin = margins_for(options.ttl).terminate;
+  }
+  // The leader's number may be one interval older than that of the others.
+  config.patience = std::max<Duration>(config.patience, 2 * request.check.pace.interval);
+  if (!request.service) return config;
+  const auto as_leader = announcement_of(*request.service, kLeaderInstanceId, config.value);
+  if (!as_leader) return as_leader.error();
+  const auto as_follower =
+      announcement_of(*request.service + "-replica", config.value, config.value);
+  if (!as_follower) return as_follower.error();
+  warn_of_unreachable(config.value);
+  config.as_leader = *as_leader;
+  config.as_follower = *as_follower;
+  return config;
+}
+
+void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
+                  const SupervisorOptions& options, bool has_hook_guardian, Instant now) {
+  if (!options.timeout) return;
+  config.only_if_free = options.timeout->count() <= 0;
+  const auto timeout = config.only_if_free ? options.request_timeout : *options.timeout;
+  config.deadline = now + timeout;
+  if (has_hook_guardian) return;
+  // Opening the session fails before the deadline, so that the error names the cause.
+  sessions.open_timeout = std::min(sessions.open_timeout, timeout);
+  config.deadline += std::chrono::milliseconds(config.only_if_free ? 5000 : 50);
+}
+
+std::string identity_of(const ElectionRequest& request) {
+  std::vector<std::string> parts = request.endpoints;
+  std::ranges::sort(parts);
+  parts.insert(parts.end(), {request.candidate.name, request.candidate.value});
+  return joined(parts, "\n");
+}
+
+Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
+                                              const ElectionRequest& request) {
+  CandidateProcesses processes;
+  if (!needs_hook_guardian(request)) return processes;
+  const HookSetting setting{
+      .on_leader = request.on_leader,
+      .on_follower = request.on_follower,
+      .on_demote = request.on_demote,
+      .command = options.command,
+      .guard = options.guard,
+      .rules = {.ttl = options.ttl,
+                .timeout = request.hook_timeout.value_or(kDefaultHookTimeout),
+                .demotion_timeout = request.hook_timeout.value_or(options.ttl),
+                .has_command = !options.command.empty()},
+      .identity = identity_of(request)};
+  // First: if the guardian of a check or of --priority-from is killed, all younger ones are, too.
+  if (!request.on_demote.empty()) {
+    auto spare = GuardedHooks::prepare(setting, options.command_line);
+    if (!spare) return spare.error();
+    processes.spare.emplace(*std::move(spare));
+  }
+  auto check = prepare_check(request.check, options.command_line);
+  if (!check) return check.error();
+  processes.check = *std::move(check);
+  if (!request.priority_from.empty()) {
+    auto source =
+        PrioritySource::prepare(request.priority_from, request.check.timeout, options.command_line);
+    if (!source) return source.error();
+    processes.priority.emplace(*std::move(source));
+  }
+  auto hooks = GuardedHooks::prepare(setting, options.command_line);
+  if (!hooks) return hooks.error();
+  processes.hooks.emplace(*std::move(hooks));
+  return processes;
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "conclave/runner/hooks/guarded_hooks.h"
+#include "conclave/runner/hooks/priority_source.h"
+#include "conclave/runner/policies/election.h"
+
+// What follows from the flags of a candidate, before it campaigns.
+namespace conclave::runner {
+
+// Errors: invalid_argument, for --register.
+Result<election::CandidateConfig> candidate_config(const SupervisorOptions& options,
+                                                   const ElectionRequest& request);
+// Applies --timeout to a campaign that begins `now`.
+void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
+                  const SupervisorOptions& options, bool has_hook_guardian, Instant now);
+
+// The same for each process of one candidate on this machine.
+std::string identity_of(const ElectionRequest& request);
+
+// The processes that are forked before the first thread starts.
+struct CandidateProcesses {
+  std::optional<HealthCheck> check{};
+  std::optional<PrioritySource> priority{};
+  std::optional<GuardedHooks> hooks{};  // nullopt: no flag needs a hook guardian
+  std::optional<GuardedHooks> spare{};  // demotes if the other guardian is killed
+};
+Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
+                                              const ElectionRequest& request);
+
+}  // namespace conclave::runner

@@ -1,0 +1,94 @@
+#include "conclave/runner/policies/once.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include <unistd.h>
+
+#include "conclave/machine/actions.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/policies/once_text.h"
+#include "conclave/runner/supervisor/queue_text.h"
+
+namespace conclave::runner {
+namespace {
+
+// The longest wait for others, so that its end can be represented as a time.
+constexpr std::chrono::milliseconds kLongestJobWait = std::chrono::hours(8760);
+// How long to try to record the end of a run while the store cannot be reached. Without the record,
+// the job is repeated.
+constexpr std::chrono::seconds kRecordRunFor(60);
+// For an election, and for the store to notice that a lease has expired.
+constexpr std::chrono::seconds kLeaseSlack(5);
+
+Result<TickAnswer> ask_for_job(Session& session, WaitTerms terms, const std::string& name,
+                               OnceOptions job, Duration ttl) {
+  if (terms.only_if_free) terms.deadline = BootClock::now();
+  // A store that returns starts all leases anew, also that of a run which the outage has ended. So
+  // only a run that outlives its lease is under way.
+  if (terms.after_outage && !job.standby) {
+    job.standby = true;
+    const Instant expired = BootClock::now() + ttl + kLeaseSlack;
+    terms.deadline = std::min(terms.deadline.value_or(expired), expired);
+  }
+  return Once(session, name, job).begin(terms.queue_options(name));
+}
+
+Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRun& run,
+                       Instant period_end) {
+  const HeldTurn turn{
+      .what = "the lock of the job " + name_text(name),
+      .valid_until = [&run] { return run.lock().valid_until(); },
+      .lost = run.lock().lost(),
+      .environment = {{"CONCLAVE_FENCE", std::to_string(run.lock().fence().revision)},
+                      {"CONCLAVE_JOB_NAME", name},
+                      {"CONCLAVE_TICK", std::to_string(run.record().tick_ms / 1000)},
+                      {"CONCLAVE_ATTEMPT", std::to_string(run.record().attempt)}}};
+  Outcome outcome = supervisor.outcome_of(supervisor.run_command(turn), turn);
+  // If the store cannot be reached, a signal ends the process after StopOnSignal::kPatience.
+  supervisor.interruptible([&](const std::stop_token&) {
+    Result<void> recorded = run.finish(outcome.status, kRecordRunFor);
+    // While the store is only full, the lock keeps others from repeating the run in this period.
+    while (!recorded && machine::is_store_full(recorded.error()) && BootClock::now() < period_end) {
+      recorded = run.finish(outcome.status, kRecordRunFor);
+    }
+    if (recorded) return;
+    remark(name_text(name) +
+           " may be repeated: the store does not know how it ended: " + recorded.error().message);
+  });
+  return outcome;
+}
+
+}  // namespace
+
+Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::string& name,
+                               const OnceOptions& job) {
+  // Under cron all output is sent as a mail, so a process that only stands by prints nothing there.
+  const bool tells = !options.quiet && ::isatty(STDERR_FILENO) == 1;
+  return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
+    const Duration period = std::min(job.every, kLongestJobWait);
+    const Instant period_end = BootClock::now() + period;
+    TickAnswer tick;
+    const auto ask = [&](Session& session, WaitTerms terms) -> Result<void> {
+      if (!tells) terms.tell = nullptr;
+      Result<TickAnswer> answer = ask_for_job(session, std::move(terms), name, job, options.ttl);
+      if (!answer) return answer.error();
+      tick = *std::move(answer);
+      return {};
+    };
+    const auto waited = supervisor.wait("the job " + name_text(name), ask, period);
+    if (waited.signal != 0) return Outcome{.signal = waited.signal};
+    if (!waited.acquired) return waited.acquired.error();
+    if (!tick.run) {
+      // A period that is left out is worth a mail from one of the machines.
+      if (tells || (tick.first_to_notice && !options.quiet)) try_to_tell(not_here_text(name, tick));
+      return Outcome{};
+    }
+    if (tells) supervisor.tell(early_text(name, tick.run->record()));
+    return run_and_record(supervisor, name, *tick.run, period_end);
+  });
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+
+#include "conclave/once/once.h"
+#include "conclave/runner/supervisor/supervisor.h"
+
+namespace conclave::runner {
+
+// `conclave once`: asks whether the job is due. If it is, runs COMMAND and records how it ended.
+Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::string& name,
+                               const OnceOptions& job);
+
+}  // namespace conclave::runner

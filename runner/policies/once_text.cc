@@ -1,0 +1,54 @@
+#include "conclave/runner/policies/once_text.h"
+
+#include <ctime>
+
+#include "conclave/runner/supervisor/queue_text.h"
+
+namespace conclave::runner {
+
+std::string length_text(std::chrono::milliseconds length) {
+  const std::int64_t seconds = length.count() / 1000;
+  if (seconds == 0) return std::to_string(length.count()) + " ms";
+  if (seconds < 60) return std::to_string(seconds) + " s";
+  if (seconds < 3600) {
+    return std::to_string(seconds / 60) + " min " + std::to_string(seconds % 60) + " s";
+  }
+  return std::to_string(seconds / 3600) + " h " + std::to_string(seconds / 60 % 60) + " min";
+}
+
+std::string time_text(std::int64_t since_1970_ms) {
+  const std::time_t time = since_1970_ms / 1000;
+  std::tm parts{};
+  char text[32] = "";
+  if (::localtime_r(&time, &parts) == nullptr) return "?";
+  const std::size_t size = std::strftime(text, sizeof(text), "%F %T", &parts);
+  return {text, size};
+}
+
+std::string not_here_text(const std::string& name, const TickAnswer& answer) {
+  const std::string job = name_text(name);
+  const std::string machine = answer.newest ? process_text(answer.newest->info) : "another machine";
+  switch (answer.state) {
+    case TickState::done:
+      return job + " is done: " + machine + " ran it" +
+             (answer.newest ? " in " + length_text(answer.newest->duration) : "");
+    case TickState::left_out:
+      return job + " is left out this time: " + machine + " still runs it for an earlier period";
+    case TickState::given_up:
+      return job + " is given up until the next period: it has failed too often, last on " +
+             machine + "; see conclave once --list";
+    case TickState::due:
+    case TickState::under_way:
+      break;
+  }
+  return job + " is under way: " + machine + " runs it";
+}
+
+std::string early_text(const std::string& name, const JobRun& run) {
+  // Ignores differences below a minute, which clock skew or a slow start can cause.
+  if (run.regular_ms - run.tick_ms < 60'000) return "";
+  return "this run of " + name_text(name) + " takes the place of the one at " +
+         time_text(run.regular_ms);
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,172 @@
+#include "conclave/runner/policies/registration.h"
+
+#include <algorithm>
+#include <csignal>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+#include "conclave/registry/impossible_host.h"
+#include "conclave/registry/registry.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/guardian/repeated_command.h"
+
+namespace conclave::runner {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Limits for withdrawing the instance and then for revoking its lease. If the store does not answer
+// in time, the lease expires by itself.
+constexpr auto kWithdrawTimeout = 1s;
+constexpr auto kRegistryCloseTimeout = 400ms;
+
+// Looks after an announced instance until its COMMAND ends or a signal comes.
+class RegistrationPolicy {
+ public:
+  RegistrationPolicy(Supervisor& supervisor, const RegistrationRequest& request,
+                     Registration& registration)
+      : supervisor_(supervisor),
+        registration_(registration),
+        name_(request.instance.service + "/" + request.instance.id),
+        drain_time_(request.drain) {}
+
+  Outcome run(const std::optional<HealthCheck>& check) {
+    GuardedCommand* const command = supervisor_.command();
+    std::jthread checks;
+    if (check) checks = check->start(std::bind_front(&RegistrationPolicy::on_health, this));
+    Instant drained_at = Instant::max();  // set by the first signal
+    int asked_to_end = 0;
+    for (;;) {
+      if (const auto end = command != nullptr ? command->poll_end() : std::nullopt) {
+        return supervisor_.outcome_of(*end);
+      }
+      while (const std::optional<int> signal = supervisor_.next_signal()) {
+        // Many servers reload on SIGHUP and go on, so COMMAND decides what it means.
+        if (command != nullptr && (!asks_for_end(*signal) || *signal == SIGHUP)) {
+          command->pass_signal(*signal);
+        } else if (std::exchange(asked_to_end, *signal) != 0) {
+          drained_at = BootClock::now();  // a second signal ends the draining
+        } else {
+          checks = {};
+          drained_at = drain();
+        }
+      }
+      if (BootClock::now() >= drained_at) {
+        if (command == nullptr) return {};
+        command->pass_signal(asked_to_end);
+        drained_at = Instant::max();
+      }
+      tell_state();
+      supervisor_.sleep(std::min<Duration>(200ms, drained_at - BootClock::now()),
+                        {command != nullptr ? command->fd() : -1});
+    }
+  }
+
+ private:
+  void tell(const std::string& text) const { supervisor_.tell(text); }
+
+  // On the check's thread.
+  void on_health(HealthCount::State state, const std::string& failure) {
+    const bool healthy = state == HealthCount::State::healthy;
+    if (!healthy && !was_healthy_) return tell(name_ + " is not up yet: " + failure);
+    was_healthy_ = true;
+    static_cast<void>(
+        registration_.set_status(healthy ? InstanceStatus::up : InstanceStatus::down));
+    tell(healthy ? name_ + " is healthy" : name_ + " gets no requests: " + failure);
+  }
+
+  // Announces that the instance is draining. Returns the time at which its last requests should
+  // have arrived.
+  Instant drain() {
+    static_cast<void>(registration_.set_status(InstanceStatus::draining));
+    if (drain_time_.count() > 0)
+      tell(name_ + " drains for " + std::to_string(drain_time_.count()) + " ms");
+    // Clients send new requests until the store has the new status.
+    static_cast<void>(registration_.wait({}, BootClock::now() + 1s));
+    return BootClock::now() + drain_time_;
+  }
+
+  // Reports each state once, and "pending" only if it lasts for 2 s.
+  void tell_state() {
+    const RegistrationState state = registration_.state();
+    const Instant now = BootClock::now();
+    if (state == RegistrationState::pending) {
+      if (!pending_since_) pending_since_ = now;
+      if (now < *pending_since_ + 2s) return;
+      const auto why = registration_.wait({}, now);
+      // An outage may end in a full store, which somebody has to mend.
+      const bool is_full = !why && why.error().reason == ErrorReason::store_full;
+      const bool is_news = is_full && !std::exchange(told_full_, true);
+      if ((!std::exchange(told_pending_, true) || is_news) && !why) tell(why.error().message);
+      return;
+    }
+    told_full_ = false;
+    pending_since_.reset();
+    if (state == told_ && !told_pending_) return;
+    told_ = state;
+    told_pending_ = false;
+    tell(state == RegistrationState::registered
+             ? name_ + " is registered"
+             : name_ + " has been announced by a process that was started later");
+  }
+
+  Supervisor& supervisor_;
+  Registration& registration_;
+  std::string name_;
+  std::chrono::milliseconds drain_time_;
+  bool was_healthy_ = false;  // for the check's thread
+  RegistrationState told_ = RegistrationState::pending;
+  std::optional<Instant> pending_since_;
+  bool told_pending_ = false;
+  bool told_full_ = false;
+};
+
+}  // namespace
+
+Result<Outcome> run_registered(const SupervisorOptions& options,
+                               const RegistrationRequest& request) {
+  const Instance& instance = request.instance;
+  warn_of_unreachable(instance.address);
+  const auto check = prepare_check(request.check, options.command_line);
+  if (!check) return check.error();
+  return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
+    RegistryOptions registry_options;
+    registry_options.session.ttl = options.ttl;
+    registry_options.session.close_timeout = kRegistryCloseTimeout;
+    registry_options.forms = request.forms;
+    Result<Registry> registry = Registry::open(supervisor.client(), registry_options);
+    if (!registry) return registry.error();
+    if (GuardedCommand* const command = supervisor.command()) {
+      start_once(*command, {{"CONCLAVE_SERVICE", instance.service},
+                            {"CONCLAVE_INSTANCE_ID", instance.id},
+                            {"CONCLAVE_INSTANCE_ADDRESS", instance.address}});
+    }
+    Result<Registration> registration = registry->announce(instance);
+    if (!registration) return registration.error();
+    Outcome outcome = RegistrationPolicy(supervisor, request, *registration).run(*check);
+    if (const auto gone = registration->withdraw(kWithdrawTimeout); !gone) {
+      supervisor.tell(gone.error().message);
+    }
+    // If this fails, the lease expires by itself.
+    static_cast<void>(registry->close());
+    return outcome;
+  });
+}
+
+void warn_of_unreachable(const std::string& address) {
+  std::string host = parse_host_port(address).value().host;
+  if (registry::has_impossible_host(address)) {
+    remark(address + " has a \"%\", which no host name has: gateways will send it nothing");
+  }
+  // 0.0.0.0, and [::] in all its spellings.
+  constexpr std::string_view kMapped = "::ffff:";
+  if (host.starts_with(kMapped)) host.erase(0, kMapped.size());
+  if (host.find_first_not_of("0.:") != std::string::npos) return;
+  remark(address + " is an address to listen on: each client will connect to its own machine. " +
+         "Announce the one at which they reach this process");
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,305 @@
+#include "conclave/runner/supervisor/supervisor.h"
+
+#include <algorithm>
+#include <csignal>
+#include <memory>
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "conclave/client/grpc/own_program.h"
+#include "conclave/runner/guardian/deadline.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/session/session_core.h"
+
+namespace conclave::runner {
+namespace {
+
+using std::chrono::milliseconds;
+
+// Limit for revoking a lease. If that fails, the lease expires by itself.
+constexpr auto kCloseTimeout = std::chrono::seconds(1);
+
+// A waiter that is far back in the queue renews its lease less often. This waits for the renewal
+// that gives a new holder its whole validity, or for the session's end.
+void await_renewal(const Session& session, const std::stop_token& stop) {
+  Duration pause = std::chrono::microseconds(250);
+  while (session.core()->is_catching_up() && sleep_for(pause, stop)) {
+    pause = std::min<Duration>(pause + pause / 4, milliseconds(100));
+  }
+}
+
+}  // namespace
+
+Result<void> WaitTerms::pause(Duration length) const {
+  if (only_if_free) return Error{Errc::would_block, "it would have to wait"};
+  if (length <= Duration(0)) return {};
+  const Duration left = deadline ? *deadline - BootClock::now() : Duration::max();
+  if (!sleep_for(std::min(length, left), stop)) {
+    return Error{Errc::cancelled, "the wait was cancelled"};
+  }
+  if (left <= length) return Error{Errc::timed_out, "the wait timed out"};
+  return {};
+}
+
+AcquireOptions WaitTerms::queue_options(const std::string& name) const {
+  AcquireOptions options{.stop = stop, .deadline = deadline};
+  if (!tell) return options;
+  options.on_wait = [name, print = tell](const WaitStatus& status) {
+    const std::string holder_key = status.holder ? status.holder->key : "";
+    print(std::to_string(status.position) + " " + holder_key, waiting_text(name, status));
+  };
+  return options;
+}
+
+Result<Outcome> supervise(const SupervisorOptions& options, const Supervisor::Policy& policy) {
+  Supervisor supervisor(options);
+  if (const Result<void> forked = supervisor.fork_guardian(); !forked) return forked.error();
+  return supervisor.run(policy);
+}
+
+Result<void> Supervisor::fork_guardian() {
+  if (options_.command.empty()) return {};
+  auto prepared = GuardedCommand::prepare(options_.command, options_.guard, options_.command_line);
+  if (!prepared) return prepared.error();
+  command_.emplace(*std::move(prepared));
+  return {};
+}
+
+Result<Outcome> Supervisor::run(const Policy& policy) {
+  // This may ask for a password. Signals are blocked only afterwards, so that ^C ends the question.
+  Result<ClientOptions> connection = options_.client_options();
+  if (!connection) return connection.error();
+  signals_.emplace(!options_.command.empty());
+  ignore_broken_pipes();
+  client::keep_grpc_until_exit();
+  client::turn_off_bandwidth_probes();
+  Result<Client> connected = Client::connect(*std::move(connection));
+  if (!connected) return connected.error();
+  client_.emplace(*std::move(connected));
+  Result<Outcome> outcome = policy(*this);
+  session_.reset();
+  client_.reset();
+  if (outcome && outcome->signal != 0) die_by(outcome->signal);
+  return outcome;
+}
+
+SessionOptions Supervisor::session_options() const {
+  return {.ttl = options_.ttl,
+          .renew_interval = renew_interval_for(options_.ttl),
+          .open_timeout = options_.request_timeout,
+          .close_timeout = kCloseTimeout};
+}
+
+void Supervisor::tell(const std::string& text) const {
+  if (!options_.quiet && !text.empty()) remark(text);
+}
+
+int Supervisor::interruptible(const std::function<void(const std::stop_token&)>& work) const {
+  StopOnSignal listener(signals_.value());
+  work(listener.token());
+  return listener.finish().value_or(0);
+}
+
+Result<Outcome> Supervisor::hold(TurnPolicy& policy) {
+  const std::string what = policy.what();
+  const Waited waited = wait(what, [&](Session& session, const WaitTerms& terms) -> Result<void> {
+    if (Result<void> acquired = policy.acquire(session, terms); !acquired) return acquired;
+    await_renewal(session, terms.stop);
+    if (!command_ || can_start_command(policy.held(), options_.ttl, terms.stop)) return {};
+    // The store has stopped answering just now, and the turn was lost before it was of any use.
+    static_cast<void>(policy.release());
+    return Error{Errc::session_lost, "no answer from the store in time"};
+  });
+  if (waited.signal != 0) {
+    if (waited.acquired) static_cast<void>(policy.release());
+    return Outcome{.signal = waited.signal};
+  }
+  if (!waited.acquired) {
+    return wait_failed(what, waited.acquired.error(), [&] { return policy.obstacle(); });
+  }
+  const HeldTurn turn = policy.held();
+  Outcome outcome;
+  if (command_) {
+    const CommandEnd end = run_command(turn);
+    outcome = outcome_of(end, turn);
+    if (is_cut_off(end) && turn.lost.stop_requested()) {
+      if (const Result<void> reason = policy.release(); !reason) remark(reason.error().message);
+      return outcome;
+    }
+    if (const auto own = policy.after_command(end, outcome)) return *own;
+    // The store does not answer, so the turn ends with its lease.
+    if (is_cut_off(end)) return outcome;
+  } else {
+    outcome.status = policy.print();
+    const Result<void> held = outcome.status == 0 ? hold_until_signal(turn) : Result<void>();
+    if (!held) return held.error();
+  }
+  if (const Result<void> released = policy.release(); !released) {
+    remark(what + " ends with its lease only: " + released.error().message);
+  }
+  return outcome;
+}
+
+Supervisor::Waited Supervisor::wait(const std::string& what, const Attempt& attempt,
+                                    std::optional<Duration> longest) {
+  std::optional<Duration> timeout = options_.timeout;
+  if (longest) timeout = std::min(timeout.value_or(*longest), *longest);
+  WaitMachine machine(what, options_.ttl, BootClock::now(), timeout);
+  Result<void> acquired;
+  const int signal = interruptible(
+      [&](const std::stop_token& stop) { acquired = wait_in_queue(machine, attempt, stop); });
+  return {acquired, signal};
+}
+
+Result<void> Supervisor::wait_in_queue(WaitMachine& machine, const Attempt& attempt,
+                                       const std::stop_token& stop) {
+  for (;;) {
+    SessionOptions options = session_options();
+    if (const auto& deadline = machine.deadline(); deadline && !machine.tries_once()) {
+      const auto left = std::chrono::ceil<milliseconds>(*deadline - BootClock::now());
+      options.open_timeout = std::min(options.open_timeout, std::max(left, milliseconds(1)));
+    }
+    Result<Session> opened = Session::open(client(), options, stop);
+    const WaitTerms terms = terms_of(machine, stop);
+    WaitMachine::Step step;
+    if (opened) {
+      Session& session = session_.emplace(*std::move(opened));
+      session.core()->relax_while_waiting();
+      step = machine.on_session(terms.opened_at);
+      tell(step.notice);
+      // The attempt notices a signal, too.
+      static_cast<void>(terms.pause(step.pause.value_or(Duration(0))));
+      const Result<void> acquired = attempt(session, terms);
+      if (acquired) {
+        await_renewal(session, stop);
+        return {};
+      }
+      step = machine.on_no_turn(BootClock::now(), acquired.error());
+    } else {
+      step = machine.on_no_session(BootClock::now(), opened.error());
+    }
+    if (!stop.stop_requested()) tell(step.notice);
+    session_.reset();
+    if (!step.pause || !terms.pause(*step.pause)) return step.error;
+  }
+}
+
+WaitTerms Supervisor::terms_of(const WaitMachine& machine, std::stop_token stop) const {
+  WaitTerms terms{.only_if_free = machine.tries_once(),
+                  .stop = std::move(stop),
+                  .deadline = machine.deadline(),
+                  .after_outage = machine.is_after_outage(),
+                  .opened_at = BootClock::now()};
+  if (options_.quiet) return terms;
+  struct Said {
+    std::string place;
+    Instant at{};
+  };
+  terms.tell = [said = std::make_shared<Said>()](const std::string& place,
+                                                 const std::string& text) {
+    const Instant now = BootClock::now();
+    if (place == said->place && now - said->at < std::chrono::minutes(1)) return;
+    *said = {place, now};
+    try_to_tell(text);
+  };
+  return terms;
+}
+
+Outcome Supervisor::wait_failed(const std::string& what, const Error& error,
+                                const std::function<std::string()>& obstacle) const {
+  if (error.code == Errc::timed_out || error.code == Errc::would_block) {
+    const std::string why = options_.quiet ? "" : obstacle();
+    tell(why.empty() ? "timed out: " + what + " was not acquired in time"
+                     : (error.code == Errc::timed_out ? "timed out: " : "") + why);
+    return {.status = options_.timeout_status};
+  }
+  const std::string message = "no " + what.substr(what.find(' ') + 1) + ": " + error.message;
+  return {.status = static_cast<int>(status_of(error.code)),
+          .failed_wait = Error{error.code, message, error.reason}};
+}
+
+bool can_start_command(const HeldTurn& turn, Duration ttl, const std::stop_token& stop) {
+  for (; !turn.lost.stop_requested(); sleep_for(milliseconds(50), turn.lost)) {
+    KillSchedule schedule(ttl, turn.valid_until());
+    const bool in_time = schedule.decide(BootClock::now()).action == KillSchedule::Action::wait;
+    if (in_time || stop.stop_requested()) return true;
+  }
+  return false;
+}
+
+CommandEnd Supervisor::run_command(const HeldTurn& turn) {
+  GuardedCommand& command = command_.value();
+  const StopEvent lost(turn.lost);
+  command.start(options_.ttl, turn.valid_until(), turn.environment);
+  bool is_killed = false;
+  bool is_terminated = false;
+  int asked_to_end = 0;
+  for (;;) {
+    std::optional<CommandEnd> end = command.poll_end();
+    // A shutdown signals all processes at once, and COMMAND may have ended before we noticed.
+    while (const std::optional<int> signal = next_signal()) {
+      if (!end) command.pass_signal(*signal);
+      if (asks_for_end(*signal)) asked_to_end = *signal;
+    }
+    if (end) {
+      if (asked_to_end != 0) end->signal = asked_to_end;
+      return *end;
+    }
+    if (!turn.lost.stop_requested()) {
+      command.extend(turn.valid_until());
+    } else if (!std::exchange(is_killed, true)) {
+      command.end_now();
+    }
+    if (turn.asked_back.stop_requested() && !std::exchange(is_terminated, true)) {
+      command.terminate();
+    }
+    sleep(extend_interval_for(options_.ttl), {command.fd(), is_killed ? -1 : lost.fd()});
+  }
+}
+
+Outcome Supervisor::outcome_of(const CommandEnd& end, const HeldTurn& turn) const {
+  const std::string& command = options_.command.front();
+  if (end.cause == EndCause::abandoned && turn.asked_back.stop_requested()) {
+    remark("handing over " + turn.what + "; " + command + " has been ended");
+    return {.status = kLostStatus};
+  }
+  const Report report = report_of(end, command, turn.lost.stop_requested() ? turn.what : "");
+  const int status = report.outcome.status;
+  if (!report.line.empty()) {
+    remark(report.line);
+  } else if (is_ambiguous(status)) {
+    remark("exit status " + std::to_string(status) + " is that of " + command + " itself");
+  }
+  return report.outcome;
+}
+
+Result<void> Supervisor::hold_until_signal(const HeldTurn& turn) {
+  const StopEvent lost(turn.lost);
+  const StopEvent asked_back(turn.asked_back);
+  while (!turn.lost.stop_requested()) {
+    if (turn.asked_back.stop_requested() || next_signal()) return {};
+    sleep(std::chrono::hours(1), {lost.fd(), asked_back.fd()});
+  }
+  return Error{Errc::not_held, "lost " + turn.what};
+}
+
+std::optional<int> Supervisor::next_signal() {
+  // The shell's `fg` gives the terminal to this process group. It sends SIGCONT only to a job that
+  // is stopped, so the terminal's owner is checked each time.
+  bool is_foreground = command_ && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp();
+  std::optional<int> signal = signals_.value().next();
+  for (; signal == SIGCONT; signal = signals_.value().next()) is_foreground = true;
+  if (is_foreground && command_) command_->pass_foreground();
+  return signal;
+}
+
+void Supervisor::sleep(Duration most, std::initializer_list<int> descriptors) const {
+  std::vector<pollfd> sources{{signals_.value().fd(), POLLIN, 0}};
+  for (const int descriptor : descriptors) sources.push_back({descriptor, POLLIN, 0});
+  const auto most_ms = std::chrono::ceil<milliseconds>(std::max(most, Duration(0))).count();
+  ::poll(sources.data(), sources.size(), static_cast<int>(most_ms));
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,86 @@
+#include "conclave/runner/supervisor/wait_machine.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "conclave/machine/actions.h"
+#include "conclave/runner/planted_bugs.h"
+
+namespace conclave::runner {
+namespace {
+
+// Limits the requests to a store that refuses connections, or ends each session at once.
+constexpr Duration kSessionPause = std::chrono::milliseconds(100);
+constexpr Duration kFullStorePause = std::chrono::seconds(1);
+constexpr Duration kLongestRequeueDelay = std::chrono::seconds(5);
+
+}  // namespace
+
+Duration requeue_delay(Duration ttl, Duration left) {
+  if (CONCLAVE_PLANTED(requeues_at_once)) return Duration(0);
+  // Half of the time that is left stays for the wait itself.
+  return std::max(Duration(0), std::min({kLongestRequeueDelay, ttl / 2, left / 2}));
+}
+
+WaitMachine::WaitMachine(std::string what, Duration ttl, Instant now,
+                         std::optional<Duration> timeout)
+    : what_(std::move(what)), ttl_(ttl), tries_once_(timeout && *timeout <= Duration(0)) {
+  if (timeout) deadline_ = now + *timeout;
+}
+
+WaitMachine::Step WaitMachine::on_session(Instant now) {
+  Step step{.pause = Duration(0)};
+  full_.reset();
+  if (std::exchange(told_unreachable_, false)) {
+    step.notice = "the store is back; queueing for " + what_;
+  }
+  if (std::exchange(has_lost_place_, false)) {
+    step.pause = requeue_delay(ttl_, deadline_ ? *deadline_ - now : Duration::max());
+  }
+  return step;
+}
+
+WaitMachine::Step WaitMachine::on_no_session(Instant now, Error error) {
+  if (error.code == Errc::cancelled || !machine::is_transient(error.code)) {
+    return on_refusal(now, std::move(error));
+  }
+  // The deadline may have left the last request too little time for an answer.
+  if (full_ && is_over(now)) return {.error = *full_};
+  full_.reset();
+  error.code = Errc::unavailable;
+  Step step{.error = error};
+  if (is_over(now)) return step;
+  is_after_outage_ = true;
+  step.pause = kSessionPause;
+  if (!std::exchange(told_unreachable_, true)) {
+    step.notice = "the store is away (" + error.message + "); waiting for it";
+  }
+  return step;
+}
+
+WaitMachine::Step WaitMachine::on_no_turn(Instant now, Error error) {
+  if (error.code != Errc::session_lost) return on_refusal(now, std::move(error));
+  // The turn was not held yet, so to the user the loss means that the store was unreachable.
+  error.code = Errc::unavailable;
+  if (is_over(now)) return {.error = error};
+  is_after_outage_ = has_lost_place_ = true;
+  return {.error = error,
+          .pause = kSessionPause,
+          .notice = "lost the place in the queue for " + what_ + " (" + error.message +
+                    "); queueing again"};
+}
+
+WaitMachine::Step WaitMachine::on_refusal(Instant now, Error error) {
+  // The command line has been checked, so the store's "invalid argument" is no wrong usage.
+  if (error.code == Errc::invalid_argument) error.code = Errc::refused;
+  Step step{.error = error};
+  if (!machine::is_store_full(error) || is_over(now)) return step;
+  full_ = error;
+  step.pause = kFullStorePause;
+  if (!std::exchange(told_full_, true)) {
+    step.notice = "the store is full (" + error.message + "); waiting for room";
+  }
+  return step;
+}
+
+}  // namespace conclave::runner

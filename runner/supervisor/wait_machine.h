@@ -1,0 +1,59 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/error.h"
+
+namespace conclave::runner {
+
+// How long a waiter that has lost its session waits before it queues again, counted from the moment
+// when the store grants it a new session. `left` is the time until its --timeout.
+//
+// A wiped or restored store that has forgotten a waiter may have forgotten the holder, too. The
+// holder learns of that by its watch or its next renewal, and needs a moment to end its COMMAND.
+Duration requeue_delay(Duration ttl, Duration left = Duration::max());
+
+// Decides how a wait for a lock, a leadership or a permit goes on while the store is unreachable or
+// full, or after the session was lost. Pure: time is an argument.
+class WaitMachine {
+ public:
+  struct Step {
+    // Why the wait has failed if it ends here, or if its deadline comes during the pause.
+    Error error{};
+    std::optional<Duration> pause{};  // before the next step; nullopt: the wait ends here
+    std::string notice{};             // for stderr; may be empty
+  };
+
+  // `what`: "the lock deploy", for messages. With a `timeout` of 0 there is only one attempt.
+  WaitMachine(std::string what, Duration ttl, Instant now, std::optional<Duration> timeout);
+
+  // A session is open. The process may queue after the step's pause.
+  Step on_session(Instant now);
+  // Opening a session has failed. The next step is to open another.
+  Step on_no_session(Instant now, Error error);
+  // The attempt in the queue has failed. The next step is to open another session.
+  Step on_no_turn(Instant now, Error error);
+
+  bool tries_once() const { return tries_once_; }
+  const std::optional<Instant>& deadline() const { return deadline_; }
+  bool is_after_outage() const { return is_after_outage_; }
+
+ private:
+  bool is_over(Instant now) const { return deadline_ && now >= *deadline_; }
+  Step on_refusal(Instant now, Error error);
+
+  std::string what_;
+  Duration ttl_;
+  bool tries_once_;
+  std::optional<Instant> deadline_;
+  std::optional<Error> full_;  // the store's last answer, if that said that it is full
+  bool is_after_outage_ = false;
+  bool has_lost_place_ = false;
+  bool told_unreachable_ = false;
+  bool told_full_ = false;
+};
+
+}  // namespace conclave::runner
