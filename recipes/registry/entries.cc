@@ -13,7 +13,6 @@ namespace {
 
 using session::Fields;
 
-constexpr std::string_view kRoot = "+svc/";
 constexpr std::string_view kMetadata = "metadata.";
 constexpr std::string_view kTag = "tag.";
 // Tags are numbered with three digits, so that the order of their names is their own.
@@ -57,7 +56,7 @@ std::string encode_marked(const InstanceOverride& decided, const HostMark& mark)
 }  // namespace
 
 std::string registry_prefix() {
-  return std::string(kRoot);
+  return std::string(kAllServices);
 }
 std::string service_prefix(std::string_view service) {
   return registry_prefix() + session::encode_part(service) + "/";
@@ -73,8 +72,8 @@ std::string override_key(std::string_view service, std::string_view id) {
 }
 
 std::optional<EntryName> parse_key(std::string_view key) {
-  if (!key.starts_with(kRoot)) return std::nullopt;
-  key.remove_prefix(kRoot.size());
+  if (!key.starts_with(kAllServices)) return std::nullopt;
+  key.remove_prefix(kAllServices.size());
   const std::size_t first = key.find('/');
   if (first == 0 || first == std::string_view::npos) return std::nullopt;
   const std::size_t second = key.find('/', first + 1);

@@ -1,0 +1,77 @@
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/once/entries.h"
+#include "conclave/once/once.h"
+#include "conclave/session/summary.h"
+
+namespace conclave {
+
+struct JobRecord {
+  std::vector<JobRun> runs{};  // the newest first; never empty
+  std::int64_t last_success_ms = 0;
+
+  static std::string state_of(const JobRun& run) {
+    constexpr std::array kNames{"running", "succeeded", "failed", "died"};
+    return kNames.at(static_cast<std::size_t>(run.state));
+  }
+  static std::int64_t end_ms(const JobRun& run) { return run.info.since_ms + run.duration.count(); }
+};
+
+inline summary::Summary summarize(JobRecord job) {
+  using State = JobRun::State;
+  const JobRun& run = job.runs.front();
+  const bool is_running = run.state == State::running;
+  summary::Summary out{
+      .line = {JobRecord::state_of(run) + " on ", summary::Name{run.info.host},
+               summary::Age{is_running ? run.info.since_ms : JobRecord::end_ms(run)},
+               is_running ? "" : " ago"},
+      .fields = {{"state", JobRecord::state_of(run)},
+                 {"host", run.info.host},
+                 {"began_ms", run.info.since_ms},
+                 {"last_success_ms", job.last_success_ms}},
+      .gauges = {job.last_success_ms / 1'000}};
+  const std::string where = " on " + run.info.host;
+  if (run.state == State::failed) {
+    out.problem("failed", "has failed with status " + std::to_string(run.status) + where,
+                JobRecord::end_ms(run));
+  } else if (run.state == State::died) {
+    out.problem("failed", "has died" + where, run.info.since_ms);
+  } else if (is_running && run.left_out > 0) {
+    out.problem("overdue", "runs for longer than its period" + where, run.info.since_ms);
+  }
+  out.state = std::move(job);
+  return out;
+}
+
+inline Result<summary::Summary> read_job_summary(Store& store, const std::string& name,
+                                                 const summary::Summary* earlier,
+                                                 std::int64_t /*now_ms*/) {
+  Result<JobList> list = Once::list(store, name);
+  if (!list || list->jobs.empty()) return Error{Errc::not_found, name + " has not run"};
+  // The store keeps only the newest runs, all of which may have failed.
+  JobRecord job{std::move(list->jobs.front().runs),
+                earlier == nullptr ? 0 : earlier->as<JobRecord>().last_success_ms};
+  const auto success = std::ranges::find(job.runs, JobRun::State::succeeded, &JobRun::state);
+  if (success != job.runs.end()) job.last_success_ms = JobRecord::end_ms(*success);
+  return summarize(std::move(job));
+}
+
+inline constexpr summary::Gauge kJobGauges[] = {
+    {"conclave_job_last_success_timestamp_seconds",
+     "When the last successful run ended; 0: none is known."}};
+
+inline constexpr summary::Recipe kJobRecipe{
+    .plural = "jobs",
+    .root = once::kAllJobs,
+    .prefixes_of = [](std::string_view name) { return std::vector{once::Keys(name).root}; },
+    .gauges = kJobGauges,
+    .read = read_job_summary};
+
+}  // namespace conclave

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/registry/directory_view.h"
+#include "conclave/registry/entries.h"
+#include "conclave/session/summary.h"
+
+namespace conclave {
+
+struct ServiceRecord {
+  std::shared_ptr<const ServiceView> view = std::make_shared<const ServiceView>();
+  std::int64_t vacant_since_ms = 0;
+};
+
+inline summary::Summary summarize(ServiceRecord service) {
+  const auto instances = service.view->instances();
+  const std::int64_t all = std::ssize(instances);
+  const std::int64_t available = std::ssize(service.view->available());
+  const std::string of_all = " of " + std::to_string(all);
+  summary::Summary out{
+      .line = {all == 0 ? "no instance" : std::to_string(available) + of_all + " up"},
+      .fields = {{"instances", all}, {"available", available}},
+      .gauges = {available}};
+  const auto is_down = [](const InstancePointer& one) {
+    return one->instance.status == InstanceStatus::down;
+  };
+  if (available == 0) {
+    out.problem("no_instance", all == 0 ? "has no instance" : "has no instance that gets requests",
+                service.vacant_since_ms);
+  } else if (const auto down = available < all ? std::ranges::count_if(instances, is_down) : 0) {
+    out.notice("down", std::to_string(down) + of_all +
+                           (down == 1 ? " instances is down" : " instances are down"));
+  }
+  out.state = std::move(service);
+  return out;
+}
+
+inline constexpr summary::Gauge kServiceGauges[] = {
+    {"conclave_service_available_instances", "Instances that get requests."}};
+
+inline constexpr summary::Recipe kServiceRecipe{
+    .plural = "services",
+    .root = registry::kAllServices,
+    .prefixes_of =
+        [](std::string_view name) { return std::vector{registry::service_prefix(name)}; },
+    .gauges = kServiceGauges};
+
+}  // namespace conclave

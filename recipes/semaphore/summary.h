@@ -1,0 +1,68 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/semaphore.h"
+#include "conclave/session/summary.h"
+
+namespace conclave {
+
+inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
+  using summary::first_and_more;
+  const std::int64_t overdue = std::ranges::count(state.holders, true, &PermitHolder::overdue);
+  const std::int64_t limit = state.limit.total_weight();
+  const std::int64_t waiting = std::ssize(state.queue);
+  summary::Summary out{
+      .line = {std::to_string(state.used()) + " of " + std::to_string(limit) + " taken",
+               summary::Count{waiting, "waiting"}, state.frozen ? ", frozen" : ""},
+      .fields = {{"limit", limit},
+                 {"used", state.used()},
+                 {"waiting", waiting},
+                 {"overdue", overdue},
+                 {"unfinished", std::ssize(state.unfinished)},
+                 {"frozen", state.frozen}},
+      .gauges = {overdue, state.frozen ? 1 : 0, waiting}};
+  if (state.frozen) out.problem("frozen", "is frozen: " + state.frozen_reason);
+  if (overdue > 0) {
+    const auto late = std::ranges::find(state.holders, true, &PermitHolder::overdue);
+    out.problem("overdue", first_and_more(late->id, overdue, "is overdue", "are overdue"),
+                late->deadline_ms);
+  }
+  if (!state.unfinished.empty()) {
+    out.problem("failed",
+                first_and_more(state.unfinished.front().id, std::ssize(state.unfinished),
+                               "has not finished its run", "have not finished their runs"));
+  }
+  for (const PermitHolder& holder : state.holders) out.changes_at(holder.deadline_ms, now_ms);
+  out.state = std::move(state);
+  return out;
+}
+
+inline Result<summary::Summary> read_semaphore_summary(Store& store, const std::string& name,
+                                                       const summary::Summary* /*earlier*/,
+                                                       std::int64_t now_ms) {
+  Result<SemaphoreState> state = Semaphore::status(store, name);
+  if (!state) return state.error();
+  return summarize(*std::move(state), now_ms);
+}
+
+inline constexpr summary::Gauge kSemaphoreGauges[] = {
+    {"conclave_semaphore_overdue_holders", "Holders past their deadline."},
+    {"conclave_semaphore_frozen", "1 while it gives no permits."},
+    {"conclave_semaphore_waiters", "Contenders in its queue."}};
+
+inline constexpr summary::Recipe kSemaphoreRecipe{
+    .plural = "semaphores",
+    .root = semaphore::kAllSemaphores,
+    .prefixes_of = [](std::string_view name) { return std::vector{semaphore::Keys(name).root}; },
+    .gauges = kSemaphoreGauges,
+    .read = read_semaphore_summary,
+    .names = Semaphore::names,
+    .data_folder = "c/"};  // the checkpoints
+
+}  // namespace conclave
