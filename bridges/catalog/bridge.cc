@@ -4,6 +4,8 @@
 #include <tuple>
 #include <vector>
 
+#include "conclave/http/directory_source.h"
+
 namespace conclave::catalog {
 
 void Bridge::handle(const http::Request& request, const http::Reply& reply) {
@@ -55,6 +57,34 @@ void Bridge::answer(const Query& query, const http::Reply& reply) {
   response.headers.emplace_back("X-Consul-LastContact",
                                 std::to_string(absence_ ? absence_->count() : 0));
   reply.send(std::move(response));
+}
+
+Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
+  Bridge bridge(options.catalog);
+  http::DirectorySource source;
+  // Declared last, so that it stops before what its handlers use is destroyed.
+  const auto bound = http::Server::bind(options.listener);
+  if (!bound) return bound.error();
+  http::Server& server = **bound;
+  const Result<void> started = server.start(
+      http::with_monitoring(server, source.monitor(), std::bind_front(&Bridge::handle, &bridge)));
+  if (!started) return started.error();
+  const Result<const Directory*> opened = source.open(store, options.directory, options.log, stop);
+  if (!opened || *opened == nullptr) return opened ? Result<void>() : opened.error();
+  const Directory& directory = **opened;
+  std::shared_ptr<const DirectoryView> view = directory.view();
+  const auto show = [&] {
+    server.post([&bridge, view, status = directory.status()] { bridge.show(view, status); });
+  };
+  show();
+  source.set_ready();
+  options.log.inform("serves the catalog on " + server.url().text());
+  for (; !stop.stop_requested(); show()) {
+    // Also without a change, since the answers tell how long the store has been unreachable.
+    auto next = directory.next(view, stop, BootClock::now() + std::chrono::seconds(1));
+    if (next) view = *std::move(next);
+  }
+  return {};
 }
 
 }  // namespace conclave::catalog

@@ -4,10 +4,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 
 #include "conclave/catalog/catalog.h"
+#include "conclave/http/monitoring.h"
 #include "conclave/http/server.h"
 #include "conclave/registry/directory.h"
 
@@ -42,5 +44,16 @@ class Bridge {
   std::uint64_t last_waiter_ = 0;
   std::optional<std::chrono::milliseconds> absence_;  // of the store
 };
+
+struct ServeOptions {
+  CatalogOptions catalog{};
+  http::ServerOptions listener{};
+  DirectoryOptions directory{};
+  http::OperatorLog log{};
+};
+
+// Runs the whole bridge until a stop is requested. Errors: those of http::Server and of
+// http::DirectorySource.
+Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
 
 }  // namespace conclave::catalog

@@ -1,4 +1,4 @@
 conclave_room(dns
-  SOURCES server.cc service_records.cc zone.cc
-  DEPENDS base registry
+  SOURCES bridge.cc server.cc service_records.cc zone.cc
+  DEPENDS base registry http
   LIBRARIES PkgConfig::LDNS)

@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <stop_token>
 
+#include "conclave/base/os/stop.h"
+#include "conclave/rollout/entries.h"
+#include "conclave/session/store_calls.h"
+
 namespace conclave::fleetlock {
 namespace {
 
@@ -83,6 +87,39 @@ void Bridge::add_metrics(MetricsText& text) const {
   text.counter("conclave_fleetlock_permits_returned_total",
                "Permits that were given back through this process.",
                static_cast<double>(returned_));
+}
+
+Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
+  const auto bound = http::Server::bind(options.listener);
+  if (!bound) return bound.error();
+  http::Server& server = **bound;
+  Bridge bridge(store, options.fleetlock);
+  http::Health health{false, "the store has not answered yet"};  // for the server's thread
+  const auto add_metrics = [&](MetricsText& text) {
+    bridge.add_metrics(text);
+    text.gauge("conclave_fleetlock_reaches_store", "1 while the store answers.",
+               health.serves ? 1 : 0);
+  };
+  Result<void> started =
+      server.start(http::with_monitoring(server, {[&health] { return health; }, add_metrics},
+                                         std::bind_front(&Bridge::handle, &bridge)),
+                   server_refusal);
+  if (started) options.log.inform("serves FleetLock on " + server.url().text());
+  // Without the store no permit can be given, so /health tells whether it answers.
+  for (bool answered = true; started && !stop.stop_requested();
+       sleep_for(std::chrono::seconds(2), stop)) {
+    const auto read =
+        session::read(store, {.key = std::string(rollout::kAllRollouts)}, std::chrono::seconds(3));
+    // A user who may use only some rollouts is refused this key, by a store that answers.
+    const bool answers = read || read.error().reason == ErrorReason::missing_right;
+    const std::string reason = answers ? "" : read.error().message;
+    if (answers != std::exchange(answered, answers)) {
+      options.log.warn(answers ? "the store is back" : "gives no permits: " + reason);
+    }
+    server.post([&health, answers, reason] { health = {answers, reason}; });
+  }
+  server.stop();
+  return started;
 }
 
 }  // namespace conclave::fleetlock

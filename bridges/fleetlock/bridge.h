@@ -4,12 +4,14 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/metrics.h"
 #include "conclave/fleetlock/protocol.h"
+#include "conclave/http/monitoring.h"
 #include "conclave/http/server.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/rollout/rollout.h"
@@ -56,5 +58,14 @@ class Bridge {
   http::ThreadPool asks_{16, 20'000};
   http::ThreadPool releases_{16, 20'000};
 };
+
+struct ServeOptions {
+  FleetLockOptions fleetlock{};
+  http::ServerOptions listener{};
+  http::OperatorLog log{};
+};
+
+// Runs the whole bridge until a stop is requested. Errors: those of http::Server.
+Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
 
 }  // namespace conclave::fleetlock

@@ -42,4 +42,15 @@ Handler with_monitoring(const Server& server, Monitor monitor, Handler rest) {
   };
 }
 
+Result<std::unique_ptr<Server>> serve_monitoring(const std::optional<Url>& url, Monitor monitor,
+                                                 const OperatorLog& log) {
+  if (!url) return std::unique_ptr<Server>();
+  auto server = Server::bind({.url = *url});
+  if (!server) return server;
+  const Result<void> started = (*server)->start(with_monitoring(**server, std::move(monitor)));
+  if (!started) return started.error();
+  log.inform("has /health and /metrics on " + (*server)->url().address());
+  return server;
+}
+
 }  // namespace conclave::http

@@ -1,12 +1,20 @@
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "conclave/base/metrics.h"
 #include "conclave/http/server.h"
 
 namespace conclave::http {
+
+// Where a bridge writes lines for its operator. Both may be called on any thread.
+struct OperatorLog {
+  std::function<void(const std::string&)> warn = [](const std::string&) {};
+  std::function<void(const std::string&)> inform = [](const std::string&) {};  // of normal events
+};
 
 struct Health {
   // Whether clients should come here. A bridge that serves its last view says yes: a balancer
@@ -26,5 +34,10 @@ struct Monitor {
 //   /health    200 or 503, {"health":"true","reason":""}, as the store's members do
 //   /metrics   those of the monitor and of `server`, for Prometheus
 Handler with_monitoring(const Server& server, Monitor monitor, Handler rest = {});
+
+// For a bridge whose own protocol is not HTTP: serves those two at `url` for as long as the result
+// lives. Null without `url`. Errors: those of Server.
+Result<std::unique_ptr<Server>> serve_monitoring(const std::optional<Url>& url, Monitor monitor,
+                                                 const OperatorLog& log);
 
 }  // namespace conclave::http

@@ -1,0 +1,62 @@
+#include "conclave/http/directory_source.h"
+
+#include <chrono>
+#include <utility>
+
+namespace conclave::http {
+
+Result<const Directory*> DirectorySource::open(Store& store, const DirectoryOptions& options,
+                                               const OperatorLog& log,
+                                               const std::stop_token& stop) {
+  Result<Directory> opened = open_patiently(store, options, log.warn, stop);
+  if (!opened && stop.stop_requested()) return nullptr;
+  if (!opened) return opened.error();
+  const Directory& directory = directory_.emplace(*std::move(opened));
+  outages_.emplace(directory, log.warn);
+  return &directory;
+}
+
+Monitor DirectorySource::monitor(std::function<void(MetricsText&)> more) const {
+  return {[this] { return health(); },
+          [this, more = std::move(more)](MetricsText& text) {
+            add_metrics(text);
+            if (more) more(text);
+          }};
+}
+
+Health DirectorySource::health() const {
+  const Directory* const directory = ready_;
+  if (directory == nullptr) return {false, "the registry has not been read yet"};
+  const DirectoryStatus status = directory->status();
+  if (status.problem) return {true, "serves the last view: " + status.problem->message};
+  return {true, status.live ? "" : "serves the copy: the store has not answered yet"};
+}
+
+void DirectorySource::add_metrics(MetricsText& text) const {
+  const Directory* const directory = ready_;
+  text.gauge("conclave_registry_has_view", "1 once the registry has been read.",
+             directory != nullptr ? 1 : 0);
+  if (directory == nullptr) return;
+  const DirectoryStatus status = directory->status();
+  const auto view = directory->view();
+  std::size_t all = 0;
+  std::size_t available = 0;
+  for (const auto& [name, service] : view->services()) {
+    all += service->instances().size();
+    available += service->available().size();
+  }
+  text.gauge("conclave_registry_view_age_seconds",
+             "Time since the store last answered; below 6 while all is well.",
+             std::chrono::duration<double>(status.age).count());
+  text.gauge("conclave_registry_services", "Services with an instance.",
+             static_cast<double>(view->services().size()));
+  text.gauge("conclave_registry_instances", "Instances.", static_cast<double>(all));
+  text.gauge("conclave_registry_available_instances", "Instances that get requests.",
+             static_cast<double>(available));
+  text.gauge("conclave_registry_unreadable_keys", "Keys of the registry that are left out.",
+             static_cast<double>(view->unreadable().size()));
+  text.counter("conclave_registry_reloads_total", "Times that the whole registry was read again.",
+               static_cast<double>(status.reloads));
+}
+
+}  // namespace conclave::http
