@@ -1,57 +1,29 @@
-#include <chrono>
 #include <string_view>
 #include <utility>
 
 #include "conclave/catalog/bridge.h"
-#include "conclave/cli/bridges/serving.h"
 #include "conclave/cli/registry/directory_flags.h"
 #include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
 namespace {
 
-int follow_for_catalog(const Arguments& arguments, Client& client, const std::stop_token& stop,
-                       const http::Server& server, catalog::Bridge& bridge,
-                       DirectoryMonitor& monitor) {
-  const auto directory = open_patiently(client, directory_options(arguments), stop);
-  if (!directory) return stop.stop_requested() ? 0 : fail(directory.error());
-  const AbsenceWatch absence(*directory);
-  std::shared_ptr<void> monitored;
-  for (auto view = directory->view(); !stop.stop_requested();) {
-    server.post([&bridge, view, status = directory->status()] { bridge.show(view, status); });
-    if (monitored.use_count() == 0) {
-      monitored = monitor.show(*directory);
-      if (!arguments.is_set("quiet")) say("serves the catalog on " + server.url().text());
-    }
-    // Also without a change, since the answers tell how long the store has been away.
-    auto next = directory->next(view, stop, BootClock::now() + std::chrono::seconds(1));
-    if (next) view = *std::move(next);
+Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
+  if (arguments.text("datacenter").empty()) {
+    return Error{Errc::invalid_argument, "--datacenter must not be empty"};
   }
-  return 0;
+  Result<http::ServerOptions> listener = listener_options(arguments);
+  if (!listener) return listener.error();
+  return catalog::ServeOptions{{arguments.text("datacenter"), arguments.is_set("traefik-weights")},
+                               *std::move(listener),
+                               directory_options(arguments),
+                               operator_log(arguments)};
 }
 
 int run_catalog(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  if (arguments.text("datacenter").empty()) {
-    return fail({Errc::invalid_argument, "--datacenter must not be empty"});
-  }
-  auto tls = listen_tls(arguments);
-  if (!tls) return fail(tls.error());
-  const auto bound = bind_http(arguments, "listen", *std::move(tls));
-  if (!bound) return fail(bound.error());
-  http::Server& server = **bound;
-  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
-    catalog::Bridge bridge({arguments.text("datacenter"), arguments.is_set("traefik-weights")});
-    DirectoryMonitor monitor;
-    const Result<void> started = server.start(http::with_monitoring(
-        server, monitor.monitor(), std::bind_front(&catalog::Bridge::handle, &bridge)));
-    const int status = started
-                           ? follow_for_catalog(arguments, client, stop, server, bridge, monitor)
-                           : fail(started.error());
-    server.stop();
-    return status;
-  });
+  return run_bridge(invocation.arguments, catalog_flags(invocation.arguments), catalog::serve);
 }
 
 constexpr Flag kCatalogFlags[] = {

@@ -1,21 +1,15 @@
 #include <array>
-#include <chrono>
-#include <condition_variable>
-#include <mutex>
 #include <string>
-#include <thread>
 #include <utility>
 
-#include <sys/resource.h>
 #include <unistd.h>
 
-#include "conclave/cli/bridges/monitoring_port.h"
-#include "conclave/cli/bridges/serving.h"
 #include "conclave/cli/registry/directory_flags.h"
 #include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/xds/bootstrap.h"
-#include "conclave/xds/server.h"
+#include "conclave/xds/bridge.h"
 
 namespace conclave::cli {
 namespace {
@@ -68,7 +62,10 @@ constexpr std::string_view kXdsDetails =
     "The port opens once the registry has been read. While the store is unreachable, the last\n"
     "answers stay; while the bridge is, clients keep what they have.";
 
-Result<std::string> xds_bootstrap_text(const Arguments& arguments, const Url& url) {
+Result<std::string> xds_bootstrap_text(const Arguments& arguments) {
+  const Result<Url> listen = listen_url(arguments);
+  if (!listen) return listen.error();
+  const Url& url = *listen;
   const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
   const std::string kind = arguments.text("bootstrap");
   if (kind != "grpc" && kind != "envoy") return wrong("--bootstrap is grpc or envoy, not " + kind);
@@ -97,62 +94,25 @@ Result<std::string> xds_bootstrap_text(const Arguments& arguments, const Url& ur
   return kind == "grpc" ? xds::grpc_bootstrap(options) : xds::envoy_bootstrap(options);
 }
 
-// On a thread of its own, so that a full stderr holds up no client.
-void say_xds_notes(xds::XdsServer& server, const std::stop_token& stop) {
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any never;
-  while (!stop.stop_requested()) {
-    never.wait_for(lock, stop, std::chrono::milliseconds(250), [] { return false; });
-    for (const std::string& line : server.take_notes()) say(line);
+Result<xds::ServeOptions> xds_flags(const Arguments& arguments) {
+  for (const char* flag : {"id", "zone", "client-cacert", "client-cert", "client-key"}) {
+    if (!arguments.has(flag)) continue;
+    return Error{Errc::invalid_argument, "--" + std::string(flag) + " is only for --bootstrap"};
   }
-}
-
-int serve_xds(const Arguments& arguments, const xds::XdsOptions& options, Client& client,
-              const std::stop_token& stop) {
-  const auto bound = xds::XdsServer::bind(options);
-  if (!bound) return fail(bound.error());
-  xds::XdsServer& server = **bound;
-  DirectoryMonitor monitor;
-  const auto pages = serve_monitoring(
-      arguments, monitor.monitor([&server](MetricsText& text) { server.add_metrics(text); }));
-  if (!pages) return fail(pages.error());
-  const auto directory = open_patiently(client, directory_options(arguments), stop);
-  if (!directory) return stop.stop_requested() ? 0 : fail(directory.error());
-  std::shared_ptr<const DirectoryView> view = directory->view();
-  if (const Result<void> started = server.start(view); !started) return fail(started.error());
-  const std::shared_ptr<void> shown = monitor.show(*directory);
-  const AbsenceWatch absence(*directory);
-  const std::jthread notes([&server](const std::stop_token& end) { say_xds_notes(server, end); });
-  if (!arguments.is_set("quiet")) say("serves xDS on " + server.url().address());
-  while (!stop.stop_requested()) {
-    auto next = directory->next(view, stop);
-    if (!next) break;
-    view = *std::move(next);
-    server.show(view);
-  }
-  return 0;
+  const Result<http::ServerOptions> listener = listener_options(arguments);
+  if (!listener) return listener.error();
+  const Result<std::optional<Url>> metrics = metrics_url(arguments);
+  if (!metrics) return metrics.error();
+  return xds::ServeOptions{{.url = listener->url, .tls = listener->tls},
+                           *metrics,
+                           directory_options(arguments),
+                           operator_log(arguments)};
 }
 
 int run_xds(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const Result<Url> url = listen_url(arguments, "listen");
-  if (!url) return fail(url.error());
-  if (arguments.has("bootstrap")) return print(xds_bootstrap_text(arguments, *url));
-  for (const char* flag : {"id", "zone", "client-cacert", "client-cert", "client-key"}) {
-    if (!arguments.has(flag)) continue;
-    return fail({Errc::invalid_argument, "--" + std::string(flag) + " is only for --bootstrap"});
-  }
-  const auto tls = listen_tls(arguments);
-  if (!tls) return fail(tls.error());
-  // Each client has a connection, and the usual soft limit is 1,024.
-  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    files.rlim_cur = files.rlim_max;
-    ::setrlimit(RLIMIT_NOFILE, &files);
-  }
-  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
-    return serve_xds(arguments, {.url = *url, .tls = *tls}, client, stop);
-  });
+  if (arguments.has("bootstrap")) return print(xds_bootstrap_text(arguments));
+  return run_bridge(arguments, xds_flags(arguments), xds::serve);
 }
 
 constexpr VerbRow kXdsRows[] = {

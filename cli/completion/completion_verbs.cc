@@ -1,15 +1,12 @@
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <future>
+#include <utility>
 
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/completion/typed_line.h"
 #include "conclave/cli/verbs/verb_table.h"
-#include "conclave/lock/lock_list.h"
-#include "conclave/once/once.h"
-#include "conclave/registry/directory.h"
-#include "conclave/rollout/rollout.h"
-#include "conclave/semaphore/semaphore.h"
+#include "conclave/console/reading/status.h"
 
 namespace conclave::cli {
 namespace {
@@ -51,30 +48,6 @@ complete -c conclave -f -a '(__conclave_offers)'
 // Nobody waits longer for the Tab key.
 constexpr std::chrono::milliseconds kCompletionPatience{1500};
 
-Result<std::vector<std::string>> stored_names(Store& store, StoredNames kind) {
-  if (kind == StoredNames::semaphores) return Semaphore::names(store);
-  if (kind == StoredNames::rollouts) return Rollout::names(store);
-  std::vector<std::string> names;
-  if (kind == StoredNames::services) {
-    const auto directory = Directory::open(store);
-    if (!directory) return directory.error();
-    return changed_services(DirectoryView(0, {}, {}), *directory->view());
-  }
-  if (kind == StoredNames::jobs) {
-    const auto list = Once::list(store);
-    if (!list) return list.error();
-    for (const auto& job : list->jobs) names.push_back(job.name);
-    return names;
-  }
-  const auto list = list_locks(store);
-  if (!list) return list.error();
-  const QueueKind wanted = kind == StoredNames::locks ? QueueKind::lock : QueueKind::election;
-  for (const ListedQueue& queue : list->queues) {
-    if (queue.kind == wanted) names.push_back(queue.name);
-  }
-  return names;
-}
-
 // A client for the store that the typed line means. It never asks for a password.
 Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> words) {
   words.emplace_back("version");
@@ -98,16 +71,12 @@ int answer_shell(const Arguments& arguments, Shell shell) {
   if (!text) return fail(text.error());
   const TypedLine line = typed_line(*text);
   Continuations next = continuations(line, all_verbs());
-  if (next.names != StoredNames::none) {
+  if (next.names) {
     auto client = connect_as_typed(arguments, next.global_flags);
     if (!client) return fail(client.error());
-    auto reading =
-        std::async(std::launch::async, [&] { return stored_names(*client, next.names); });
-    if (reading.wait_for(kCompletionPatience) == std::future_status::timeout) {
-      std::_Exit(
-          fail({Errc::timed_out, "the store does not answer"}));  // the reads cannot be ended
-    }
-    const auto names = reading.get();
+    const auto names =
+        console::read_item_names(*std::move(client), *next.names, kCompletionPatience);
+    if (!names && names.error().code == Errc::timed_out) std::_Exit(fail(names.error()));
     if (!names) return fail(names.error());
     for (const std::string& name : *names) next.offers.push_back({next.before_name + name});
   }

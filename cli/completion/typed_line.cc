@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/recipe_rights.h"
 
 namespace conclave::cli {
 namespace {
@@ -86,21 +87,11 @@ std::vector<Offer> flag_offers(const Verb* verb) {
   return offers;
 }
 
-StoredNames names_for_first_operand(const Verb& verb) {
-  if (verb.operands.starts_with("SERVICE") || verb.operands.starts_with("[SERVICE]")) {
-    return StoredNames::services;
-  }
-  if (verb.name == "lock" || verb.name == "unlock") return StoredNames::locks;
-  if (verb.name == "elect") return StoredNames::elections;
-  if (verb.name == "once") return StoredNames::jobs;
-  if (verb.name == "semaphore") return StoredNames::semaphores;
-  return verb.name.starts_with("rollout ") ? StoredNames::rollouts : StoredNames::none;
-}
-
-StoredNames names_for_flag(const Flag& flag) {
-  if (flag.name == "service" || flag.name == "register") return StoredNames::services;
-  if (flag.name == "groups") return StoredNames::rollouts;
-  return flag.name == "also" ? StoredNames::locks : StoredNames::none;
+std::optional<console::Section> names_for_flag(const Flag& flag) {
+  if (flag.name == "service" || flag.name == "register") return console::Section::services;
+  if (flag.name == "groups") return console::Section::rollouts;
+  if (flag.name == "also") return console::Section::locks;
+  return std::nullopt;
 }
 
 // Within quotes some characters cannot be escaped in the same way for both kinds.
@@ -170,7 +161,7 @@ Continuations continuations(const TypedLine& line, std::span<const Verb> verbs) 
   } else if (read.verb == nullptr) {
     next.offers = verb_offers(verbs, read.group);
   } else if (read.operands == 0) {
-    next.names = names_for_first_operand(*read.verb);
+    next.names = recipe_section_of(*read.verb);
     if (read.verb->name == "completion") next.offers = {{"bash"}, {"zsh"}, {"fish"}};
   }
   return next;

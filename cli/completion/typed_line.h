@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/cli/args/spec.h"
+#include "conclave/console/reading/section.h"
 
 namespace conclave::cli {
 
@@ -21,24 +22,14 @@ struct TypedLine {
 };
 TypedLine typed_line(std::string_view line);
 
-enum class StoredNames : std::uint8_t {
-  none,
-  locks,
-  elections,
-  jobs,
-  semaphores,
-  rollouts,
-  services
-};
-
 struct Offer {
   std::string word;
   std::string meaning{};
 };
 
 struct Continuations {
-  std::vector<Offer> offers;  // verbs or flags; not all of them fit the begun word
-  StoredNames names = StoredNames::none;
+  std::vector<Offer> offers;                // verbs or flags; not all of them fit the begun word
+  std::optional<console::Section> names{};  // the recipe whose items' names may follow
   std::string before_name{};                // "--service=", or a list's earlier items
   std::vector<std::string> global_flags{};  // those on the line, which say how to reach the store
 };

@@ -1,56 +1,53 @@
+#include <algorithm>
 #include <array>
-#include <chrono>
-#include <condition_variable>
-#include <mutex>
+#include <functional>
 #include <utility>
 
 #include <unistd.h>
 
 #include "conclave/base/text/utf8.h"
-#include "conclave/cli/bridges/serving.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/status/expected_flags.h"
+#include "conclave/cli/verbs/serving.h"
+#include "conclave/cli/verbs/status_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/console/serving/site.h"
 
 namespace conclave::cli {
 namespace {
 
-// A page cannot show every byte, so a word with such bytes is spelled out for bash.
+// A page cannot show every character, and copying changes some. A word with such a one is spelled
+// out for bash and zsh: control characters, U+0080 to U+00BF, U+2000 to U+207F, U+FEFF, and the
+// stand-ins of page_text().
 std::string pastable_word(const std::string& word) {
-  if (is_utf8(word) && printable(word) == word) return shell_word(word);
-  return "$'" + hex_bytes(word) + "'";
+  const auto has = [&word](const char* lead) { return word.find(lead) != std::string::npos; };
+  const bool is_plain =
+      is_utf8(word) && printable(word) == word &&
+      std::ranges::none_of(std::array{"\xc2", "\xe2\x80", "\xe2\x81", "\xef\xbb\xbf", "\xf4\x8f"},
+                           has);
+  return is_plain ? shell_word(word) : "$'" + hex_bytes(word) + "'";
 }
 
-// With the flags by which this process reaches the store.
-std::string console_command_line(const Arguments& arguments, const std::vector<std::string>& words,
-                                 const std::string& user) {
+// `connection`: the flags by which this process reaches the store.
+std::string console_command_line(const std::string& connection,
+                                 const std::vector<std::string>& words, const std::string& user) {
   std::string line = "conclave";
   std::string operands;  // from "--" on
   for (const std::string& word : words) {
+    // The shell would cut the word there, and the command would act on another name.
+    if (word.find('\0') != std::string::npos) return "# no command takes a name with a zero byte";
     (word == "--" || !operands.empty() ? operands : line).append(" ").append(pastable_word(word));
   }
-  for (const char* flag : {"endpoints", "cacert", "cert", "key"}) {
-    if (!arguments.has(flag)) continue;
-    line.append(" --").append(flag).append(" ").append(shell_word(arguments.text(flag)));
-  }
-  if (!user.empty()) line.append(" --user ").append(shell_word(user));
-  return line + operands;
+  return line + connection + (user.empty() ? "" : " --user " + pastable_word(user)) + operands;
 }
 
-Result<console::AccessRules> console_access(const Arguments& arguments) {
-  if (arguments.is_set("read-only") && arguments.is_set("allow-actions")) {
-    return Error{Errc::invalid_argument, "--read-only and --allow-actions exclude each other"};
-  }
-  const Result<Url> url = listen_url(arguments, "listen");
-  if (!url) return url.error();
-  console::AccessRules rules{.hosts = {url->host},
-                             .listens_on_loopback = console::is_loopback(url->host),
+Result<console::AccessRules> console_access(const Arguments& arguments, const std::string& host) {
+  console::AccessRules rules{.hosts = {host},
+                             .listens_on_loopback = console::is_loopback(host),
                              .read_only = arguments.is_set("read-only"),
-                             .allows_strangers = arguments.is_set("allow-actions")};
-  std::array<char, 256> machine{};
-  if (!rules.listens_on_loopback && ::gethostname(machine.data(), machine.size() - 1) == 0) {
-    rules.hosts.emplace_back(machine.data());
+                             .allows_anonymous = arguments.is_set("allow-actions")};
+  std::array<char, 256> host_name{};
+  if (!rules.listens_on_loopback && ::gethostname(host_name.data(), host_name.size() - 1) == 0) {
+    rules.hosts.emplace_back(host_name.data());
   }
   for (const std::string& given : arguments.list("origin")) {
     Result<std::string> origin = console::normal_origin(given);
@@ -60,61 +57,80 @@ Result<console::AccessRules> console_access(const Arguments& arguments) {
   return rules;
 }
 
-Result<console::SiteOptions> console_options(const Arguments& arguments) {
-  Result<console::AccessRules> access = console_access(arguments);
+struct ConsoleFlags {
+  http::ServerOptions listener;
+  console::SiteOptions site;
+  bool is_quiet;
+  std::vector<std::string> remarks{};  // for the operator, at the start
+};
+
+// Limits what visitors may browse if the console has a certificate, or if the operator asks for it.
+void limit_browsing(const Arguments& arguments, ConsoleFlags& flags) {
+  const bool has_certificate = !arguments.text("cert").empty();
+  if (!has_certificate && !arguments.has("show-keys")) return;
+  std::vector<std::string> prefixes = arguments.list("show-keys");
+  std::string shown = "only Conclave's own keys";
+  for (const std::string& prefix : prefixes) shown.append(", ").append(go_quoted(prefix));
+  shown += "; --show-keys names further prefixes";
+  if (std::ranges::count(prefixes, "*") > 0) {
+    prefixes = {""};
+    shown = "all keys and values";
+  }
+  flags.site.scope.browsable_prefixes = std::move(prefixes);
+  if (has_certificate) {
+    flags.remarks.push_back("visitors who need no login use the certificate of --cert, and see " +
+                            shown);
+  }
+}
+
+Result<ConsoleFlags> console_flags(const Arguments& arguments) {
+  Result<http::ServerOptions> listener = listener_options(arguments);
+  if (!listener) return listener.error();
+  Result<console::AccessRules> access = console_access(arguments, listener->url.host);
   if (!access) return access.error();
+  const Result<console::InformerOptions> source = informer_options(arguments);
+  if (!source) return source.error();
   const std::string color = arguments.text("color");
   const bool is_color = color.size() == 7 && color.front() == '#' &&
                         color.find_first_not_of("0123456789abcdefABCDEF", 1) == std::string::npos;
   if (arguments.has("color") && !is_color) {
     return Error{Errc::invalid_argument, "--color is not of the form '#d9480f'"};
   }
-  return console::SiteOptions{
-      .access = *std::move(access),
-      .expected = expected_of(arguments),
-      .title = arguments.text("title"),
-      .color = color,
-      .command_line = std::bind_front(console_command_line, std::cref(arguments)),
-      .tell = [is_quiet = arguments.is_set("quiet")](const std::string& line) {
-        if (!is_quiet) say(printable(line));
-      }};
-}
-
-int serve_console(const Arguments& arguments, http::Server& server, console::Site& site,
-                  const std::stop_token& stop) {
-  const Result<void> started = server.start(std::bind_front(&console::Site::handle, &site));
-  if (!started) return fail(started.error());
-  if (!arguments.is_set("quiet")) {
-    if (arguments.has("user")) say("--user has no effect here: each visitor logs in");
-    const int status = print(advertised_url(server.url()).text() + "/\n");
-    if (status != 0) return status;
+  std::string connection;
+  for (const char* flag : {"endpoints", "cacert", "cert", "key"}) {
+    if (!arguments.has(flag)) continue;
+    connection.append(" --").append(flag).append(" ").append(pastable_word(arguments.text(flag)));
   }
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  while (!stop.stop_requested()) {
-    std::condition_variable_any().wait_for(lock, stop, std::chrono::seconds(10),
-                                           [] { return false; });
-    server.post([&site] { site.tidy_up(); });
-  }
-  return 0;
+  ConsoleFlags flags{*std::move(listener),
+                     {.access = *std::move(access),
+                      .expected = source->expected,
+                      .scope = source->scope,
+                      .title = arguments.text("title"),
+                      .color = color,
+                      .command_line = std::bind_front(console_command_line, connection),
+                      .tell = [inform = operator_log(arguments).inform](
+                                  const std::string& line) { inform(printable(line)); }},
+                     arguments.is_set("quiet")};
+  if (arguments.has("user"))
+    flags.remarks.emplace_back("--user has no effect here: each visitor logs in");
+  limit_browsing(arguments, flags);
+  return flags;
 }
 
 int run_console(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  Result<console::SiteOptions> options = console_options(arguments);
-  if (!options) return fail(options.error());
-  auto tls = listen_tls(arguments);
-  if (!tls) return fail(tls.error());
-  const auto bound = bind_http(arguments, "listen", *std::move(tls));
-  if (!bound) return fail(bound.error());
-  http::Server& server = **bound;
-  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
-    options->store = client.options();
-    const auto site = console::Site::open(server, *std::move(options));
-    if (!site) return fail(site.error());
-    const int status = serve_console(arguments, server, **site, stop);
-    server.stop();
-    return status;
+  Result<ConsoleFlags> flags = console_flags(invocation.arguments);
+  if (!flags) return fail(flags.error());
+  return run_serving(invocation.arguments, [&flags](Client& client, const std::stop_token& stop) {
+    int status = 0;
+    const auto announce = [&](const Url& url) {
+      if (flags->is_quiet) return true;
+      for (const std::string& remark : flags->remarks) say(remark);
+      status = print(advertised_url(url).text() + "/\n");
+      return status == 0;
+    };
+    flags->site.store = client.options();
+    const Result<void> served = console::serve(flags->listener, flags->site, stop, announce);
+    return served ? status : fail(served.error());
   });
 }
 
@@ -135,6 +151,12 @@ constexpr Flag kConsoleFlags[] = {
     {.name = "color", .kind = FlagKind::text, .help = "the cluster's colour, as '#d9480f'"},
     kExpectElectionsFlag,
     kExpectServicesFlag,
+    kPrefixesFlag,
+    {.name = "show-keys",
+     .kind = FlagKind::text,
+     .help = "with --cert: further prefixes that visitors may browse without a login; '*': all",
+     .is_list = true,
+     .input = InputKind::prefix},
     kCertFileFlag,
     kKeyFileFlag,
     kTrustedCaFileFlag,
@@ -147,7 +169,8 @@ constexpr std::string_view kConsoleDetails =
     "on stderr records it.\n"
     "\n"
     "If the store has authentication on, visitors log in as its users, and see and do what these\n"
-    "may. If not, and --listen is not loopback, they may only look.\n"
+    "may. If not, and --listen is not loopback, they may only look. If the console has a client\n"
+    "certificate (--cert), such visitors see only Conclave's own keys and those of --show-keys.\n"
     "\n"
     "/metrics has the state of the recipes for Prometheus, which then logs in by basic_auth.";
 

@@ -1,10 +1,11 @@
 #include "conclave/cli/status/status_text.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "conclave/base/overloaded.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 
@@ -12,8 +13,8 @@ namespace conclave::cli {
 namespace {
 
 using console::Finding;
-using console::Knowledge;
 using console::MemberState;
+using console::Model;
 using console::Section;
 
 constexpr std::size_t kNameColumnMax = 28;
@@ -29,11 +30,11 @@ std::string for_how_long(std::int64_t since_ms, std::int64_t now_ms) {
   return since_ms == 0 ? "" : ", " + age_text(std::chrono::milliseconds(now_ms - since_ms));
 }
 
-std::string if_any(std::int64_t count, const char* what) {
-  return count == 0 ? "" : ", " + std::to_string(count) + " " + what;
+std::string if_any(std::int64_t count, std::string_view what) {
+  return count == 0 ? "" : ", " + std::to_string(count) + " " + std::string(what);
 }
 
-std::string row_text(const MemberState& member, std::int64_t /*now_ms*/) {
+std::string row_text(const MemberState& member) {
   std::string text(name_of(member.role));
   if (member.role >= MemberState::Role::unreachable) return text + ", " + member.address;
   text += ", " + human_size(static_cast<std::uint64_t>(member.size_bytes));
@@ -43,78 +44,41 @@ std::string row_text(const MemberState& member, std::int64_t /*now_ms*/) {
   return text + if_any(static_cast<std::int64_t>(member.lag), "behind") + ", " + member.address;
 }
 
-std::string row_text(const QueueState& lock, std::int64_t now_ms) {
-  const Contender& first = lock.contenders.front();
-  const auto holders = std::ranges::count(lock.contenders, true, &Contender::holds);
-  return "held by " + contender_text(first) +
-         for_how_long(first.info ? first.info->since_ms : 0, now_ms) +
-         if_any(holders - 1, "more reading") +
-         if_any(std::ssize(lock.contenders) - holders, "waiting");
+std::string row_text(const summary::Summary& item, std::int64_t now_ms) {
+  const Overloaded to_text{
+      [](const std::string& text) { return text; },
+      [](const summary::Name& name) { return name_text(name.text); },
+      [](const summary::Count& count) { return if_any(count.number, count.what); },
+      [](const Contender& contender) { return contender_text(contender); },
+      [now_ms](const summary::Age& age) { return for_how_long(age.since_ms, now_ms); },
+      [now_ms](const summary::Expiry& expiry) -> std::string {
+        if (expiry.at_ms == 0) return "";
+        return ", expires in " + age_text(std::chrono::milliseconds(expiry.at_ms - now_ms));
+      }};
+  std::string text;
+  for (const summary::Phrase& phrase : item.line) text += std::visit(to_text, phrase);
+  return text;
 }
 
-std::string row_text(const console::ElectionRecord& election, std::int64_t now_ms) {
-  if (!election.has_leader()) return "no leader";
-  const Contender& leader = election.status.candidates.front().contender;
-  return "led by " + name_text(leader.value) +
-         for_how_long(leader.age ? election.terms.back().began_ms : 0, now_ms) +
-         if_any(std::ssize(election.status.candidates) - 1, "standing by") +
-         if_any(std::ssize(election.status.aside), "not standing");
-}
-
-std::string row_text(const SemaphoreState& semaphore, std::int64_t /*now_ms*/) {
-  return std::to_string(semaphore.used()) + " of " +
-         std::to_string(semaphore.limit.total_weight()) + " taken" +
-         if_any(std::ssize(semaphore.queue), "waiting") + (semaphore.frozen ? ", frozen" : "");
-}
-
-std::string row_text(const console::RolloutRecord& rollout, std::int64_t /*now_ms*/) {
-  const RolloutState& state = rollout.state;
-  std::string text = "standing";
-  if (!state.plan.is_standing()) {
-    text = name_text(state.plan.version) + ": " + std::to_string(state.done) +
-           (state.plan.fleet > 0 ? " of " + std::to_string(state.plan.fleet) : "") + " done";
-  }
-  text += if_any(state.running, "running") + if_any(state.waiting, "waiting") +
-          if_any(state.failed, "failed") + if_any(state.skipped, "skipped");
-  if (state.outcome == RolloutState::Outcome::succeeded || state.obstacles.empty()) return text;
-  const std::string& why = state.obstacles.front().text;
-  return text + "; " + why.substr(0, why.find(": "));
-}
-
-std::string row_text(const console::JobRecord& job, std::int64_t now_ms) {
-  const JobRun& run = job.runs.front();
-  const std::string where = " on " + name_text(run.info.host);
-  if (run.state == JobRun::State::running) {
-    return "running" + where + for_how_long(run.info.since_ms, now_ms);
-  }
-  const char* const end = run.state == JobRun::State::succeeded ? "succeeded"
-                          : run.state == JobRun::State::failed  ? "failed"
-                                                                : "died";
-  return end + where + for_how_long(run.info.since_ms + run.duration.count(), now_ms) + " ago";
-}
-
-std::string row_text(const console::ServiceRecord& service, std::int64_t /*now_ms*/) {
-  if (service.view->instances().empty()) return "no instance";
-  return std::to_string(service.view->available().size()) + " of " +
-         std::to_string(service.view->instances().size()) + " up";
-}
-
-StatusPart cluster_part(const Knowledge& known, std::int64_t now_ms) {
-  const auto& members = known.keeper.situation().cluster.members;
-  const bool is_ill = std::ranges::any_of(known.keeper.findings(), [](const Finding& one) {
+StatusPart cluster_part(const Model& model, std::int64_t now_ms, bool has_prefixes) {
+  const auto& members = model.cache.state().cluster.members;
+  const bool is_unhealthy = std::ranges::any_of(model.cache.findings(), [](const Finding& one) {
     return one.is_problem && one.section == Section::cluster;
   });
-  StatusPart part{is_ill ? "Cluster: NOT HEALTHY" : "Cluster: healthy"};
-  if (known.trouble) {
+  StatusPart part{is_unhealthy ? "Cluster: NOT HEALTHY" : "Cluster: healthy"};
+  if (model.error()) {
     part.heading = "Cluster: NOT AVAILABLE";
-    if (known.is_loaded) {
-      part.heading += for_how_long(known.trouble_since_ms, now_ms) + "; this is its last state";
+    if (model.is_loaded) {
+      part.heading +=
+          for_how_long(model.cache.state().error_since_ms, now_ms) + "; this is its last state";
     }
-  } else if (!known.rights.reads_everything()) {
+  } else if (has_prefixes) {
+    part.heading += "; only the keys of --prefixes are read";
+  } else if (!model.rights.reads_everything()) {
     part.heading += "; this user may read only some keys";
   }
   part.rows.reserve(members.size());
-  for (const MemberState& one : members) part.rows.emplace_back(one.name, row_text(one, now_ms));
+  for (const MemberState& one : members) part.rows.emplace_back(one.name, row_text(one));
   return part;
 }
 
@@ -135,32 +99,40 @@ StatusPart attention_part(const std::vector<Finding>& findings, std::int64_t now
   return part;
 }
 
-template <class Items>
-void add_section_part(std::vector<StatusPart>& parts, const Knowledge& known, Section section,
-                      const Items& items, std::int64_t now_ms) {
-  std::set<std::string_view> troubled;
-  for (const Finding& finding : known.keeper.findings()) {
-    if (finding.is_problem && finding.section == section) troubled.insert(finding.name);
-  }
+StatusPart section_part(const console::Items& items, Section section, std::int64_t now_ms) {
   StatusPart part{std::string(name_of(section)) + ": " +
                   (items.empty() ? "none" : std::to_string(items.size()))};
   part.heading.front() = static_cast<char>(part.heading.front() - 'a' + 'A');
   part.rows.reserve(items.size());
-  for (const auto& [name, item] : items) part.rows.emplace_back(name, row_text(item, now_ms));
-  std::ranges::stable_partition(part.rows,
-                                [&](const auto& row) { return troubled.contains(row.first); });
-  parts.push_back(std::move(part));
+  for (const bool with_problem : {true, false}) {
+    for (const auto& [name, item] : items) {
+      if (std::ranges::any_of(item.findings, &summary::Finding::is_problem) != with_problem)
+        continue;
+      part.rows.emplace_back(name, row_text(item, now_ms));
+    }
+  }
+  return part;
 }
 
-// Gives out the lines in turns, two at a time to the members and the findings.
-void share_lines(std::vector<StatusPart>& parts, std::size_t lines) {
-  std::size_t used = parts.size();
+// The problems, which are the first rows of the second part, get their lines before anything else.
+// The rest is given out in turns, two at a time to the members and the notices.
+void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size_t lines) {
+  constexpr std::size_t kLeastHeadings = 3;
+  std::size_t used = 0;
+  if (parts.size() > 1) {
+    used = parts[1].shown =
+        std::min(problems, std::max(lines, kLeastHeadings + 1) - kLeastHeadings);
+    if (used + parts.size() > lines) {
+      parts.erase(parts.begin() + 2, parts.end());
+      parts.push_back({"Locks, services and the rest are shown with --all"});
+    }
+  }
+  used += parts.size();
   for (bool gave = true; gave;) {
     gave = false;
-    for (std::size_t turn = 0; turn < parts.size() + 2; ++turn) {
+    for (std::size_t turn = 0; turn < parts.size() + 2 && used < lines; ++turn) {
       StatusPart& part = parts[turn % parts.size()];
-      if (part.shown == part.rows.size() || (lines != 0 && used >= lines && part.shown > 0))
-        continue;
+      if (part.shown == part.rows.size()) continue;
       ++part.shown;
       ++used;
       gave = true;
@@ -175,19 +147,18 @@ std::size_t columns_of(std::string_view text) {
 
 }  // namespace
 
-std::string status_text(const Knowledge& known, std::int64_t now_ms, std::size_t lines) {
-  const console::Situation& now = known.keeper.situation();
-  std::vector<StatusPart> parts{cluster_part(known, now_ms)};
-  if (known.is_loaded) {
-    parts.push_back(attention_part(known.keeper.findings(), now_ms));
-    add_section_part(parts, known, Section::locks, now.locks, now_ms);
-    add_section_part(parts, known, Section::elections, now.elections, now_ms);
-    add_section_part(parts, known, Section::semaphores, now.semaphores, now_ms);
-    add_section_part(parts, known, Section::rollouts, now.rollouts, now_ms);
-    add_section_part(parts, known, Section::jobs, now.jobs, now_ms);
-    add_section_part(parts, known, Section::services, now.services, now_ms);
+std::string status_text(const Model& model, std::int64_t now_ms, std::size_t lines,
+                        bool has_prefixes) {
+  const console::StoreState& now = model.cache.state();
+  std::vector<StatusPart> parts{cluster_part(model, now_ms, has_prefixes)};
+  if (model.is_loaded) {
+    parts.push_back(attention_part(model.cache.findings(), now_ms));
+    for (const console::RecipeSection& each : console::kRecipes) {
+      parts.push_back(section_part(now[each.section], each.section, now_ms));
+    }
   }
-  share_lines(parts, lines);
+  share_lines(parts, static_cast<std::size_t>(model.cache.problems()),
+              lines == 0 ? SIZE_MAX : lines);
   std::size_t width = 0;
   for (StatusPart& part : parts) {
     if (part.shown < part.rows.size()) {

@@ -4,15 +4,17 @@
 #include <cstdint>
 #include <string>
 
-#include "conclave/console/reading/follower.h"
+#include "conclave/console/reading/model.h"
 
 namespace conclave::cli {
 
 // What `conclave status` prints. Pure.
 
-// For people, in at most `lines` lines if that leaves one for each part; 0: all of it.
-std::string status_text(const console::Knowledge& known, std::int64_t now_ms, std::size_t lines);
+// For people, in at most `lines` lines, but four at least; 0: all of it. `has_prefixes` says that
+// the user has asked for only some keys.
+std::string status_text(const console::Model& model, std::int64_t now_ms, std::size_t lines,
+                        bool has_prefixes);
 // One line. It has times and no ages, so it stays the same while nothing happens.
-std::string status_json(const console::Knowledge& known);
+std::string status_json(const console::Model& model);
 
 }  // namespace conclave::cli

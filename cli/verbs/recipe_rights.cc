@@ -1,34 +1,32 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 
 #include <string>
+#include <string_view>
+#include <utility>
 
-#include "conclave/once/entries.h"
-#include "conclave/registry/entries.h"
-#include "conclave/rollout/entries.h"
-#include "conclave/semaphore/entries.h"
+#include "conclave/console/reading/recipes.h"
 
 namespace conclave::cli {
-namespace {
 
-// The prefix of all keys that the verb uses for `name`; "" for a verb that is not about locks,
-// elections, semaphores, jobs or services.
-std::string keys_of(std::string_view verb, const std::string& name) {
-  if (verb == "lock" || verb == "unlock" || verb == "elect") return name + "/";
-  if (verb == "semaphore") return semaphore::Keys(name).root;
-  if (verb.starts_with("rollout ")) return rollout::Keys(name).root;
-  if (verb == "once") return once::Keys(name).root;
-  if (verb == "register" || verb == "discover" || verb == "override") {
-    return registry::service_prefix(name);
+std::optional<console::Section> recipe_section_of(const Verb& verb) {
+  using console::Section;
+  constexpr std::pair<std::string_view, Section> kFirstWords[] = {
+      {"lock", Section::locks},        {"unlock", Section::locks},
+      {"elect", Section::elections},   {"semaphore", Section::semaphores},
+      {"rollout", Section::rollouts},  {"once", Section::jobs},
+      {"register", Section::services}, {"discover", Section::services},
+      {"override", Section::services}};
+  for (const auto& [word, section] : kFirstWords) {
+    if (verb.name.substr(0, verb.name.find(' ')) == word) return section;
   }
-  return "";
+  return std::nullopt;
 }
-
-}  // namespace
 
 Error with_needed_rights(const Arguments& arguments, Error error) {
   if (error.reason != ErrorReason::missing_right || arguments.operands.empty()) return error;
-  const std::string keys = keys_of(arguments.verb->name, arguments.operands.front());
-  if (keys.empty()) return error;
+  const std::optional<console::Section> section = recipe_section_of(*arguments.verb);
+  if (!section) return error;
+  const std::string keys = recipe_of(*section).prefixes_of(arguments.operands.front()).front();
   const char* right = arguments.verb->name == "discover" ? "read" : "readwrite";
   error.message += std::string("; the user needs: conclave role grant-permission ROLE ") + right +
                    " '" + keys + "' --prefix";

@@ -9,22 +9,29 @@ namespace {
 
 // Far above the numbers of etcd's own fields.
 constexpr int kServerField = 1000;
-constexpr int kLevelsField = 1001;  // cluster:u32 *( member:u64 level:u32 ), little-endian
+constexpr int kLevelsField = 1001;   // cluster:u32 *( member:u64 level:u32 ), little-endian
+constexpr int kWarningField = 1010;  // repeated
 
 void add_field(etcdserverpb::StatusResponse& status, int number, const std::string& bytes) {
   status.GetReflection()->MutableUnknownFields(&status)->AddLengthDelimited(number, bytes);
 }
 
-std::string field_of(const etcdserverpb::StatusResponse& status, int number) {
+std::vector<std::string> fields_of(const etcdserverpb::StatusResponse& status, int number) {
+  std::vector<std::string> found;
   const auto& fields = status.GetReflection()->GetUnknownFields(status);
   for (int i = 0; i < fields.field_count(); ++i) {
     const auto& field = fields.field(i);
     if (field.number() != number) continue;
     if (field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) {
-      return field.length_delimited();
+      found.push_back(field.length_delimited());
     }
   }
-  return {};
+  return found;
+}
+
+std::string field_of(const etcdserverpb::StatusResponse& status, int number) {
+  const std::vector<std::string> found = fields_of(status, number);
+  return found.empty() ? "" : found.front();
 }
 
 }  // namespace
@@ -57,6 +64,14 @@ StatusLevels levels_of(const etcdserverpb::StatusResponse& status) {
     if (!member || !level) return levels;
     levels.members.emplace(*member, *level);
   }
+}
+
+void add_warning(const std::string& text, etcdserverpb::StatusResponse& status) {
+  add_field(status, kWarningField, text);
+}
+
+std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status) {
+  return fields_of(status, kWarningField);
 }
 
 }  // namespace conclave::api

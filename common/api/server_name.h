@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/level.h"
@@ -25,5 +26,11 @@ struct StatusLevels {
 void set_levels(const StatusLevels& levels, etcdserverpb::StatusResponse& status);
 // Empty if the server states none.
 StatusLevels levels_of(const etcdserverpb::StatusResponse& status);
+
+// Sentences about what needs an operator soon although the member serves, such as a certificate
+// that is about to expire. They have a further such field, because scripts take a member with an
+// entry in Status.errors for broken.
+void add_warning(const std::string& text, etcdserverpb::StatusResponse& status);
+std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status);
 
 }  // namespace conclave::api

@@ -6,22 +6,21 @@
 #include <functional>
 #include <utility>
 
-#include "conclave/election/standing/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/semaphore/entries.h"
-#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {
 namespace {
 
 using ActionKind = Action::Kind;
 
-constexpr std::array<std::string_view, 17> kActionNames{
-    "break_lock", "hand_over",  "release", "set_limit",  "unfreeze",  "pause",
-    "resume",     "forgive",    "hold",    "unhold",     "skip",      "retry",
-    "drain",      "set_weight", "clear",   "drain_host", "clear_host"};
+// In the order of Action::Kind.
+constexpr std::array<std::string_view, 21> kActionNames{
+    "break_lock", "hand_over",    "release", "forget",     "set_limit", "freeze",     "unfreeze",
+    "pause",      "abort",        "resume",  "forgive",    "hold",      "unhold",     "skip",
+    "retry",      "release_host", "drain",   "set_weight", "clear",     "drain_host", "clear_host"};
 
 // A holder or a leader stays the same while its key exists, whatever it writes there.
 bool is_about_turn(const Action& action) {
@@ -30,6 +29,7 @@ bool is_about_turn(const Action& action) {
 
 std::vector<std::string> guarded_keys(const Action& action) {
   if (action.kind <= ActionKind::release) return {action.key};
+  if (action.kind == ActionKind::forget) return {semaphore::Keys(action.name).run(action.target)};
   if (action.kind <= ActionKind::unfreeze) return {semaphore::Keys(action.name).limit};
   if (action.is_about_host()) return {};
   if (action.kind >= ActionKind::drain) {
@@ -37,7 +37,7 @@ std::vector<std::string> guarded_keys(const Action& action) {
             registry::override_key(action.name, action.target)};
   }
   const rollout::Keys keys(action.name);
-  if (action.kind == ActionKind::pause) return {keys.plan};
+  if (action.kind <= ActionKind::abort) return {keys.plan};
   if (action.kind <= ActionKind::forgive) return {keys.plan, keys.failures};
   return {keys.plan, rollout::Keys::of(keys.holders, action.target),
           rollout::Keys::of(keys.records, action.target)};
@@ -74,6 +74,12 @@ CommandParts command_parts(const Action& action) {
       return {{"elect"}, {name}, "--hand-over", action.target};
     case ActionKind::release:
       return {{"semaphore"}, {name}, "--release", action.target};
+    case ActionKind::forget:
+      return {{"semaphore"}, {name}, "--forget", action.target};
+    case ActionKind::freeze:
+      return {{"semaphore"}, {name}, "--freeze"};
+    case ActionKind::release_host:
+      return {{"rollout", "release"}, {name, action.target}};
     case ActionKind::set_limit:
       return {{"semaphore"}, {name}, "--set-limit", action.value};
     case ActionKind::unfreeze:
@@ -105,28 +111,26 @@ std::optional<Action::Kind> action_kind(std::string_view name) {
 }
 
 std::vector<std::string> prefixes_of(const Action& action) {
-  if (action.kind == ActionKind::break_lock) return {session::queue_prefix(action.name)};
-  if (action.kind == ActionKind::hand_over) {
-    return {session::queue_prefix(action.name), election::Keys(action.name).root};
-  }
-  if (action.kind <= ActionKind::unfreeze) return {semaphore::Keys(action.name).root};
-  if (action.kind <= ActionKind::retry) return {rollout::Keys(action.name).root};
+  if (action.kind == ActionKind::break_lock) return kLockRecipe.prefixes_of(action.name);
+  if (action.kind == ActionKind::hand_over) return kElectionRecipe.prefixes_of(action.name);
+  if (action.kind <= ActionKind::unfreeze) return kSemaphoreRecipe.prefixes_of(action.name);
+  if (action.kind < ActionKind::drain) return kRolloutRecipe.prefixes_of(action.name);
   if (action.is_about_host()) return {registry::registry_prefix()};
   return {registry::instance_prefix(action.name, action.target)};
 }
 
-std::vector<std::int64_t> seen_in(const KeyCopy& copy, const Action& action) {
+std::vector<std::int64_t> seen_in(const KeyCache& copy, const Action& action) {
   const std::vector<std::string> keys = guarded_keys(action);
   std::vector<std::int64_t> seen(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto found = copy.recipes.find(keys[i]);
-    if (found == copy.recipes.end()) continue;
+    const auto found = copy.values.find(keys[i]);
+    if (found == copy.values.end()) continue;
     seen[i] = is_about_turn(action) ? found->second.create_revision : found->second.mod_revision;
   }
   return seen;
 }
 
-std::vector<Compare> guard_of_host(const KeyCopy& copy,
+std::vector<Compare> guard_of_host(const KeyCache& copy,
                                    const std::vector<InstancePointer>& instances) {
   std::vector<Compare> guard;
   guard.reserve(2 * instances.size());
@@ -139,7 +143,7 @@ std::vector<Compare> guard_of_host(const KeyCopy& copy,
   return guard;
 }
 
-std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
+std::vector<std::int64_t> seen_of_host(const KeyCache& copy,
                                        const std::vector<InstancePointer>& instances) {
   std::string all;
   for (const Compare& compare : guard_of_host(copy, instances)) {
@@ -148,14 +152,32 @@ std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
   return {static_cast<std::int64_t>(std::hash<std::string>()(all) >> 1)};
 }
 
-std::vector<InstancePointer> instances_on(const Situation& situation, const std::string& host) {
+std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host) {
   std::vector<InstancePointer> found;
-  for (const auto& [name, service] : situation.services) {
-    for (const InstancePointer& one : service.view->instances()) {
+  for (const auto& [name, item] : state[Section::services]) {
+    for (const InstancePointer& one : item.as<ServiceRecord>().view->instances()) {
       if (machine_of(one->instance) == host) found.push_back(one);
     }
   }
   return found;
+}
+
+std::string warning_for(const StoreState& state, const Action& action) {
+  const bool zeroes_weight = action.kind == ActionKind::set_weight && std::stoll(action.value) == 0;
+  const bool drains_host = action.kind == ActionKind::drain_host;
+  if (action.kind != ActionKind::drain && !zeroes_weight && !drains_host) return {};
+  const auto is_drained = [&](const InstancePointer& one) {
+    return drains_host ? machine_of(one->instance) == action.name
+                       : one->instance.service == action.name && one->instance.id == action.target;
+  };
+  std::string services;
+  for (const auto& [name, item] : state[Section::services]) {
+    const auto available = item.as<ServiceRecord>().view->available();
+    if (available.empty() || !std::ranges::all_of(available, is_drained)) continue;
+    services.append(services.empty() ? "" : ", ").append(name);
+  }
+  if (services.empty()) return {};
+  return "This takes the last instance of " + services + " out of service. Requests will fail.";
 }
 
 Result<std::vector<Compare>> guard_of(const Action& action) {

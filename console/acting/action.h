@@ -7,26 +7,32 @@
 #include <vector>
 
 #include "conclave/base/result.h"
-#include "conclave/console/reading/key_copy.h"
+#include "conclave/console/reading/key_cache.h"
+#include "conclave/console/reading/store_state.h"
 #include "conclave/store/types.h"
 
 namespace conclave::console {
 
 // What an operator asks of the console. All functions here are pure.
 struct Action {
+  // The functions below compare kinds, so keep those of a recipe together.
   enum class Kind : std::uint8_t {
     break_lock,
     hand_over,
     release,
+    forget,
     set_limit,
+    freeze,
     unfreeze,
     pause,
+    abort,
     resume,
     forgive,
     hold,
     unhold,
     skip,
     retry,
+    release_host,
     drain,
     set_weight,
     clear,
@@ -34,10 +40,11 @@ struct Action {
     clear_host,
   };
   Kind kind = Kind::pause;
-  std::string name{};    // of the lock, election, semaphore, rollout, service or host
-  std::string target{};  // the successor's value, or the id of a permit, a host or an instance
-  std::string key{};     // of the holder or leader that the page showed
-  std::string value{};   // the limit or the weight
+  std::string name{};  // of the lock, election, semaphore, rollout, service or host
+  std::string
+      target{};       // the successor's value, or the id of a permit, a run, a host or an instance
+  std::string key{};  // of the holder or leader that the page showed
+  std::string value{};  // the limit or the weight
   std::string reason{};
   std::vector<std::int64_t> seen{};  // what seen_in() gave when the page was made
 
@@ -52,18 +59,22 @@ std::vector<std::string> prefixes_of(const Action& action);
 
 // The revisions of the keys on which the decision for this action rests. `value`, `reason` and
 // `seen` do not matter.
-std::vector<std::int64_t> seen_in(const KeyCopy& copy, const Action& action);
+std::vector<std::int64_t> seen_in(const KeyCache& copy, const Action& action);
 // The compares that hold while these instances and their overrides are as the copy has them.
-std::vector<Compare> guard_of_host(const KeyCopy& copy,
+std::vector<Compare> guard_of_host(const KeyCache& copy,
                                    const std::vector<InstancePointer>& instances);
 // As seen_in() for an action on a host, whose revisions are too many to send: one digest of them.
-std::vector<std::int64_t> seen_of_host(const KeyCopy& copy,
+std::vector<std::int64_t> seen_of_host(const KeyCache& copy,
                                        const std::vector<InstancePointer>& instances);
-std::vector<InstancePointer> instances_on(const Situation& situation, const std::string& host);
+std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host);
 
 // The compares that hold while those keys are as `seen` has them. None for an action on a host.
 // Errors: invalid_argument: the action is incomplete, or its value is wrong.
 Result<std::vector<Compare>> guard_of(const Action& action);
+
+// What the operator should know before confirming: that a service would be left without an instance
+// that gets requests. Empty: nothing.
+std::string warning_for(const StoreState& state, const Action& action);
 
 // The words after `conclave` that do the same; further flags go before a "--" among them. The
 // action must have passed guard_of().

@@ -114,7 +114,7 @@ Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<C
     }
     add(compare, write ? write.mapped() : nullptr);
   }
-  // The page did not show these instances. One that is away is restored all the same.
+  // The page did not show these instances. One that is not running is restored all the same.
   if (!writes.empty() && action.kind == Action::Kind::drain_host) return changed_meanwhile();
   for (const auto& [key, write] : writes) add(write->compares.front(), write);
   return parts;
@@ -162,10 +162,16 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return Semaphore::release_holder(store, name, action.target);
     case Kind::set_limit:
       return set_total(store, action);
+    case Kind::forget:
+      return Semaphore::forget(store, name, action.target);
+    case Kind::freeze:
+      return Semaphore::freeze(store, name, action.reason);
     case Kind::unfreeze:
       return Semaphore::unfreeze(store, name);
     case Kind::pause:
       return order(RolloutOrder::Kind::pause);
+    case Kind::abort:
+      return order(RolloutOrder::Kind::abort);
     case Kind::resume:
       return order(RolloutOrder::Kind::resume);
     case Kind::forgive:
@@ -178,6 +184,8 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return order(RolloutOrder::Kind::skip);
     case Kind::retry:
       return order(RolloutOrder::Kind::retry);
+    case Kind::release_host:
+      return order(RolloutOrder::Kind::release);
     case Kind::drain:
       return without_value(Registry::decide(store, name, action.target, draining));
     case Kind::set_weight:

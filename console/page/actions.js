@@ -28,7 +28,7 @@ function outcomeOf(error) {
 /** @param {Question} question */
 function ask(question) {
   const { action, field } = question;
-  const form = { value: field?.value ?? "", command: "", error: "", isBusy: false };
+  const form = { value: field?.value ?? "", command: "", warning: "", error: "", isBusy: false };
   const body = () => ({ ...action, ...(field && { [field.name]: form.value.trim() }) });
   const isOpen = () => asked === question && dialog.open;
 
@@ -37,6 +37,7 @@ function ask(question) {
     const answer = await call("command", body()).catch((error) => ({ error: `${capital(messageOf(error))}.` }));
     if (value !== form.value) return;
     form.command = answer.command ?? "";
+    form.warning = answer.warning ?? "";
     form.error = answer.error ?? "";
     if (isOpen()) show();
   }
@@ -47,6 +48,13 @@ function ask(question) {
     if (form.isBusy) return;
     Object.assign(form, { isBusy: true, error: "" });
     show();
+    // Nobody has confirmed a warning that was not shown yet.
+    const wasWarned = form.warning !== "";
+    await preview();
+    if (form.warning && !wasWarned) {
+      form.isBusy = false;
+      return isOpen() ? show() : undefined;
+    }
     form.error = await call("act", body()).then(() => "", outcomeOf);
     form.isBusy = false;
     if (form.error && isOpen()) return show();
@@ -68,10 +76,11 @@ function ask(question) {
       field && h("label.field", null, field.label,
         h("input", { value: form.value, oninput, autofocus: true, autocomplete: "off", maxlength: 256 })),
       h(".field", null, "The same in a terminal", commandLine(form.command)),
+      form.warning && h("p.alert.warn", { role: "alert" }, icon("warn"), h("span", null, form.warning)),
       form.error && h("p.alert.bad", { role: "alert" }, icon("warn"), h("span", null, form.error)),
       h("footer", null,
         h("button", { type: "button", autofocus: !field, onclick: () => dialog.close() }, "Cancel"),
-        h("button", { type: "submit", class: question.dangerous ? "danger" : "primary", "aria-busy": String(form.isBusy) },
+        h("button", { type: "submit", class: question.dangerous || form.warning ? "danger" : "primary", "aria-busy": String(form.isBusy) },
           question.verb))));
   }
 

@@ -118,7 +118,8 @@ export function keys(page, route) {
   return [
     heading("Keys", route.filter ? `${number(found)} of ${counted(page.all, "key")} match.` : counted(page.all, "key"),
       searchBox("Search all names")),
-    page.all === 0 ? empty("keys", "No keys", "This writes one:", "conclave put greeting hello")
+    page.error ? empty("warn", "The keys cannot be listed", capital(page.error))
+      : page.all === 0 ? empty("keys", "No keys", "This writes one:", "conclave put greeting hello")
       : h(".browser", null,
         h("nav.card.tree", { "aria-label": "Keys" },
           found > 0 ? tree(page.levels, 0) : h("p.more", null, "No name has this in it.")),

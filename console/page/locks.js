@@ -1,6 +1,6 @@
 // Locks and semaphores.
 
-import { actionButton } from "./actions.js";
+import { REASON, actionButton } from "./actions.js";
 import { h } from "./dom.js";
 import { alerts, badge, bar, card, listPage, more, since, stacked, table, time, who } from "./parts.js";
 import { link, state } from "./state.js";
@@ -17,14 +17,14 @@ export function moreRows(item, shown, total) {
 /** @param {number} position */
 const waitingBadge = (position) => badge("waiting", `Waits, no. ${position}`);
 
-/** @param {LockItem} lock @param {Contender} one */
+/** @param {LockItem} lock @param {LockItem["contenders"][0]} one */
 function contenderRow(lock, one) {
   const holder = one.host ? `${one.host}:${one.pid}` : `lease ${one.lease}`;
   return [
     one.holds ? badge("holds", one.shared ? "Reads" : "Holds") : waitingBadge(one.position - lock.holding),
     stacked(who(one, holder), one.detached ? "detached" : one.shared && !one.holds && "to read"),
     one.label,
-    since(one.since_ms),
+    h("", null, since(one.since_ms), one.expires_ms > 0 && h(".remark", null, "expires ", time(one.expires_ms))),
     h("code", null, one.fence),
     one.holds && actionButton(lock.may, {
       action: { kind: "break_lock", name: lock.name, key: one.key, seen: one.fence },
@@ -74,13 +74,20 @@ function semaphoreCard(semaphore) {
     ...semaphore.queue.map((one) => [waitingBadge(one.position), stacked(who(one), one.weight > 1 && `weight ${one.weight}`),
       one.label, since(one.since_ms), one.zone, null]),
     ...semaphore.unfinished.map((one) => [badge("failed", "Unfinished"), stacked(one.id, who(one)), one.reason,
-      since(one.since_ms), null, null]),
+      since(one.since_ms), null, actionButton(may, {
+        action: { kind: "forget", name, target: one.id, seen: one.seen }, verb: "Forget", dangerous: true,
+        title: `Forget the run ${one.id}?`, done: `Forgot the run ${one.id}`,
+        text: "Its checkpoint is deleted, so another run with this id starts from the beginning.",
+      })]),
   ];
   return card([ownPage(semaphore), semaphore.frozen && badge("frozen")],
     [
-      semaphore.frozen && actionButton(may, {
+      actionButton(may, semaphore.frozen ? {
         action: { kind: "unfreeze", name, seen }, verb: "Unfreeze", title: `Unfreeze ${name}?`, done: `Unfroze ${name}`,
         text: "Permits are given again, and the failures so far are forgotten.",
+      } : {
+        action: { kind: "freeze", name, seen }, verb: "Freeze", title: `Freeze ${name}?`, done: `Froze ${name}`,
+        text: "No new permits are given until it is unfrozen. Present holders keep theirs.", field: REASON,
       }),
       actionButton(may, {
         action: { kind: "set_limit", name, seen }, verb: "Change limit", title: `Change the limit of ${name}?`,

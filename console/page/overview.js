@@ -60,7 +60,7 @@ export function overview(page) {
   const answering = page.members.filter((member) => member.role !== "unreachable").length;
   /** @param {1 | 2 | 3 | 4} column @returns {[number, number | null][]} */
   const series = (column) => page.samples.map((sample) => [sample[0], sample[column]]);
-  const isIll = problems.cluster > 0 || state.frame?.trouble;
+  const isUnhealthy = problems.cluster > 0 || state.frame?.trouble;
   return [
     heading("Overview", "The cluster, and what needs attention."),
     attention(page, Object.values(problems).reduce((sum, count) => sum + count, 0)),
@@ -72,7 +72,7 @@ export function overview(page) {
       chart("Locks and permits", series(3), number),
       chart("Instances serving", series(4), number)),
     card("Members",
-      page.members.length > 0 && badge(isIll ? "problem" : "healthy", `${answering} of ${page.members.length} answering`),
+      page.members.length > 0 && badge(isUnhealthy ? "problem" : "healthy", `${answering} of ${page.members.length} answering`),
       table(["Member", "Role", "Lag", "Space", "Version"], page.members.map(memberRow))),
   ];
 }

@@ -54,6 +54,12 @@ function rolloutButtons({ name, may, seen, seen_plan, paused, failures, outcome 
       action: { kind: "pause", name, seen: seen_plan }, verb: "Pause", title: `Pause ${name}?`, done: `Paused ${name}`,
       text: "No further host begins. Those that are at work go on.", field: REASON,
     }),
+    outcome !== "aborted" && outcome !== "succeeded" && actionButton(may, {
+      action: { kind: "abort", name, seen: seen_plan }, verb: "Abort", title: `Abort ${name}?`, done: `Aborted ${name}`,
+      text: "No further host begins, and waiting hosts give up. Those that are at work go on. " +
+        "Only conclave rollout start can undo this.",
+      field: REASON, dangerous: true,
+    }),
   ];
 }
 
@@ -72,6 +78,11 @@ function hostRow({ name, may, version }, host) {
       ["failed", "overdue", "skipped"].includes(host.state) && actionButton(may, {
         action: action("retry"), verb: "Retry", title: `Let ${id} try again?`, done: `${id} may try again`,
         text: "It runs when it asks next and the plan admits it.",
+      }),
+      host.state === "overdue" && actionButton(may, {
+        action: action("release_host"), verb: "Release", title: `Release the permit of ${id}?`, dangerous: true,
+        text: "Its command is killed, and it waits for a retry. A host that cannot be reached goes on working.",
+        done: `Released the permit of ${id}`, field: REASON,
       }),
       actionButton(may, host.held ? {
         action: action("unhold"), verb: "Unhold", title: `End the hold of ${id}?`, done: `Ended the hold of ${id}`,

@@ -80,7 +80,7 @@ export function service(page) {
   ];
 }
 
-/** @param {Machine} page */
+/** @param {HostPage} page */
 export function host({ name, may, seen, drained, total, instances }) {
   const buttons = [
     drained && actionButton(may, {

@@ -22,7 +22,7 @@ interface Overview {
 interface Contender extends Process {
   position: number; holds: boolean; shared: boolean; detached: boolean; key: string; fence: string; lease: string;
 }
-interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: Contender[] }
+interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number })[] }
 interface Candidate extends Contender { value: string; takes_part: boolean; priority: string; hindrance: string }
 interface Term { value: string; fence: string; began_ms: number; ended_ms: number }
 interface Election extends Item {
@@ -37,7 +37,7 @@ interface Semaphore extends Item {
   may: boolean; seen: string; limit: string; limit_text: string; capacity: number; used: number;
   frozen: boolean; holding: number; count: number; holders: Permit[];
   queue: (Process & { position: number; zone: string; weight: number })[];
-  unfinished: (Process & { id: string; reason: string })[];
+  unfinished: (Process & { id: string; reason: string; seen: string })[];
 }
 interface Run extends Process {
   number: number; attempt: number; state: string; status: number; duration_ms: number; left_out: number;
@@ -66,10 +66,10 @@ interface Instance {
 }
 interface ServiceSummary extends Item { count: number; zone_count: number; counts: Record<string, number> }
 interface Service extends ServiceSummary { total: number; instances: Instance[]; zones: Zone[] }
-interface Machine { name: string; may: boolean; seen: string; drained: boolean; total: number; instances: Instance[] }
+interface HostPage { name: string; may: boolean; seen: string; drained: boolean; total: number; instances: Instance[] }
 
 interface Folder { folder: string; total: number; entries: { path: string; keys: number }[] }
-interface Keys { all: number; revision: string; levels: Folder[] }
+interface Keys { all: number; error: string; revision: string; levels: Folder[] }
 interface Version {
   version: number; revision: string; created: string; lease: string; bytes: number; cut: boolean; value: string;
 }

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/console/reading/recipes.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::console {
 
@@ -23,7 +25,7 @@ KeyRange KeyRange::intersection(const KeyRange& other) const {
           !other.end.empty() && is_before_end(other.end) ? other.end : end};
 }
 
-std::vector<KeyRange> merged(std::vector<KeyRange> ranges) {
+KeyRanges merged(std::vector<KeyRange> ranges) {
   std::erase_if(ranges, [](const KeyRange& range) { return range.is_empty(); });
   std::ranges::sort(ranges, {}, &KeyRange::begin);
   std::vector<KeyRange> apart;
@@ -37,10 +39,55 @@ std::vector<KeyRange> merged(std::vector<KeyRange> ranges) {
   return apart;
 }
 
+KeyRanges intersection(const KeyRanges& some, const KeyRanges& others) {
+  std::vector<KeyRange> common;
+  for (const KeyRange& one : some) {
+    for (const KeyRange& other : others) common.push_back(one.intersection(other));
+  }
+  return merged(std::move(common));
+}
+
+bool covers(const KeyRanges& ranges, const KeyRange& wanted) {
+  return std::ranges::any_of(
+      ranges, [&wanted](const KeyRange& range) { return range.intersection(wanted) == wanted; });
+}
+
+KeyRanges recipe_roots() {
+  std::vector<KeyRange> roots;
+  for (const auto& [section, recipe] : kRecipes) {
+    if (!recipe.root.empty()) roots.push_back(KeyRange::of_prefix(std::string(recipe.root)));
+  }
+  return merged(std::move(roots));
+}
+
+KeyRanges Scope::ranges() const {
+  if (prefixes.empty()) return all_keys();
+  std::vector<KeyRange> all;
+  for (const std::string& prefix : prefixes) {
+    all.push_back(KeyRange::of_prefix(prefix));
+    if (prefix.starts_with('+')) continue;
+    // "db/" covers the election "db", and all elections whose names begin with "db/".
+    all.push_back(
+        KeyRange::of_prefix(std::string(election::kElectionsRoot) + session::encode_part(prefix)));
+    if (prefix.ends_with('/')) {
+      all.push_back(KeyRange::of_prefix(election::Keys(prefix.substr(0, prefix.size() - 1)).root));
+    }
+  }
+  return merged(std::move(all));
+}
+
+KeyRanges Scope::browsable_without_login() const {
+  if (!browsable_prefixes) return ranges();
+  std::vector<KeyRange> all = recipe_roots();
+  // Shards have no summary, but their keys are Conclave's own, too.
+  all.push_back(KeyRange::of_prefix("+shards/"));
+  for (const std::string& prefix : *browsable_prefixes) all.push_back(KeyRange::of_prefix(prefix));
+  return intersection(ranges(), merged(std::move(all)));
+}
+
 bool Rights::may_change(const std::string& prefix) const {
   const KeyRange wanted = KeyRange::of_prefix(prefix);
-  const auto covers = [&](const KeyRange& range) { return range.intersection(wanted) == wanted; };
-  return std::ranges::any_of(reads, covers) && std::ranges::any_of(writes, covers);
+  return covers(reads, wanted) && covers(writes, wanted);
 }
 
 }  // namespace conclave::console

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,16 +25,39 @@ struct KeyRange {
   friend bool operator==(const KeyRange&, const KeyRange&) = default;
 };
 
-// The same keys as sorted ranges that do not touch each other.
-std::vector<KeyRange> merged(std::vector<KeyRange> ranges);
+// Sorted ranges that do not touch each other.
+using KeyRanges = std::vector<KeyRange>;
 
-// What a user may do, as merged ranges. It says what to read and what to offer; the store decides.
+// The same keys as KeyRanges.
+KeyRanges merged(std::vector<KeyRange> ranges);
+KeyRanges intersection(const KeyRanges& some, const KeyRanges& others);
+bool covers(const KeyRanges& ranges, const KeyRange& wanted);
+inline KeyRanges all_keys() {
+  return {KeyRange{}};
+}
+// The keys that the recipes keep below prefixes of their own. Locks are not among them.
+KeyRanges recipe_roots();
+
+// What the operator lets `conclave status` or the console read, whatever the user may do.
+struct Scope {
+  std::vector<std::string> prefixes{};  // of the keys to read; empty: all keys
+  // Set if the client has a credential that the console's visitors lack. They may then browse only
+  // the recipes' keys and those with these prefixes, unless they have logged in.
+  std::optional<std::vector<std::string>> browsable_prefixes{};
+
+  // With the keys that elections of these prefixes keep below "+elect/".
+  KeyRanges ranges() const;
+  KeyRanges browsable_without_login() const;
+};
+
+// What a user may do within the scope. It says what to read and what to offer; the store decides.
 struct Rights {
-  std::vector<KeyRange> reads{};
-  std::vector<KeyRange> writes{};
+  KeyRanges reads{};
+  KeyRanges writes{};
+  // The keys whose names and values the console may show if the store lets it read them.
+  KeyRanges browsable{};
 
-  static Rights everything() { return {{KeyRange{}}, {KeyRange{}}}; }
-  bool reads_everything() const { return reads == std::vector{KeyRange{}}; }
+  bool reads_everything() const { return reads == all_keys(); }
   // Whether the user may read and write all keys with this prefix.
   bool may_change(const std::string& prefix) const;
 

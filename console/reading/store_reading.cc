@@ -1,48 +1,33 @@
 #include "conclave/console/reading/store_reading.h"
 
 #include <algorithm>
-#include <future>
-#include <map>
+#include <memory>
+#include <optional>
+#include <span>
 #include <utility>
+#include <variant>
 
 #include "conclave/api/auth.pb.h"
 #include "conclave/api/rpc.pb.h"
-#include "conclave/base/bytes.h"
-#include "conclave/client/raw.h"
+#include "conclave/console/reading/raw_call.h"
 #include "conclave/lock/lock_list.h"
-#include "conclave/once/entries.h"
-#include "conclave/registry/entries.h"
-#include "conclave/rollout/entries.h"
-#include "conclave/semaphore/entries.h"
+#include "conclave/machine/actions.h"
+#include "conclave/session/await.h"
+#include "conclave/session/wall_clock.h"
 
 namespace conclave::console {
 namespace {
 
-constexpr std::size_t kRangesInProbe = 100;  // a transaction takes 128 operations
+constexpr std::size_t kOperationsInTxn = 100;  // a store takes 128 by default
 constexpr std::size_t kValuesInRequest = 2'000;
-constexpr std::chrono::milliseconds kMemberTimeout(2'000);
-constexpr int kCopyAttempts = 3;
-
-// `endpoint`: empty for any.
-template <class Reply, class Request>
-Result<Reply> ask(Client& client, const std::string& endpoint, const char* method,
-                  const Request& request, const CallOptions& options) {
-  RawClient raw(client);
-  std::string message = request.SerializeAsString();
-  const Result<std::string> bytes =
-      endpoint.empty() ? raw.call(method, std::move(message), CallKind::read, options)
-                       : raw.call_at(endpoint, method, std::move(message), CallKind::read, options);
-  if (!bytes) return bytes.error();
-  Reply reply;
-  if (!reply.ParseFromString(*bytes)) return Error{Errc::refused, "the reply cannot be read"};
-  return reply;
-}
+constexpr std::size_t kLeasesAtOnce = 100;
+constexpr int kReadAttempts = 3;
 
 bool lacks_right(const Error& error) {
   return error.reason == ErrorReason::missing_right;
 }
 
-// Every user may ask for the own roles, and for their permissions.
+// Every user may ask for its own roles, and for their permissions.
 Result<Rights> rights_by_roles(Client& client, const CallOptions& options) {
   etcdserverpb::AuthUserGetRequest user;
   user.set_name(client.options().user);
@@ -51,7 +36,7 @@ Result<Rights> rights_by_roles(Client& client, const CallOptions& options) {
   if (!roles) return roles.error();
   Rights rights;
   for (const std::string& name : roles->roles()) {
-    if (name == "root") return Rights::everything();
+    if (name == "root") return Rights{all_keys(), all_keys()};
     etcdserverpb::AuthRoleGetRequest role;
     role.set_role(name);
     const auto got = ask<etcdserverpb::AuthRoleGetResponse>(
@@ -67,28 +52,22 @@ Result<Rights> rights_by_roles(Client& client, const CallOptions& options) {
 }
 
 // The user of a client certificate does not know its name, and can only try.
-Result<Rights> rights_by_trial(Client& client, const CallOptions& options) {
+Result<Rights> rights_by_trial(Client& client, const Scope& scope, const CallOptions& options) {
   Rights rights;
-  for (const std::string& prefix :
-       {registry::registry_prefix(), std::string(rollout::kAllRollouts),
-        std::string(semaphore::kAllSemaphores), std::string(once::kAllJobs)}) {
-    const auto probed = probe_ranges(client, {KeyRange::of_prefix(prefix)}, options);
-    if (probed) rights.reads.push_back(KeyRange::of_prefix(prefix));
+  for (const KeyRange& range : scope.prefixes.empty() ? recipe_roots() : scope.ranges()) {
+    const auto probed = probe_ranges(client, {range}, options);
+    if (probed) rights.reads.push_back(range);
     if (!probed && !lacks_right(probed.error())) return probed.error();
   }
-  return Rights{merged(std::move(rights.reads)), {}};
+  return rights;
 }
 
 // list_locks() walks all names, and fetches the contenders. This store confines it to one range and
 // one revision, and keeps what passes, so that the names are walked only once.
 class CopyingStore final : public PartialStore {
  public:
-  CopyingStore(Store& store, const KeyRange& range, KeyCopy& copy, bool with_names)
-      : PartialStore(store.executor()),
-        store_(store),
-        range_(range),
-        copy_(copy),
-        with_names_(with_names) {}
+  CopyingStore(Store& store, const KeyRange& range, KeyCache& copy)
+      : PartialStore(store.executor()), store_(store), range_(range), copy_(copy) {}
 
   void get(Get get, Instant deadline, Done<GetResult> done) override {
     const KeyRange range = range_.intersection(KeyRange::of_request(get.key, get.range_end));
@@ -108,7 +87,7 @@ class CopyingStore final : public PartialStore {
 
   void take_values(const std::vector<KeyValue>& kvs) {
     for (const KeyValue& kv : kvs) {
-      if (owner_of(kv)) copy_.recipes.emplace_hint(copy_.recipes.end(), kv.key, kv);
+      if (owner_of(kv)) copy_.values.emplace_hint(copy_.values.end(), kv.key, kv);
     }
   }
   // Ranges that have all keys of the recipes, and no others.
@@ -117,8 +96,7 @@ class CopyingStore final : public PartialStore {
  private:
   void take_names(const std::vector<KeyValue>& kvs) {
     for (const KeyValue& kv : kvs) {
-      if (with_names_) copy_.names.emplace_hint(copy_.names.end(), kv.key, kv.mod_revision);
-      if (!recipe_of(kv.key)) {
+      if (!owner_by_root(kv.key)) {
         in_last_range_ = 0;
         continue;
       }
@@ -129,102 +107,132 @@ class CopyingStore final : public PartialStore {
 
   Store& store_;
   const KeyRange& range_;
-  KeyCopy& copy_;
-  const bool with_names_;
+  KeyCache& copy_;
   std::vector<KeyRange> recipe_ranges_;
   std::size_t in_last_range_ = 0;
 };
 
-Result<KeyCopy> read_copy_once(Client& client, const std::vector<KeyRange>& ranges, bool with_names,
-                               const std::stop_token& stop) {
-  const Result<std::int64_t> revision = probe_ranges(client, ranges, {.stop = stop});
-  if (!revision) return revision.error();
-  KeyCopy copy{.revision = *revision};
+Result<void> walk(Client& client, const KeyRanges& ranges, KeyCache& keys,
+                  const std::stop_token& stop) {
   for (const KeyRange& range : ranges) {
-    CopyingStore store(client, range, copy, with_names);
+    CopyingStore store(client, range, keys);
     if (const Result<LockList> list = list_locks(store); !list) return list.error();
     for (const KeyRange& part : store.recipe_ranges()) {
       const Result<GetResult> read = client.get(
-          {.key = part.begin, .range_end = part.end, .revision = copy.revision}, {.stop = stop});
+          {.key = part.begin, .range_end = part.end, .revision = keys.revision}, {.stop = stop});
       if (!read) return read.error();
       store.take_values(read->kvs);
     }
   }
-  return copy;
+  return {};
 }
 
-using MemberAnswer = Result<etcdserverpb::StatusResponse>;
-
-std::future<MemberAnswer> ask_member(Client& client, const std::string& endpoint,
-                                     const CallOptions& options) {
-  return std::async(std::launch::async, [&client, endpoint, options] {
-    return ask<etcdserverpb::StatusResponse>(client, endpoint, "/etcdserverpb.Maintenance/Status",
-                                             etcdserverpb::StatusRequest(), options);
-  });
-}
-
-std::vector<MemberState> list_members(Client& client, const ClusterState& before,
-                                      const CallOptions& options) {
-  const auto list = ask<etcdserverpb::MemberListResponse>(
-      client, "", "/etcdserverpb.Cluster/MemberList", etcdserverpb::MemberListRequest(), options);
-  std::vector<MemberState> members;
-  if (!list) {
-    members.reserve(before.members.size());
-    for (const MemberState& one : before.members)
-      members.push_back({one.id, one.name, one.address});
-    return members;
-  }
-  members.reserve(static_cast<std::size_t>(list->members_size()));
-  for (const etcdserverpb::Member& one : list->members()) {
-    members.push_back({one.id(), one.name().empty() ? hex(one.id()) : one.name(),
-                       one.clienturls().empty() ? "" : one.clienturls(0)});
-  }
-  std::ranges::sort(members, {}, &MemberState::name);
-  return members;
-}
-
-// etcd gives the alarms of all members in each status: "memberID:4711 alarm:NOSPACE ".
-std::vector<std::string> alarms_of(std::uint64_t id, const etcdserverpb::StatusResponse& status) {
-  std::vector<std::string> alarms;
-  for (const std::string& error : status.errors()) {
-    if (error.ends_with("no leader")) continue;
-    if (error.find("memberID") != std::string::npos &&
-        error.find(std::to_string(id)) == std::string::npos) {
-      continue;
-    }
-    if (error.find("NOSPACE") != std::string::npos) {
-      alarms.emplace_back("is full (NOSPACE): the store takes no puts");
-    } else if (error.find("CORRUPT") != std::string::npos) {
-      alarms.emplace_back("has other data than the majority (CORRUPT)");
-    } else {
-      alarms.push_back(error);
+// Asks for many leases at a time, and passes each answer to `take`. Ends at the first error that
+// `take` returns.
+Result<void> inspect_leases(
+    Client& client, std::span<const LeaseId> ids, bool with_keys, const std::stop_token& stop,
+    const std::function<Result<void>(LeaseId, const Result<LeaseInfo>&)>& take) {
+  using Answers = std::vector<std::pair<LeaseId, Result<LeaseInfo>>>;
+  Store& store = client;
+  while (!ids.empty()) {
+    if (stop.stop_requested()) return Error{Errc::cancelled, "the leases were not read"};
+    const std::span<const LeaseId> batch = ids.first(std::min(ids.size(), kLeasesAtOnce));
+    ids = ids.subspan(batch.size());
+    const auto answers = session::await<Result<Answers>>(store.executor(), [&](const auto& done) {
+      const auto all = std::make_shared<Answers>();
+      const Instant deadline = store.executor().now() + client.options().request_timeout;
+      for (const LeaseId id : batch) {
+        store.lease_info(id, with_keys, deadline,
+                         [all, done, id, count = batch.size()](Result<LeaseInfo> info) {
+                           all->emplace_back(id, std::move(info));
+                           if (all->size() == count) done(Result<Answers>(std::move(*all)));
+                         });
+      }
+    });
+    if (!answers) return answers.error();
+    for (const auto& [id, info] : *answers) {
+      if (Result<void> taken = take(id, info); !taken) return taken;
     }
   }
-  return alarms;
+  return {};
 }
 
-void describe_member(MemberState& member, const etcdserverpb::StatusResponse& status,
-                     std::uint64_t newest_index) {
-  using Role = MemberState::Role;
-  member.role = status.leader() == member.id ? Role::leader
-                : status.islearner()         ? Role::learner
-                                             : Role::follower;
-  member.version = status.version();
-  member.lag = newest_index - std::min(newest_index, status.raftappliedindex());
-  member.size_bytes = status.dbsize();
-  member.used_bytes = status.dbsizeinuse();
-  member.quota_bytes = status.dbsizequota();
-  member.errors = alarms_of(member.id, status);
+// Whether the ranges have fewer than `limit` keys outside the recipes' roots. This loads no value.
+Result<bool> has_few_other_keys(Client& client, const KeyRanges& ranges, std::int64_t limit,
+                                const std::stop_token& stop) {
+  std::int64_t others = 0;
+  for (const auto& [sign, counted] :
+       {std::pair(1, ranges), std::pair(-1, intersection(ranges, recipe_roots()))}) {
+    for (const KeyRange& range : counted) {
+      const Result<GetResult> read = client.get(
+          {.key = range.request_key(), .range_end = range.request_end(), .count_only = true},
+          {.stop = stop});
+      if (!read) return read.error();
+      others += sign * read->count;
+    }
+  }
+  return others < limit;
+}
+
+// The keys outside the recipes' roots that look like contenders. Errors: refused: walking the
+// ranges is cheaper; those of a read.
+Result<std::vector<std::string>> contenders_by_lease(Client& client, const KeyRanges& ranges,
+                                                     const std::stop_token& stop) {
+  std::vector<std::string> found;
+  if (intersection(ranges, recipe_roots()) == ranges) return found;
+  const Result<std::vector<LeaseId>> ids = client.leases({.stop = stop});
+  if (!ids) return ids.error();
+  if (ids->size() > kLeasesAtOnce) {
+    const Result<bool> few = has_few_other_keys(client, ranges, std::ssize(*ids), stop);
+    if (!few) return few.error();
+    if (*few) return Error{Errc::refused, "there are more leases than keys"};
+  }
+  const auto take = [&](LeaseId id, const Result<LeaseInfo>& info) -> Result<void> {
+    if (!info) return info.error().code == Errc::not_found ? Result<void>() : info.error();
+    for (const std::string& key : info->keys) {
+      if (owner_by_root(key) || !owner_of({.key = key, .lease = id})) continue;
+      if (covers(ranges, KeyRange::of_request(key, ""))) found.push_back(key);
+    }
+    return {};
+  };
+  if (auto read = inspect_leases(client, *ids, /*with_keys=*/true, stop, take); !read)
+    return read.error();
+  return found;
+}
+
+Result<KeyCache> read_recipe_keys_once(Client& client, const KeyRanges& ranges,
+                                       const std::stop_token& stop) {
+  const Result<std::int64_t> revision = probe_ranges(client, ranges, {.stop = stop});
+  if (!revision) return revision.error();
+  KeyCache keys{.revision = *revision};
+  const Result<std::vector<std::string>> contenders = contenders_by_lease(client, ranges, stop);
+  if (!contenders && machine::is_transient(contenders.error().code)) return contenders.error();
+  const KeyRanges walked = contenders ? intersection(ranges, recipe_roots()) : ranges;
+  if (Result<void> read = walk(client, walked, keys, stop); !read) return read.error();
+  for (std::size_t next = 0; contenders && next < contenders->size();) {
+    Txn txn;
+    for (; next < contenders->size() && txn.success.size() < kOperationsInTxn; ++next) {
+      txn.success.emplace_back(Get{.key = (*contenders)[next], .revision = keys.revision});
+    }
+    const Result<TxnResult> read = client.txn(std::move(txn), {.stop = stop});
+    if (!read) return read.error();
+    for (const OpResult& result : read->results) {
+      for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
+        if (owner_of(kv)) keys.values.emplace(kv.key, kv);
+      }
+    }
+  }
+  return keys;
 }
 
 }  // namespace
 
-Result<std::int64_t> probe_ranges(Client& client, const std::vector<KeyRange>& ranges,
+Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
                                   const CallOptions& options) {
   for (auto next = ranges.begin();;) {
     // The store checks the rights for both branches, and carries out the empty one.
     Txn txn;
-    for (; next != ranges.end() && txn.failure.size() < kRangesInProbe; ++next) {
+    for (; next != ranges.end() && txn.failure.size() < kOperationsInTxn; ++next) {
       txn.failure.emplace_back(Get{.key = next->request_key(), .range_end = next->request_end()});
     }
     const Result<TxnResult> answer = client.txn(std::move(txn), options);
@@ -233,82 +241,41 @@ Result<std::int64_t> probe_ranges(Client& client, const std::vector<KeyRange>& r
   }
 }
 
-Result<std::int64_t> count_keys(Client& client, const std::vector<KeyRange>& ranges,
-                                std::int64_t revision, const std::stop_token& stop) {
-  std::int64_t count = 0;
-  for (const KeyRange& range : ranges) {
-    const Result<GetResult> read = client.get({.key = range.request_key(),
-                                               .range_end = range.request_end(),
-                                               .revision = revision,
-                                               .count_only = true},
-                                              {.stop = stop});
-    if (!read) return read.error();
-    count += read->count;
-  }
-  return count;
-}
-
-Result<Rights> read_rights(Client& client, const std::stop_token& stop) {
+Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop) {
   const CallOptions options{.stop = stop};
-  const Result<std::int64_t> all = probe_ranges(client, {KeyRange{}}, options);
+  const KeyRanges wanted = scope.ranges();
+  const Result<std::int64_t> all = probe_ranges(client, all_keys(), options);
   if (!all && !lacks_right(all.error())) return all.error();
-  if (client.options().user.empty()) {
-    return all ? Rights::everything() : rights_by_trial(client, options);
-  }
-  Result<Rights> rights = rights_by_roles(client, options);
+  const bool has_user = !client.options().user.empty();
+  Result<Rights> rights = has_user ? rights_by_roles(client, options) : Rights();
   // While authentication is off, the user need not exist, and the roles mean nothing.
-  if (all && (!rights || !rights->reads_everything())) return Rights::everything();
-  return rights;
+  const bool is_by_roles = has_user && rights && (!all || rights->reads_everything());
+  if (all && !is_by_roles) rights = Rights{all_keys(), all_keys()};
+  if (!all && !has_user) rights = rights_by_trial(client, scope, options);
+  if (!rights) return rights;
+  return Rights{intersection(rights->reads, wanted), intersection(rights->writes, wanted),
+                is_by_roles ? wanted : scope.browsable_without_login()};
 }
 
-Result<KeyCopy> read_copy(Client& client, const std::vector<KeyRange>& ranges, bool with_names,
-                          const std::stop_token& stop) {
+Result<KeyCache> read_recipe_keys(Client& client, const KeyRanges& ranges,
+                                  const std::stop_token& stop) {
   for (int attempt = 1;; ++attempt) {
-    Result<KeyCopy> copy = read_copy_once(client, ranges, with_names, stop);
-    if (copy || copy.error().code != Errc::compacted || attempt == kCopyAttempts) return copy;
+    Result<KeyCache> keys = read_recipe_keys_once(client, ranges, stop);
+    if (keys || keys.error().code != Errc::compacted || attempt == kReadAttempts) return keys;
   }
 }
 
-ClusterState read_cluster(Client& client, const ClusterState& before, const std::stop_token& stop) {
-  const CallOptions options{std::min(kMemberTimeout, client.options().request_timeout), stop};
-  // The endpoints come first: what the members advertise may not be reachable from here.
-  std::map<std::string, std::future<MemberAnswer>> asked;
-  for (const std::string& endpoint : client.options().endpoints) {
-    asked.emplace(endpoint, ask_member(client, endpoint, options));
-  }
-  ClusterState cluster{.members = list_members(client, before, options)};
-  std::map<std::uint64_t, etcdserverpb::StatusResponse> statuses;
-  bool is_refused = false;
-  const auto collect = [&] {
-    for (auto& [endpoint, future] : asked) {
-      if (!future.valid()) continue;
-      const MemberAnswer answer = future.get();
-      if (answer) statuses[answer->header().member_id()] = *answer;
-      if (!answer && answer.error().code == Errc::permission_denied) is_refused = true;
-    }
+std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
+                                              const std::stop_token& stop) {
+  std::map<LeaseId, std::int64_t> expires_ms;
+  const auto take = [&](LeaseId id, const Result<LeaseInfo>& info) -> Result<void> {
+    if (!info) return machine::is_transient(info.error().code) ? info.error() : Result<void>();
+    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(info->remaining);
+    if (left.count() >= 0) expires_ms[id] = session::wall_clock_ms() + left.count();
+    return {};
   };
-  collect();
-  for (const MemberState& member : cluster.members) {
-    const std::string& url = member.address;
-    if (url.empty() || statuses.contains(member.id) || asked.contains(url)) continue;
-    if (asked.contains(url.substr(url.rfind('/') + 1))) continue;
-    asked.emplace(url, ask_member(client, url, options));
-  }
-  collect();
-  std::uint64_t newest_index = 0;
-  for (const auto& [id, status] : statuses) {
-    newest_index = std::max<std::uint64_t>(newest_index, status.raftindex());
-    cluster.revision = std::max<std::int64_t>(cluster.revision, status.header().revision());
-    cluster.has_leader = cluster.has_leader || status.leader() != 0;
-  }
-  for (MemberState& member : cluster.members) {
-    if (const auto found = statuses.find(member.id); found != statuses.end()) {
-      describe_member(member, found->second, newest_index);
-    } else if (is_refused) {
-      member.role = MemberState::Role::unknown;
-    }
-  }
-  return cluster;
+  static_cast<void>(inspect_leases(client, leases, /*with_keys=*/false, stop, take));
+  return expires_ms;
 }
 
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,
@@ -321,11 +288,13 @@ Result<void> check_password(Client& client, const std::string& user, const std::
   return reply ? Result<void>() : reply.error();
 }
 
-Result<bool> requires_login(Client& client, const std::stop_token& stop) {
+Result<void> check_open_to_all(Client& client, const std::stop_token& stop) {
   const Result<void> tried = check_password(client, "", "", stop);
-  if (tried || tried.error().code == Errc::permission_denied) return true;
-  if (tried.error().reason == ErrorReason::authentication_off) return false;
-  return tried.error();
+  if (tried || tried.error().code == Errc::permission_denied) {
+    return Error{Errc::permission_denied, "authentication is on: log in",
+                 ErrorReason::login_required};
+  }
+  return tried.error().reason == ErrorReason::authentication_off ? Result<void>() : tried;
 }
 
 }  // namespace conclave::console

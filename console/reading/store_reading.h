@@ -1,38 +1,44 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <stop_token>
 #include <string>
 #include <vector>
 
 #include "conclave/client/client.h"
-#include "conclave/console/reading/key_copy.h"
+#include "conclave/console/reading/key_cache.h"
 #include "conclave/console/reading/rights.h"
 
 namespace conclave::console {
 
-// The requests by which `conclave status` and the console learn what a store has. All block.
+// The requests by which `conclave status` and the console learn what a store has. All block, and
+// have the errors of a read.
 
-// What the client's user may do. Errors: those of a read.
-Result<Rights> read_rights(Client& client, const std::stop_token& stop = {});
+// What the client's user may do within the scope.
+Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop = {});
 // The store's revision, from a linearizable request that needs the right to read these ranges but
 // reads nothing.
-Result<std::int64_t> probe_ranges(Client& client, const std::vector<KeyRange>& ranges,
+Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
                                   const CallOptions& options);
-Result<std::int64_t> count_keys(Client& client, const std::vector<KeyRange>& ranges,
-                                std::int64_t revision, const std::stop_token& stop);
-// These ranges at one revision. No value of users' data is fetched.
-Result<KeyCopy> read_copy(Client& client, const std::vector<KeyRange>& ranges, bool with_names,
-                          const std::stop_token& stop = {});
-// Asks all members at once, for 2 s at most. If none lists the members, they are those of `before`.
-ClusterState read_cluster(Client& client, const ClusterState& before,
-                          const std::stop_token& stop = {});
 
-// Errors: permission_denied: name or password is wrong; refused: authentication is off; those of a
-// read.
+// The recipes' keys within these ranges, at one revision. No value of users' data is fetched.
+//
+// The keys of locks and elections may be anywhere, but each has a lease, so they are found through
+// the list of leases. Walking all keys instead would make etcd before 3.7 load every value. The
+// ranges are walked only if the user may not inspect the leases, or if they have fewer keys than
+// the store has leases. A key that is deleted or moved to another lease meanwhile may be missing.
+Result<KeyCache> read_recipe_keys(Client& client, const KeyRanges& ranges,
+                                  const std::stop_token& stop = {});
+// When these leases expire, in milliseconds since 1970. One that cannot be asked is left out.
+std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
+                                              const std::stop_token& stop = {});
+
+// Errors: permission_denied: name or password is wrong; refused: authentication is off.
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,
                             const std::stop_token& stop = {});
-// Whether authentication is on. etcd 3.4 has no call for that, and later ones tell only root.
-Result<bool> requires_login(Client& client, const std::stop_token& stop = {});
+// Fails with permission_denied if authentication is on, even if the client's certificate names a
+// user. etcd 3.4 has no call that tells this, and later ones tell only root.
+Result<void> check_open_to_all(Client& client, const std::stop_token& stop = {});
 
 }  // namespace conclave::console

@@ -22,7 +22,6 @@ constexpr std::size_t kVanishedMax = 20;
 
 // The ranges below `root` between the keys of these items. Reading only those keeps the cost from
 // growing with the instances that are there.
-template <class Items>
 void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items& items,
               const Rights& rights) {
   std::set<std::string> ends{prefix_end(root)};
@@ -40,12 +39,12 @@ void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items&
 }
 
 // The newest first.
-std::vector<Op> reads_of_history(const Knowledge& known) {
-  const Situation& now = known.keeper.situation();
+std::vector<Op> reads_of_history(const Model& model) {
+  const StoreState& now = model.cache.state();
   std::vector<KeyRange> gaps;
-  add_gaps(gaps, std::string(election::kElectionsRoot), now.elections, known.rights);
-  add_gaps(gaps, registry::registry_prefix(), now.services, known.rights);
-  const std::int64_t revision = known.keeper.keys().revision;
+  add_gaps(gaps, std::string(election::kElectionsRoot), now[Section::elections], model.rights);
+  add_gaps(gaps, registry::registry_prefix(), now[Section::services], model.rights);
+  const std::int64_t revision = model.cache.keys().revision;
   std::vector<Op> reads;
   for (std::int64_t back = 1; back < std::min(revision, kLookBackRevisions); back += 1 + back / 4) {
     for (const KeyRange& gap : gaps) {
@@ -73,8 +72,8 @@ void note_vanished(Names& names, const std::string& key) {
 
 }  // namespace
 
-Names find_vanished(Client& client, const Knowledge& known) {
-  const std::vector<Op> reads = reads_of_history(known);
+Names find_vanished(Client& client, const Model& model) {
+  const std::vector<Op> reads = reads_of_history(model);
   Names names;
   // One compacted revision fails the whole request, so the last good one is found by halving.
   auto end = reads.end();

@@ -56,8 +56,8 @@ bool is_loopback(const std::string& host) {
          (host.starts_with("127.") && is_bindable_host(host));
 }
 
-std::optional<http::Response> foreign_refusal(const AccessRules& rules,
-                                              const http::Request& request) {
+std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
+                                                 const http::Request& request) {
   const std::string authority = lower_case(request.header("host").value_or(""));
   if (!is_own_host(rules, host_in(authority))) {
     return http::text_response(421, "this console is not known as \"" + authority +
@@ -87,7 +87,7 @@ std::optional<http::Response> foreign_refusal(const AccessRules& rules,
 
 std::string action_refusal(const AccessRules& rules, bool is_logged_in) {
   if (rules.read_only) return "this console was started with --read-only";
-  if (is_logged_in || rules.listens_on_loopback || rules.allows_strangers) return {};
+  if (is_logged_in || rules.listens_on_loopback || rules.allows_anonymous) return {};
   return "this console is open to the network without a login; see --allow-actions";
 }
 

@@ -18,7 +18,7 @@ struct AccessRules {
   std::vector<std::string> origins{};
   bool listens_on_loopback = true;
   bool read_only = false;
-  bool allows_strangers = false;  // to act without a login on another address than loopback
+  bool allows_anonymous = false;  // to act without a login on another address than loopback
 };
 
 // "https://ops.example" from any URL there. Errors: invalid_argument.
@@ -27,8 +27,8 @@ bool is_loopback(const std::string& host);
 
 // Why the request is refused: another site's page has sent it, or it is for a name that another
 // site may have pointed at this address.
-std::optional<http::Response> foreign_refusal(const AccessRules& rules,
-                                              const http::Request& request);
+std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
+                                                 const http::Request& request);
 // Why the visitor may not act at all, for people. Empty: the user's rights decide.
 std::string action_refusal(const AccessRules& rules, bool is_logged_in);
 

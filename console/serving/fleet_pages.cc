@@ -48,7 +48,7 @@ class Grid {
   std::vector<std::tuple<std::string_view, std::string_view, std::string_view, bool>> cells_;
 };
 
-Json rollout_host_json(const Knowledge& known, const std::string& name, const RolloutHost& host) {
+Json rollout_host_json(const Model& model, const std::string& name, const RolloutHost& host) {
   return {{"id", page_text(host.id)},
           {"zone", label_text(host.zone)},
           {"state", name_of(host.state)},
@@ -56,7 +56,7 @@ Json rollout_host_json(const Knowledge& known, const std::string& name, const Ro
           {"note", label_text(host.note)},
           {"since_ms", host.since_ms},
           {"deadline_ms", host.deadline_ms},
-          {"seen", seen_json(seen_in(known.keeper.keys(), {Action::Kind::hold, name, host.id}))}};
+          {"seen", seen_json(seen_in(model.cache.keys(), {Action::Kind::hold, name, host.id}))}};
 }
 
 Json plan_json(const RolloutPlan& plan) {
@@ -78,7 +78,7 @@ std::string_view state_of(const KnownInstance& known) {
   return is_idle ? "idle" : name_of(known.instance.status);
 }
 
-Json instance_json(const Knowledge& known, const KnownInstance& one) {
+Json instance_json(const Model& model, const KnownInstance& one) {
   const Instance& instance = one.instance;
   const Action drain{Action::Kind::drain, instance.service, instance.id};
   return {{"service", page_text(instance.service)},
@@ -92,8 +92,8 @@ Json instance_json(const Knowledge& known, const KnownInstance& one) {
           {"tags", first_of(instance.tags, 8, label_text)},
           {"overridden", one.decided.has_value()},
           {"reason", one.decided ? label_text(one.decided->reason) : ""},
-          {"may", may_do(known, drain)},
-          {"seen", seen_json(seen_in(known.keeper.keys(), drain))}};
+          {"may", may_do(model, drain)},
+          {"seen", seen_json(seen_in(model.cache.keys(), drain))}};
 }
 
 bool instance_matches(const KnownInstance& one, const std::string& filter) {
@@ -112,7 +112,7 @@ Json rollout_summary(const RolloutRecord& rollout) {
   const auto obstacle = [](const RolloutRefusal& one) {
     return Json{{"reason", name_of(one.reason)}, {"text", label_text(one.text)}};
   };
-  const std::int64_t overdue = overdue_holders(state);
+  const std::int64_t overdue = rollout.overdue();
   return {{"version", label_text(state.plan.version)},
           {"outcome", name_of(state.outcome)},
           {"paused", state.paused},
@@ -128,20 +128,20 @@ Json rollout_summary(const RolloutRecord& rollout) {
           {"obstacles", first_of(state.obstacles, kCellsMax, obstacle)}};
 }
 
-Json rollout_page(const Knowledge& known, const PageQuery& query) {
-  const auto found = known.keeper.situation().rollouts.find(query.name);
-  if (found == known.keeper.situation().rollouts.end()) return nullptr;
-  const RolloutRecord& rollout = found->second;
+Json rollout_page(const Model& model, const PageQuery& query) {
+  const auto* found = model.cache.state().find<RolloutRecord>(Section::rollouts, query.name);
+  if (found == nullptr) return nullptr;
+  const RolloutRecord& rollout = *found;
   const RolloutState& state = rollout.state;
   const auto seen = [&](Action::Kind kind) {
-    return seen_json(seen_in(known.keeper.keys(), {kind, query.name}));
+    return seen_json(seen_in(model.cache.keys(), {kind, query.name}));
   };
   Json out = rollout_summary(rollout);
   out.update({{"name", page_text(query.name)},
-              {"may", may_do(known, {Action::Kind::pause, query.name})},
+              {"may", may_do(model, {Action::Kind::pause, query.name})},
               {"seen_plan", seen(Action::Kind::pause)},
               {"seen", seen(Action::Kind::resume)},
-              {"findings", findings_json(known, Section::rollouts, query.name)},
+              {"findings", findings_json(model, Section::rollouts, query.name)},
               {"plan", plan_json(state.plan)},
               {"failures", state.failures},
               {"started_ms", state.started_ms},
@@ -161,11 +161,11 @@ Json rollout_page(const Knowledge& known, const PageQuery& query) {
     return host->state == RolloutHost::State::overdue || host->state == RolloutHost::State::failed;
   });
   // A host can be held or skipped before it has ever asked.
-  const RolloutHost stranger{.id = query.chosen};
-  if (listed.empty() && !query.chosen.empty()) listed.push_back(&stranger);
+  const RolloutHost unknown{.id = query.chosen};
+  if (listed.empty() && !query.chosen.empty()) listed.push_back(&unknown);
   out["total"] = listed.size();
   out["hosts"] = first_of(listed, query.limit, [&](const RolloutHost* host) {
-    return rollout_host_json(known, query.name, *host);
+    return rollout_host_json(model, query.name, *host);
   });
   out["zones"] = grid.json();
   return out;
@@ -185,12 +185,12 @@ Json service_summary(const ServiceRecord& service) {
   return out;
 }
 
-Json service_page(const Knowledge& known, const PageQuery& query) {
-  const auto found = known.keeper.situation().services.find(query.name);
-  if (found == known.keeper.situation().services.end()) return nullptr;
+Json service_page(const Model& model, const PageQuery& query) {
+  const auto* found = model.cache.state().find<ServiceRecord>(Section::services, query.name);
+  if (found == nullptr) return nullptr;
   std::vector<const KnownInstance*> all;
-  all.reserve(found->second.view->instances().size());
-  for (const InstancePointer& one : found->second.view->instances()) all.push_back(one.get());
+  all.reserve(found->view->instances().size());
+  for (const InstancePointer& one : found->view->instances()) all.push_back(one.get());
   std::ranges::stable_partition(all,
                                 [](const KnownInstance* one) { return !one->gets_requests(); });
   Grid grid;
@@ -201,31 +201,31 @@ Json service_page(const Knowledge& known, const PageQuery& query) {
     return query.chosen.empty() ? !instance_matches(*one, query.filter)
                                 : one->instance.id != query.chosen;
   });
-  Json out = service_summary(found->second);
+  Json out = service_summary(*found);
   out["name"] = page_text(query.name);
-  out["findings"] = findings_json(known, Section::services, query.name);
+  out["findings"] = findings_json(model, Section::services, query.name);
   out["total"] = all.size();
   out["instances"] = first_of(all, query.limit,
-                              [&](const KnownInstance* one) { return instance_json(known, *one); });
+                              [&](const KnownInstance* one) { return instance_json(model, *one); });
   out["zones"] = grid.json();
   return out;
 }
 
-Json host_page(const Knowledge& known, const PageQuery& query) {
-  const KeyCopy& copy = known.keeper.keys();
-  const std::vector<InstancePointer> all = instances_on(known.keeper.situation(), query.name);
+Json host_page(const Model& model, const PageQuery& query) {
+  const KeyCache& copy = model.cache.keys();
+  const std::vector<InstancePointer> all = instances_on(model.cache.state(), query.name);
   const bool is_drained = std::ranges::any_of(all, [&](const InstancePointer& one) {
     const auto kv =
-        copy.recipes.find(registry::override_key(one->instance.service, one->instance.id));
-    return kv != copy.recipes.end() && !registry::host_mark_of(kv->second).host.empty();
+        copy.values.find(registry::override_key(one->instance.service, one->instance.id));
+    return kv != copy.values.end() && !registry::host_mark_of(kv->second).host.empty();
   });
   Json out = {{"name", page_text(query.name)},
-              {"may", may_do(known, {Action::Kind::drain_host, query.name})},
+              {"may", may_do(model, {Action::Kind::drain_host, query.name})},
               {"seen", seen_json(seen_of_host(copy, all))},
               {"drained", is_drained},
               {"total", all.size()}};
   out["instances"] = first_of(
-      all, query.limit, [&](const InstancePointer& one) { return instance_json(known, *one); });
+      all, query.limit, [&](const InstancePointer& one) { return instance_json(model, *one); });
   return out;
 }
 

@@ -12,11 +12,11 @@ constexpr std::size_t kVersionsInAnswer = 10;
 constexpr std::size_t kShownValueBytes = std::size_t{64} << 10;
 
 // What lies directly in the folder: keys, and folders with the number of their keys.
-Json folder_json(const KeyCopy& copy, const std::string& folder, std::size_t limit) {
+Json folder_json(const KeyNames& names, const std::string& folder, std::size_t limit) {
   Json entries = Json::array();
   std::size_t total = 0;
-  const auto end = copy.names.end();
-  for (auto each = copy.names.lower_bound(folder);
+  const auto end = names.mod_revisions.end();
+  for (auto each = names.mod_revisions.lower_bound(folder);
        each != end && each->first.starts_with(folder);) {
     const std::string_view key = each->first;
     const std::size_t slash = key.find('/', folder.size());
@@ -30,10 +30,10 @@ Json folder_json(const KeyCopy& copy, const std::string& folder, std::size_t lim
   return {{"folder", page_text(folder)}, {"total", total}, {"entries", std::move(entries)}};
 }
 
-Json search_json(const KeyCopy& copy, const PageQuery& query) {
+Json search_json(const KeyNames& names, const PageQuery& query) {
   Json entries = Json::array();
   std::size_t total = 0;
-  for (const auto& [key, revision] : copy.names) {
+  for (const auto& [key, revision] : names.mod_revisions) {
     if (!matches(key, query.filter) || ++total > query.limit) continue;
     entries.push_back({{"path", page_text(key)}, {"keys", 0}});
   }
@@ -52,20 +52,22 @@ Json version_json(const KeyValue& kv) {
 
 }  // namespace
 
-Json keys_page(const Knowledge& known, const PageQuery& query) {
+Json keys_page(const Model& model, const PageQuery& query) {
   constexpr std::size_t kOpenFoldersMax = 64;
-  const KeyCopy& copy = known.keeper.keys();
-  const auto chosen = copy.names.find(query.chosen);
-  Json out = {{"all", copy.names.size()},
-              {"revision", chosen == copy.names.end() ? "" : std::to_string(chosen->second)}};
+  const KeyNames& names = model.names;
+  const auto chosen = names.mod_revisions.find(query.chosen);
+  Json out = {
+      {"all", names.mod_revisions.size()},
+      {"error", names.is_loaded() ? "" : label_text(names.error)},
+      {"revision", chosen == names.mod_revisions.end() ? "" : std::to_string(chosen->second)}};
   Json& levels = out["levels"] = Json::array();
   if (!query.filter.empty()) {
-    levels.push_back(search_json(copy, query));
+    levels.push_back(search_json(names, query));
     return out;
   }
   // The folders from the root down to the one that is open.
   for (std::size_t size = 0; levels.size() < kOpenFoldersMax;) {
-    levels.push_back(folder_json(copy, query.name.substr(0, size), query.limit));
+    levels.push_back(folder_json(names, query.name.substr(0, size), query.limit));
     const std::size_t slash = query.name.find('/', size);
     if (slash == std::string::npos) break;
     size = slash + 1;

@@ -12,7 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/console/acting/action.h"
-#include "conclave/console/reading/follower.h"
+#include "conclave/console/reading/model.h"
 #include "conclave/console/serving/page_text.h"
 #include "conclave/console/serving/pages.h"
 
@@ -49,14 +49,14 @@ Json first_of(const Items& items, std::size_t limit, const ToJson& to_json) {
 // The revisions as one text, which the page sends back with its action: they may have more digits
 // than JavaScript's numbers.
 Json seen_json(const std::vector<std::int64_t>& seen);
-bool may_do(const Knowledge& known, const Action& action);
-Json findings_json(const Knowledge& known, Section section, const std::string& name);
+bool may_do(const Model& model, const Action& action);
+Json findings_json(const Model& model, Section section, const std::string& name);
 
 Json rollout_summary(const RolloutRecord& rollout);
-Json rollout_page(const Knowledge& known, const PageQuery& query);
+Json rollout_page(const Model& model, const PageQuery& query);
 Json service_summary(const ServiceRecord& service);
-Json service_page(const Knowledge& known, const PageQuery& query);
-Json host_page(const Knowledge& known, const PageQuery& query);
-Json keys_page(const Knowledge& known, const PageQuery& query);
+Json service_page(const Model& model, const PageQuery& query);
+Json host_page(const Model& model, const PageQuery& query);
+Json keys_page(const Model& model, const PageQuery& query);
 
 }  // namespace conclave::console

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <charconv>
+#include <concepts>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -54,12 +55,17 @@ Json contender_json(const Contender& contender) {
   return out;
 }
 
-Json lock_json(const Knowledge& known, const std::string& name, const QueueState& queue,
+Json lock_json(const Model& model, const std::string& name, const LockRecord& lock,
                std::size_t rows) {
-  Json out = {{"may", may_do(known, {Action::Kind::break_lock, name})},
-              {"count", queue.contenders.size()},
-              {"holding", std::ranges::count(queue.contenders, true, &Contender::holds)}};
-  out["contenders"] = first_of(queue.contenders, rows, contender_json);
+  const std::vector<Contender>& all = lock.queue.contenders;
+  Json out = {{"may", may_do(model, {Action::Kind::break_lock, name})},
+              {"count", all.size()},
+              {"holding", std::ranges::count(all, true, &Contender::holds)}};
+  out["contenders"] = first_of(all, rows, [&lock](const Contender& contender) {
+    Json one = contender_json(contender);
+    one["expires_ms"] = lock.expiry_of(contender);
+    return one;
+  });
   return out;
 }
 
@@ -72,30 +78,31 @@ Json candidate_json(const CandidateStatus& candidate) {
   return out;
 }
 
-Json election_json(const Knowledge& known, const std::string& name, const ElectionRecord& election,
+Json election_json(const Model& model, const std::string& name, const ElectionRecord& election,
                    std::size_t rows) {
   const ElectionStatus& status = election.status;
-  Json out = {{"may", may_do(known, {Action::Kind::hand_over, name})},
+  Json out = {{"may", may_do(model, {Action::Kind::hand_over, name})},
               {"has_leader", election.has_leader()},
               {"count", status.candidates.size() + status.aside.size()},
               {"successor", label_text(status.successor.value_or(""))}};
   out["candidates"] = first_of(status.candidates, rows, candidate_json);
   out["aside"] = first_of(status.aside, rows, candidate_json);
-  out["terms"] = first_of(election.terms, election.terms.size(), [](const Term& term) {
-    return Json{{"value", page_text(term.value)},
-                {"fence", std::to_string(term.fence)},
-                {"began_ms", term.began_ms},
-                {"ended_ms", term.ended_ms}};
-  });
+  out["terms"] =
+      first_of(election.terms, election.terms.size(), [](const ElectionRecord::Term& term) {
+        return Json{{"value", page_text(term.value)},
+                    {"fence", std::to_string(term.fence)},
+                    {"began_ms", term.began_ms},
+                    {"ended_ms", term.ended_ms}};
+      });
   return out;
 }
 
-Json permits_json(const KeyCopy& copy, const std::string& name, const SemaphoreState& state,
+Json permits_json(const KeyCache& copy, const std::string& name, const SemaphoreState& state,
                   std::size_t rows) {
   const semaphore::Keys keys(name);
   std::map<std::string, const KeyValue*> stored;  // by id
-  for (auto each = copy.recipes.lower_bound(keys.holders);
-       each != copy.recipes.end() && each->first.starts_with(keys.holders); ++each) {
+  for (auto each = copy.values.lower_bound(keys.holders);
+       each != copy.values.end() && each->first.starts_with(keys.holders); ++each) {
     if (const auto holder = semaphore::Holder::decode(keys, each->second)) {
       stored.emplace(holder->run, &each->second);
     }
@@ -117,11 +124,11 @@ Json permits_json(const KeyCopy& copy, const std::string& name, const SemaphoreS
   });
 }
 
-Json semaphore_json(const Knowledge& known, const std::string& name, const SemaphoreState& state,
+Json semaphore_json(const Model& model, const std::string& name, const SemaphoreState& state,
                     std::size_t rows) {
   const Action set_limit{Action::Kind::set_limit, name};
-  Json out = {{"may", may_do(known, set_limit)},
-              {"seen", seen_json(seen_in(known.keeper.keys(), set_limit))},
+  Json out = {{"may", may_do(model, set_limit)},
+              {"seen", seen_json(seen_in(model.cache.keys(), set_limit))},
               {"limit", state.limit.total.text()},
               {"limit_text", state.limit.text()},
               {"capacity", state.limit.total_weight()},
@@ -129,7 +136,7 @@ Json semaphore_json(const Knowledge& known, const std::string& name, const Semap
               {"frozen", state.frozen},
               {"holding", state.holders.size()},
               {"count", state.holders.size() + state.queue.size() + state.unfinished.size()}};
-  out["holders"] = permits_json(known.keeper.keys(), name, state, rows);
+  out["holders"] = permits_json(model.cache.keys(), name, state, rows);
   out["queue"] = first_of(state.queue, rows, [](const PermitWaiter& waiter) {
     Json one = process_json(waiter.info);
     one["position"] = waiter.position;
@@ -137,8 +144,9 @@ Json semaphore_json(const Knowledge& known, const std::string& name, const Semap
     one["weight"] = waiter.weight;
     return one;
   });
-  out["unfinished"] = first_of(state.unfinished, rows, [](const UnfinishedRun& run) {
+  out["unfinished"] = first_of(state.unfinished, rows, [&](const UnfinishedRun& run) {
     Json one = process_json(run.info);
+    one["seen"] = seen_json(seen_in(model.cache.keys(), {Action::Kind::forget, name, run.id}));
     one["id"] = page_text(run.id);
     one["reason"] = label_text(run.reason);
     return one;
@@ -147,13 +155,12 @@ Json semaphore_json(const Knowledge& known, const std::string& name, const Semap
 }
 
 Json job_json(const JobRecord& job) {
-  constexpr std::array<const char*, 4> kStates{"running", "succeeded", "failed", "died"};
   Json out = {{"last_success_ms", job.last_success_ms}};
-  out["runs"] = first_of(job.runs, kUsualLimit, [&](const JobRun& run) {
+  out["runs"] = first_of(job.runs, kUsualLimit, [](const JobRun& run) {
     Json one = process_json(run.info);
     one["number"] = run.number;
     one["attempt"] = run.attempt;
-    one["state"] = kStates.at(static_cast<std::size_t>(run.state));
+    one["state"] = JobRecord::state_of(run);
     one["status"] = run.status;
     one["duration_ms"] = run.state == JobRun::State::running ? 0 : run.duration.count();
     one["left_out"] = run.left_out;
@@ -163,32 +170,39 @@ Json job_json(const JobRecord& job) {
 }
 
 // The items whose names pass the query, those with a problem first.
-template <class Item, class ToJson>
-Json list_page(const Knowledge& known, const PageQuery& query, Section section,
-               const std::map<std::string, Item>& items, const ToJson& to_json) {
-  std::set<std::string_view> troubled;
+// `to_json` takes a name with its Record, or a Record alone.
+template <class Record, class ToJson>
+Json list_page(const Model& model, const PageQuery& query, Section section, const ToJson& to_json) {
+  const Items& items = model.cache.state()[section];
+  std::set<std::string_view> with_problem;
   Json unreadable = Json::array();
-  for (const Finding& finding : known.keeper.findings()) {
+  for (const Finding& finding : model.cache.findings()) {
     if (finding.section != section) continue;
-    if (finding.is_problem) troubled.insert(finding.name);
+    if (finding.is_problem) with_problem.insert(finding.name);
     if (finding.kind == "unreadable" && unreadable.size() < kRowsInList) {
       unreadable.push_back(finding_json(finding));
     }
   }
-  std::vector<const std::pair<const std::string, Item>*> chosen;
+  std::vector<const Items::value_type*> chosen;
   for (const auto& item : items) {
     if (query.name.empty() ? matches(item.first, query.filter) : item.first == query.name) {
       chosen.push_back(&item);
     }
   }
   std::ranges::stable_partition(chosen,
-                                [&](const auto* one) { return troubled.contains(one->first); });
+                                [&](const auto* one) { return with_problem.contains(one->first); });
   const std::size_t rows = query.name.empty() ? kRowsInList : query.limit;
   Json out = {{"all", items.size()}, {"total", chosen.size()}, {"findings", std::move(unreadable)}};
-  out["items"] = first_of(chosen, query.limit, [&](const auto* item) {
-    Json one = to_json(item->first, item->second, rows);
+  out["items"] = first_of(chosen, query.limit, [&](const Items::value_type* item) {
+    const auto& record = item->second.as<Record>();
+    Json one;
+    if constexpr (std::invocable<ToJson, const Record&>) {
+      one = to_json(record);
+    } else {
+      one = to_json(model, item->first, record, rows);
+    }
     one["name"] = page_text(item->first);
-    one["findings"] = findings_json(known, section, item->first);
+    one["findings"] = findings_json(model, section, item->first);
     return one;
   });
   return out;
@@ -205,20 +219,16 @@ Json member_json(const MemberState& member) {
           {"quota_bytes", member.quota_bytes}};
 }
 
-Json overview_page(const Knowledge& known, const PageQuery& query) {
-  const Situation& now = known.keeper.situation();
-  Json out = {{"total", known.keeper.findings().size()},
-              {"counts",
-               {{"locks", now.locks.size()},
-                {"elections", now.elections.size()},
-                {"semaphores", now.semaphores.size()},
-                {"rollouts", now.rollouts.size()},
-                {"jobs", now.jobs.size()},
-                {"services", now.services.size()}}}};
-  out["findings"] = first_of(known.keeper.findings(), query.limit, finding_json);
+Json overview_page(const Model& model, const PageQuery& query) {
+  const StoreState& now = model.cache.state();
+  Json out = {{"total", model.cache.findings().size()}};
+  for (const auto& [section, recipe] : kRecipes) {
+    out["counts"][std::string(recipe.plural)] = now[section].size();
+  }
+  out["findings"] = first_of(model.cache.findings(), query.limit, finding_json);
   out["members"] = first_of(now.cluster.members, kLargestLimit, member_json);
   const Sample* before = nullptr;
-  out["samples"] = first_of(known.samples, kLargestLimit, [&before](const Sample& sample) {
+  out["samples"] = first_of(model.samples, kLargestLimit, [&before](const Sample& sample) {
     // Null: unknown. A restore moves the revision without a write, and takes a while.
     Json writes;
     const std::int64_t time_ms = before == nullptr ? 0 : sample.time_ms - before->time_ms;
@@ -233,50 +243,44 @@ Json overview_page(const Knowledge& known, const PageQuery& query) {
   return out;
 }
 
-Json content_of(const Knowledge& known, const PageQuery& query) {
-  if (query.view == "rollout") return rollout_page(known, query);
-  if (query.view == "service") return service_page(known, query);
-  if (query.view == "host") return host_page(known, query);
-  const Situation& now = known.keeper.situation();
+Json content_of(const Model& model, const PageQuery& query) {
+  if (query.view == "rollout") return rollout_page(model, query);
+  if (query.view == "service") return service_page(model, query);
+  if (query.view == "host") return host_page(model, query);
   const Section section = section_of_view(query.view).value_or(Section::cluster);
-  const auto list = [&](const auto& items, auto* to_json) {
-    return list_page(known, query, section, items, std::bind_front(to_json, std::cref(known)));
-  };
-  const auto summaries = [&](const auto& items, auto* to_json) {
-    return list_page(known, query, section, items,
-                     [&](const auto&, const auto& item, std::size_t) { return to_json(item); });
-  };
   switch (section) {
     case Section::locks:
-      return list(now.locks, lock_json);
+      return list_page<LockRecord>(model, query, section, &lock_json);
     case Section::elections:
-      return list(now.elections, election_json);
+      return list_page<ElectionRecord>(model, query, section, &election_json);
     case Section::semaphores:
-      return list(now.semaphores, semaphore_json);
+      return list_page<SemaphoreState>(model, query, section, &semaphore_json);
     case Section::rollouts:
-      return summaries(now.rollouts, rollout_summary);
+      return list_page<RolloutRecord>(model, query, section, &rollout_summary);
     case Section::jobs:
-      return summaries(now.jobs, job_json);
+      return list_page<JobRecord>(model, query, section, &job_json);
     case Section::services:
-      return summaries(now.services, service_summary);
+      return list_page<ServiceRecord>(model, query, section, &service_summary);
     case Section::keys:
-      return keys_page(known, query);
+      return keys_page(model, query);
     case Section::cluster:
       break;
   }
-  return overview_page(known, query);
+  return overview_page(model, query);
 }
 
 // The part of the frame that changes.
-Json condition_json(const Knowledge& known) {
+Json condition_json(const Model& model) {
   std::array<int, kSections> problems{};
-  for (const Finding& finding : known.keeper.findings()) {
+  for (const Finding& finding : model.cache.findings()) {
     problems.at(static_cast<std::size_t>(finding.section)) += finding.is_problem ? 1 : 0;
   }
-  Json out = {{"loaded", known.is_loaded},
-              {"limited", known.is_loaded && !known.rights.reads_everything()},
-              {"trouble", known.trouble ? label_text(known.trouble->message) : ""},
-              {"trouble_since_ms", known.trouble ? known.trouble_since_ms : 0}};
+  const std::optional<Error>& error = model.error();
+  const bool sees_all = model.rights.reads_everything() && model.rights.browsable == all_keys();
+  Json out = {{"loaded", model.is_loaded},
+              {"limited", model.is_loaded && !sees_all},
+              {"trouble", error ? label_text(error->message) : ""},
+              {"trouble_since_ms", model.cache.state().error_since_ms}};
   for (std::size_t section = 0; section < kSections; ++section) {
     out["problems"][std::string(name_of(static_cast<Section>(section)))] = problems.at(section);
   }
@@ -292,13 +296,13 @@ Json seen_json(const std::vector<std::int64_t>& seen) {
   return text;
 }
 
-bool may_do(const Knowledge& known, const Action& action) {
-  return std::ranges::all_of(prefixes_of(action), [&known](const std::string& prefix) {
-    return known.rights.may_change(prefix);
+bool may_do(const Model& model, const Action& action) {
+  return std::ranges::all_of(prefixes_of(action), [&model](const std::string& prefix) {
+    return model.rights.may_change(prefix);
   });
 }
 
-Json findings_json(const Knowledge& known, Section section, const std::string& name) {
+Json findings_json(const Model& model, Section section, const std::string& name) {
   Json list = Json::array();
   using Place = std::tuple<bool, Section, std::string_view>;
   const auto place_of = [](const Finding& one) {
@@ -306,7 +310,7 @@ Json findings_json(const Knowledge& known, Section section, const std::string& n
   };
   for (const bool is_notice : {false, true}) {
     for (const Finding& finding : std::ranges::equal_range(
-             known.keeper.findings(), Place(is_notice, section, name), {}, place_of)) {
+             model.cache.findings(), Place(is_notice, section, name), {}, place_of)) {
       list.push_back(finding_json(finding));
     }
   }
@@ -325,29 +329,30 @@ std::optional<PageQuery> PageQuery::of(const http::Request& request) {
   return query;
 }
 
-std::string page_stamp(const Knowledge& known, const PageQuery& query) {
+std::string page_stamp(const Model& model, const PageQuery& query) {
   const Section section = section_of_view(query.view).value_or(Section::cluster);
-  std::uint64_t generation = known.keeper.generation(section);
+  std::uint64_t generation = model.cache.generation(section);
+  if (section == Section::keys) generation += model.names_generation;
   if (section == Section::cluster) {
     for (std::size_t other = 1; other < static_cast<std::size_t>(Section::keys); ++other) {
-      generation += known.keeper.generation(static_cast<Section>(other));
+      generation += model.cache.generation(static_cast<Section>(other));
     }
   }
-  const auto chosen = known.keeper.keys().names.find(query.chosen);
-  const bool shows_key = section == Section::keys && chosen != known.keeper.keys().names.end();
-  const bool has_charts = section == Section::cluster && !known.samples.empty();
+  const auto chosen = model.names.mod_revisions.find(query.chosen);
+  const bool shows_key = section == Section::keys && chosen != model.names.mod_revisions.end();
+  const bool has_charts = section == Section::cluster && !model.samples.empty();
   return Json::array({generation, shows_key ? chosen->second : 0,
-                      has_charts ? known.samples.back().time_ms : 0, condition_json(known)})
+                      has_charts ? model.samples.back().time_ms : 0, condition_json(model)})
       .dump();
 }
 
-std::string page_json(const Knowledge& known, const PageQuery& query, const Frame& frame) {
-  Json out = {{"frame", condition_json(known)}};
+std::string page_json(const Model& model, const PageQuery& query, const Frame& frame) {
+  Json out = {{"frame", condition_json(model)}};
   out["frame"].update({{"title", label_text(frame.title)},
                        {"color", frame.color},
                        {"user", label_text(frame.user)},
                        {"refusal", frame.refusal}});
-  out["page"] = content_of(known, query);
+  out["page"] = content_of(model, query);
   return out.dump();
 }
 

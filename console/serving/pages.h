@@ -3,9 +3,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <stop_token>
 #include <string>
 
-#include "conclave/console/reading/follower.h"
+#include "conclave/client/client.h"
+#include "conclave/console/reading/model.h"
 #include "conclave/http/message.h"
 
 namespace conclave::console {
@@ -34,8 +36,8 @@ struct Frame {
 };
 
 // Cheap. While it is the same, so is the page.
-std::string page_stamp(const Knowledge& known, const PageQuery& query);
-std::string page_json(const Knowledge& known, const PageQuery& query, const Frame& frame);
+std::string page_stamp(const Model& model, const PageQuery& query);
+std::string page_json(const Model& model, const PageQuery& query, const Frame& frame);
 
 // Up to ten versions of a key from the store, the newest first, beginning at `revision`. Blocks.
 // Errors: those of a read.

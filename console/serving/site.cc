@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/console/acting/carry_out.h"
 #include "conclave/console/reading/store_reading.h"
@@ -98,28 +99,53 @@ Result<Action> action_in(const std::string& body) {
   return action;
 }
 
-// A stranger's client may have a certificate, with which it could go on until the follower notices
+// The anonymous client may have a certificate, with which it could go on until the informer notices
 // that authentication is on.
 Result<void> check_still_open(Viewer& viewer, const std::stop_token& stop) {
   if (!viewer.user().empty()) return {};
-  const Result<bool> is_closed = requires_login(viewer.client, stop);
-  if (!is_closed) return Error{Errc::unavailable, is_closed.error().message};
-  if (*is_closed) return Error{Errc::permission_denied, "authentication is on: log in"};
-  return {};
+  Result<void> open = check_open_to_all(viewer.client, stop);
+  if (open || open.error().code == Errc::permission_denied) return open;
+  return Error{Errc::unavailable, open.error().message, open.error().reason};
 }
 
-Result<void> act_as(Viewer& viewer, const Action& action, const std::stop_token& stop) {
+Error not_shown() {
+  return {Errc::permission_denied,
+          "this console does not show that key; see --prefixes and --show-keys"};
+}
+
+// The console's own credential may reach further than its visitors should.
+Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::stop_token& stop) {
   if (Result<void> open = check_still_open(viewer, stop); !open) return open;
-  if (!action.is_about_host()) return carry_out(viewer.client, action, stop);
-  const auto guard =
-      viewer.follower.look([&action](const Knowledge& known) -> Result<std::vector<Compare>> {
-        if (known.trouble) return Error{Errc::unavailable, known.trouble->message};
-        const auto instances = instances_on(known.keeper.situation(), action.name);
-        if (seen_of_host(known.keeper.keys(), instances) != action.seen) return changed_meanwhile();
-        return guard_of_host(known.keeper.keys(), instances);
+  viewer.informer.wait_for_first_read(stop);
+  return viewer.informer.look([&key](const Model& model) -> Result<void> {
+    if (!model.is_loaded) return Error{Errc::unavailable, "it has not been read yet"};
+    return covers(model.rights.browsable, KeyRange::of_request(key, "")) ? Result<void>()
+                                                                         : not_shown();
+  });
+}
+
+Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
+                    const std::stop_token& stop) {
+  if (Result<void> open = check_still_open(viewer, stop); !open) return open;
+  for (const std::string& prefix : prefixes_of(action)) {
+    if (!covers(scope.ranges(), KeyRange::of_prefix(prefix))) return not_shown();
+  }
+  viewer.informer.wait_for_first_read(stop);
+  const auto host_guard =
+      viewer.informer.look([&action](const Model& model) -> Result<std::vector<Compare>> {
+        if (const auto& error = model.error())
+          return Error{Errc::unavailable, error->message, error->reason};
+        const KeyCache& keys = model.cache.keys();
+        // Any key with a lease would pass for a lock's, so only cached keys are accepted.
+        if (!action.key.empty() && !keys.values.contains(action.key)) return changed_meanwhile();
+        if (!action.is_about_host()) return std::vector<Compare>();
+        const auto instances = instances_on(model.cache.state(), action.name);
+        if (seen_of_host(keys, instances) != action.seen) return changed_meanwhile();
+        return guard_of_host(keys, instances);
       });
-  if (!guard) return guard.error();
-  return carry_out_on_host(viewer.client, action, *guard);
+  if (!host_guard) return host_guard.error();
+  return action.is_about_host() ? carry_out_on_host(viewer.client, action, *host_guard)
+                                : carry_out(viewer.client, action, stop);
 }
 
 }  // namespace
@@ -133,9 +159,9 @@ Site::~Site() {
 
 Result<std::unique_ptr<Site>> Site::open(const http::Server& server, SiteOptions options) {
   std::unique_ptr<Site> site(new Site(server, std::move(options)));
-  Result<ViewerPointer> stranger = site->connect("", "");
-  if (!stranger) return stranger.error();
-  site->stranger_ = *std::move(stranger);
+  Result<ViewerPointer> anonymous = site->connect("", "");
+  if (!anonymous) return anonymous.error();
+  site->anonymous_ = *std::move(anonymous);
   return site;
 }
 
@@ -148,18 +174,20 @@ Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::st
   const auto wake = [this] {
     if (!is_waking_.exchange(true)) server_.post([this] { wake_waiters(); });
   };
-  return std::make_shared<Viewer>(*std::move(client),
-                                  FollowOptions{options_.expected, user.empty(), wake});
+  return std::make_shared<Viewer>(
+      *std::move(client), InformerOptions{options_.expected, options_.scope, user.empty(), wake});
 }
 
 Site::ViewerPointer Site::viewer_of(std::string_view token) {
-  if (ViewerPointer viewer = visitors_.by_token(token, BootClock::now())) return viewer;
-  return stranger_->needs_login() ? nullptr : stranger_;
+  if (ViewerPointer viewer = logins_.by_token(token, BootClock::now())) return viewer;
+  return anonymous_->needs_login() ? nullptr : anonymous_;
 }
 
 void Site::tidy_up() {
-  for (ViewerPointer& viewer : visitors_.take_ended(BootClock::now())) {
-    undertaker_.run_soon([ended = std::move(viewer)]() mutable { ended.reset(); });
+  for (ViewerPointer& viewer : logins_.take_ended(BootClock::now())) {
+    std::erase_if(rendered_,
+                  [&viewer](const auto& page) { return page.first.first == viewer.get(); });
+    cleanup_.run_soon([ended = std::move(viewer)]() mutable { ended.reset(); });
   }
 }
 
@@ -168,9 +196,9 @@ http::Response Site::login_request() const {
 }
 
 http::Response Site::health() const {
-  // It serves its last view, so a balancer should not take it out while the store is away.
-  const std::string reason = stranger_->follower.look([](const Knowledge& known) {
-    return known.trouble && !known.needs_login ? "the store does not answer" : "";
+  // It serves its last view, so a balancer should not take it out while the store is unreachable.
+  const std::string reason = anonymous_->informer.look([](const Model& model) {
+    return model.error() && !model.needs_login ? "the store does not answer" : "";
   });
   return answer_of(200, {{"health", "true"}, {"reason", reason}});
 }
@@ -183,7 +211,7 @@ void Site::handle(const http::Request& request, const http::Reply& reply) {
     return request.method == method && path.ends_with(ending);
   };
   if (is("GET", "/health")) return send_protected(reply, health());
-  if (auto refusal = foreign_refusal(options_.access, request)) {
+  if (auto refusal = cross_site_refusal(options_.access, request)) {
     return send_protected(reply, *std::move(refusal));
   }
   if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
@@ -193,7 +221,8 @@ void Site::handle(const http::Request& request, const http::Reply& reply) {
   if (is("GET", "/api/page")) return serve_page(request, reply);
   if (is("POST", "/api/login")) return serve_login(request, reply);
   if (is("POST", "/api/logout")) {
-    visitors_.close_session(token_in(request));
+    logins_.close_session(token_in(request));
+    tidy_up();
     wake_waiters();
     return send_protected(reply, answer_of(200, Json::object()));
   }
@@ -227,16 +256,21 @@ bool Site::answer_if_changed(Waiter& waiter) {
     send_protected(waiter.reply, login_request());
     return true;
   }
-  return viewer->follower.look([&](const Knowledge& known) {
-    std::string stamp = page_stamp(known, waiter.query);
+  const bool lists_keys = waiter.query.view == name_of(Section::keys);
+  if (lists_keys) viewer->informer.want_names();
+  return viewer->informer.look([&](const Model& model) {
+    const bool awaits_names =
+        !model.error() && !model.names.is_loaded() && model.names.error.empty();
+    if (lists_keys && awaits_names) return false;
+    std::string stamp = page_stamp(model, waiter.query);
     if (stamp == waiter.stamp) return false;
     if (rendered_.size() >= kRenderedMax) rendered_.clear();
     Rendered& page = rendered_[{viewer.get(), waiter.query}];
     // A new viewer may have the address of one that is gone.
     if (page.stamp != stamp || page.viewer.expired()) {
       const Frame frame{options_.title, options_.color, viewer->user(),
-                        action_refusal(options_.access, viewer != stranger_)};
-      std::string json = page_json(known, waiter.query, frame);
+                        action_refusal(options_.access, viewer != anonymous_)};
+      std::string json = page_json(model, waiter.query, frame);
       std::string tag = hex(std::hash<std::string>()(json));
       page = {stamp, std::move(tag), http::Body::of(std::move(json)), viewer};
     }
@@ -271,8 +305,8 @@ void Site::serve_key(const ViewerPointer& viewer, const http::Request& request,
   answer_later(viewer, reply,
                [key = bytes_of_page_text(request.parameter("key").value_or("")), revision,
                 stop = stop_.get_token()](Viewer& as) {
-                 if (auto open = check_still_open(as, stop); !open)
-                   return error_answer(open.error());
+                 if (auto may = check_browsable(as, key, stop); !may)
+                   return error_answer(may.error());
                  Result<std::string> json = key_versions(as.client, key, revision, stop);
                  if (!json) return error_answer(json.error());
                  return http::json_response(200, http::Body::of(*std::move(json)));
@@ -284,11 +318,16 @@ void Site::serve_action(const ViewerPointer& viewer, const http::Request& reques
   const Result<Action> action = action_in(request.body);
   if (!action) return send_protected(reply, error_answer(action.error()));
   const std::string command = options_.command_line(command_of(*action), viewer->user());
-  if (only_shows) return send_protected(reply, answer_of(200, {{"command", page_text(command)}}));
-  const std::string refusal = action_refusal(options_.access, viewer != stranger_);
+  if (only_shows) {
+    const std::string warning = viewer->informer.look(
+        [&action](const Model& model) { return warning_for(model.cache.state(), *action); });
+    return send_protected(
+        reply, answer_of(200, {{"command", page_text(command)}, {"warning", page_text(warning)}}));
+  }
+  const std::string refusal = action_refusal(options_.access, viewer != anonymous_);
   if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
   answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
-    const Result<void> done = act_as(as, action, stop_.get_token());
+    const Result<void> done = act_as(as, options_.scope, action, stop_.get_token());
     options_.tell(command + (done ? ": done" : ": " + done.error().message));
     return done ? answer_of(200, Json::object()) : error_answer(done.error());
   });
@@ -299,18 +338,18 @@ void Site::log_in(const std::string& user, const std::string& password, bool is_
                   std::function<void(const Result<ViewerPointer>&)> then) {
   // Without a name, the client would be the user of the console's certificate.
   if (user.empty()) return then(Error{Errc::permission_denied, "the user's name is empty"});
-  const ViewerPointer known = visitors_.by_password(user, password, BootClock::now());
+  const ViewerPointer known = logins_.by_password(user, password);
   // A password that is in use waits in line too. If it were answered at once, guesses could be told
   // apart without the cost of the store's check.
-  const bool is_taken = logins_.run([this, user, password, is_scrape, known,
-                                     then = std::move(then)] {
+  const bool is_taken = login_threads_.run([this, user, password, is_scrape, known,
+                                            then = std::move(then)] {
     const Result<void> good =
         known && is_scrape ? Result<void>()
-                           : check_password(stranger_->client, user, password, stop_.get_token());
+                           : check_password(anonymous_->client, user, password, stop_.get_token());
     Result<ViewerPointer> viewer = !good ? good.error() : known ? known : connect(user, password);
-    if (viewer) (*viewer)->follower.wait_for_first_look(stop_.get_token());
-    server_.post([this, then, viewer = std::move(viewer)] {
-      then(viewer ? visitors_.add(*viewer, BootClock::now()) : viewer);
+    if (viewer) (*viewer)->informer.wait_for_first_read(stop_.get_token());
+    server_.post([this, then, is_scrape, viewer = std::move(viewer)] {
+      then(viewer ? logins_.add(*viewer, is_scrape, BootClock::now()) : viewer);
       tidy_up();
     });
   });
@@ -322,7 +361,7 @@ void Site::serve_login(const http::Request& request, const http::Reply& reply) {
   log_in(fields["user"], fields["password"], /*is_scrape=*/false, reply,
          [this, reply](const Result<ViewerPointer>& viewer) {
            if (!viewer) return send_protected(reply, error_answer(viewer.error()));
-           const Result<std::string> token = visitors_.open_session(*viewer, BootClock::now());
+           const Result<std::string> token = logins_.open_session(*viewer, BootClock::now());
            send_protected(
                reply, token ? answer_of(200, {{"token", *token}}) : error_answer(token.error()));
          });
@@ -339,13 +378,13 @@ void Site::serve_metrics(const http::Request& request, const http::Reply& reply)
       return send_protected(reply, std::move(refusal));
     }
     MetricsText text;
-    (*viewer)->follower.look([&text](const Knowledge& known) { add_recipe_metrics(text, known); });
+    (*viewer)->informer.look([&text](const Model& model) { add_recipe_metrics(text, model); });
     server_.add_metrics(text);
     send_protected(reply, {200,
                            {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}},
                            http::Body::of(text.take())});
   };
-  if (!stranger_->needs_login()) return serve(stranger_);
+  if (!anonymous_->needs_login()) return serve(anonymous_);
   constexpr std::string_view kBasic = "Basic ";
   const std::string_view given = request.header("authorization").value_or("");
   const std::string login =
@@ -353,6 +392,21 @@ void Site::serve_metrics(const http::Request& request, const http::Reply& reply)
   const std::string user = login.substr(0, login.find(':'));
   const std::string password = login.substr(std::min(user.size() + 1, login.size()));
   log_in(user, password, /*is_scrape=*/true, reply, serve);
+}
+
+Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
+                   const std::stop_token& stop, const std::function<bool(const Url&)>& on_start) {
+  const auto bound = http::Server::bind(listener);
+  if (!bound) return bound.error();
+  http::Server& server = **bound;
+  const auto site = Site::open(server, std::move(options));
+  if (!site) return site.error();
+  Result<void> started = server.start(std::bind_front(&Site::handle, site->get()));
+  if (started && on_start(server.url())) {
+    while (sleep_for(std::chrono::seconds(10), stop)) server.post([&site] { (*site)->tidy_up(); });
+  }
+  server.stop();
+  return started;
 }
 
 }  // namespace conclave::console

@@ -12,8 +12,8 @@
 
 #include "conclave/base/os/work_thread.h"
 #include "conclave/console/serving/access.h"
+#include "conclave/console/serving/logins.h"
 #include "conclave/console/serving/pages.h"
-#include "conclave/console/serving/visitors.h"
 #include "conclave/http/server.h"
 #include "conclave/http/thread_pool.h"
 
@@ -22,7 +22,8 @@ namespace conclave::console {
 struct SiteOptions {
   ClientOptions store{};  // its user is ignored: visitors bring their own
   AccessRules access{};
-  Expected expected{};
+  Names expected{};
+  Scope scope{};
   std::string title{};
   std::string color{};
   // Makes a line for the user's shell from the words after `conclave`.
@@ -36,7 +37,7 @@ struct SiteOptions {
 //   GET  /, /assets/FILE       the page
 //   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 5 s
 //   GET  /api/key?key=…        a key's versions
-//   POST /api/command          the command for an action
+//   POST /api/command          the command for an action, and a warning
 //   POST /api/act, /api/login, /api/logout
 //   GET  /metrics, /health
 //
@@ -72,7 +73,7 @@ class Site {
   // Null: the visitor has to log in.
   ViewerPointer viewer_of(std::string_view token);
   // Calls `then` on the server's thread. `is_scrape`: a password that is in use is not sent to the
-  // store again, so that the metrics are served while it is away.
+  // store again, so that the metrics are served while it is unreachable.
   void log_in(const std::string& user, const std::string& password, bool is_scrape,
               const http::Reply& reply, std::function<void(const Result<ViewerPointer>&)> then);
 
@@ -95,14 +96,19 @@ class Site {
   const SiteOptions options_;
   std::stop_source stop_;
   std::atomic<bool> is_waking_ = false;
-  ViewerPointer stranger_;  // for all visitors while authentication is off
-  Visitors visitors_;
+  ViewerPointer anonymous_;  // for all visitors while authentication is off
+  Logins logins_;
   std::map<std::uint64_t, Waiter> waiters_;
   std::uint64_t last_waiter_ = 0;
   std::map<std::pair<const Viewer*, PageQuery>, Rendered> rendered_;
-  WorkThread undertaker_;  // destroys viewers
-  http::ThreadPool logins_{2, 32};
+  WorkThread cleanup_;  // destroys viewers
+  http::ThreadPool login_threads_{2, 32};
   http::ThreadPool work_{8, 256};
 };
+
+// Serves the console until a stop is requested. `on_start` gets its address, and returns whether to
+// go on. Errors: those of http::Server and Site::open().
+Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
+                   const std::stop_token& stop, const std::function<bool(const Url&)>& on_start);
 
 }  // namespace conclave::console

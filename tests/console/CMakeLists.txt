@@ -1,5 +1,5 @@
 # `conclave status` and the console on real processes, the pages in Chromium.
-conclave_python_test(console_command processes command_test.Command)
+conclave_python_test(console_command processes command_test.Command command_test.WithCertificate)
 conclave_python_test(console_pages processes pages_test.Pages)
 conclave_python_test(console_visits long pages_test.Visits)
 conclave_python_test(console_faults long pages_test.Faults command_test.Wiped)

@@ -1,14 +1,16 @@
 """`conclave status`, and the console without a browser."""
 import base64
 import json
+import re
 import shlex
 import shutil
 import signal
+import time
 import urllib.request
 from typing import Any
 
 from console_rig import ConsoleRig, ask, fields
-from rig import BIN, PEERS
+from rig import BIN, PEERS, Rig
 
 
 class Command(ConsoleRig):
@@ -116,6 +118,90 @@ class Command(ConsoleRig):
         self.assertEqual(self.start(BIN / "conclave", *shlex.split(command)[1:]).wait(), 0, self.recent())
         self.assertEqual(self.item("services", "web")["available"], 0)
 
+    def test_the_shown_command_works_in_a_shell_for_odd_names(self) -> None:
+        self.start_console()
+        for number, name in enumerate(["-x", "--", "help", " it's\t$(x) ", "a\u200b\u00a0b", "line\nend"], 10):
+            self.store_call("lease/grant", {"TTL": 600, "ID": number})
+            self.put_all({f"{name}/{number:x}": ""}, lease=number)
+            self.until("the lock", lambda: [one["name"] for one in self.page("locks")["page"]["items"]] == [name])
+            holder = self.page("locks")["page"]["items"][0]["contenders"][0]
+            action = {"kind": "break_lock", "name": name, "key": holder["key"], "seen": holder["fence"]}
+            command = json.loads(ask(self.console_port, "/api/command", action)[1])["command"]
+            self.assertTrue(command.isascii() and command.isprintable(), command)
+            self.assertEqual(self.start("/bin/bash", "-c", f"{BIN}/{command}").wait(), 0, self.recent())
+            self.assertEqual(self.status()[1]["locks"], [])
+
+    def test_problems_get_their_lines_before_anything_healthy(self) -> None:
+        self.put_all({f"+svc/{status}-{number}/a/instance": fields(address="10.0.0.1:80", status=status)
+                      for status, count in [("up", 50), ("down", 36)] for number in range(count)})
+        self.assertEqual(self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", output="screen").wait(), 2)
+        text = (self.folder / "screen").read_text()
+        self.assertEqual((text.count("\n  ! "), text.count("\n"), "with --all" in text), (36, 40, True))
+
+    def test_a_store_that_does_not_answer_is_a_problem(self) -> None:
+        def has_problems(count: int) -> bool:
+            return f"\nconclave_problems {count}\n" in ask(self.console_port, "/metrics")[1]
+        (member,) = self.members.values()
+        member.send_signal(signal.SIGSTOP)
+        self.start_console()
+        self.assertFalse(has_problems(0))
+        member.send_signal(signal.SIGCONT)
+        self.until("no problem", lambda: has_problems(0))
+
+    def test_the_release_of_a_member_and_the_expiry_of_a_detached_lock_are_shown(self) -> None:
+        self.do("lock", "deploy", "--detach", "--ttl", "90m")
+        self.assertRegex(self.output("status"), "deploy .*, expires in 1 h")
+        shown = self.status()[1]
+        self.assertAlmostEqual(shown["locks"][0]["holders"][0]["expires_ms"] / 1000, time.time() + 5400, delta=120)
+        self.assertEqual(shown["members"][0]["version"], self.output("endpoint", "status").split(", ")[2])
+        self.start_console()
+        self.until("the expiry", lambda: self.page("locks")["page"]["items"][0]["contenders"][0]["expires_ms"])
+
+    def test_prefixes_confine_status_and_the_console(self) -> None:
+        for name in ["ours", "theirs"]:
+            self.do("lock", f"{name}/deploy", "--detach", "--ttl", 600)
+            self.do("rollout", "start", name)
+        flags = ["--prefixes", "ours/,+rollout/ours/"]
+        shown = self.status(*flags)[1]
+        self.assertEqual([one["name"] for one in shown["locks"] + shown["rollouts"]], ["ours/deploy", "ours"])
+        self.start_console(*flags)
+        self.assertEqual(self.page("keys&filter=theirs")["page"]["levels"][0]["total"], 0)
+        self.assertEqual(ask(self.console_port, "/api/key?key=%2brollout/theirs/s/plan")[0], 403)
+        self.assertEqual(ask(self.console_port, "/api/act", {**self.pause("ours"), "name": "theirs"})[0], 403)
+        self.assertEqual(ask(self.console_port, "/api/act", self.pause("ours"))[0], 200)
+
+    def test_other_programs_keys_are_not_walked_to_find_locks(self) -> None:
+        def sent_bytes() -> float:
+            metrics = ask(next(iter(self.members)), "/metrics")[1]
+            return float(re.findall(r"^etcd_network_client_grpc_sent_bytes_total (.*)", metrics, re.M)[0])
+        self.put_all({f"/registry/{number:01000}": "" for number in range(500)})
+        self.do("lock", "deploy", "--detach", "--ttl", 600)
+        before = sent_bytes()
+        self.assertTrue(self.item("locks", "deploy"))
+        self.start_console()
+        self.assertEqual(self.page("locks")["page"]["all"], 1)
+        self.assertLess(sent_bytes() - before, 100_000)
+        self.assertEqual(self.page("keys")["page"]["all"], 501)
+        self.assertGreater(sent_bytes() - before, 500_000)
+        for lease in range(1, 503):  # with more leases than keys, the keys are walked
+            self.store_call("lease/grant", {"TTL": 600, "ID": lease})
+        self.assertTrue(self.item("locks", "deploy"))
+
+    def test_a_logout_ends_the_watch_of_the_last_session(self) -> None:
+        def watches() -> int:
+            metrics = ask(next(iter(self.members)), "/metrics")[1]
+            return int(re.findall(r"^etcd_debugging_mvcc_watcher_total (.*)", metrics, re.M)[0])
+        for line in ["user add root:secret", "auth enable"]:
+            self.do(*line.split())
+        self.start_console()
+        logins = [ask(self.console_port, "/api/login", {"user": "root", "password": "secret"}) for _ in range(2)]
+        first, second = [{"X_Conclave_Session": json.loads(login[1])["token"]} for login in logins]
+        self.until("one watch", lambda: watches() == 1)
+        ask(self.console_port, "/api/logout", {}, **first)
+        self.assertEqual((self.page("locks", **second)["frame"]["user"], watches()), ("root", 1))
+        ask(self.console_port, "/api/logout", {}, **second)
+        self.until("no watch", lambda: watches() == 0)
+
     def test_a_deeply_nested_body_is_only_bad_input(self) -> None:
         self.start("/usr/bin/prlimit", f"--stack={1 << 20}", BIN / "conclave", "--endpoints", self.endpoints, "console",
                    "--listen", f"127.0.0.1:{self.console_port}")
@@ -131,7 +217,7 @@ class Command(ConsoleRig):
                                 (403, {"Origin": "null"}), (403, {"Sec_Fetch_Site": "same-site"})]:
             for path, body in [("/api/act", action), ("/api/page?view=keys", None), ("/metrics", None)]:
                 self.assertEqual(ask(self.console_port, path, body, **headers)[0], status, (path, headers))
-        for body in [{**action, "seen": ""}, {**action, "seen": "0"}, {**action, "kind": "abort"}, [], "x"]:
+        for body in [{**action, "seen": ""}, {**action, "seen": "0"}, {**action, "kind": "erase"}, [], "x"]:
             self.assertEqual(ask(self.console_port, "/api/act", body)[0], 400, body)
         self.assertFalse(self.item("rollouts", "os")["paused"])
         for status in [200, 409]:
@@ -168,6 +254,36 @@ class Command(ConsoleRig):
         self.assertEqual(("seen" in metrics, "secret" in metrics), (True, False))
         self.do("--user", "root:secret", "user", "delete", "ann")
         self.until("the session's end", lambda: ask(self.console_port, "/api/page?view=keys", **session)[0] == 401)
+
+
+class WithCertificate(Rig):
+    """A store that has no users, and admits whoever has a certificate."""
+
+    def test_visitors_see_only_what_they_are_meant_to(self) -> None:
+        self.assertEqual(self.start(
+            "/usr/bin/openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
+            "/CN=admin", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "key", "-out", "cert").wait(), 0, self.recent())
+        self.endpoints = f"https://127.0.0.1:{self.port()}"
+        self.start(BIN / "conclaved", "--listen-client-urls", self.endpoints, "--advertise-client-urls", self.endpoints,
+                   "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--cert-file", "cert", "--key-file", "key",
+                   "--client-cert-auth", "--trusted-ca-file", "cert")
+        admin = ["--cacert", "cert", "--cert", "cert", "--key", "key"]
+        self.until("a store", lambda: self.conclave(*admin, "rollout", "start", "os").wait() == 0)
+        lease = self.output(*admin, "lease", "grant", 600).split()[1]
+        self.do(*admin, "put", "config/a", "public")
+        written = self.output(*admin, "put", "secret/a", "hidden", "--lease", lease, "-w", "json")
+        for flags, statuses in [([], [200, 403, 403]), (["--show-keys", "config/"], [200, 200, 403]),
+                                (["--show-keys", "*"], [200, 200, 200])]:
+            port = self.port()
+            self.conclave(*admin, "console", "--listen", f"127.0.0.1:{port}", *flags)
+            self.until("the keys", lambda: "+rollout/" in ask(port, "/api/page?view=keys")[1])
+            self.assertEqual([ask(port, f"/api/key?key={key}")[0] for key in ["%2brollout/os/s/plan", "config/a", "secret/a"]],
+                             statuses)
+            self.assertEqual("secret/" in ask(port, "/api/page?view=keys")[1], statuses[2] == 200)
+            action = {"kind": "break_lock", "name": "secret", "key": "secret/a",
+                      "seen": str(json.loads(written)["header"]["revision"])}
+            self.assertEqual(ask(port, "/api/act", action)[0], 409)
+        self.assertIn("see only Conclave's own keys; --show-keys", self.recent())
 
 
 class Wiped(ConsoleRig):

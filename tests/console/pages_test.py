@@ -93,6 +93,10 @@ class Pages(Acting):
         self.sees("1 of 2 taken")
         shown = json.loads(self.output("semaphore", MARKUP, "--status", "-w", "json"))
         self.assertEqual([one["label"] for one in shown["holders"]], ["next"])
+        self.act("Forget", "Unfinished", ["semaphore", MARKUP, "--forget", MARKUP])
+        self.misses("Unfinished")
+        self.act("Freeze", "", ["semaphore", MARKUP, "--freeze", "--reason", MARKUP], MARKUP)
+        self.sees(f"Is frozen: {MARKUP}")
 
     def test_elections(self) -> None:
         self.visit("elections")
@@ -151,6 +155,16 @@ class Pages(Acting):
         self.put_all({f"+rollout/{MARKUP}/x/many-{number}": "" for number in range(100)})
         self.click("", selector="i[title='many-42: due, held']")
         self.until("one host", lambda: self.browser.text("tbody .strong") == "many-42")
+        self.act("Abort", "", ["rollout", "abort", MARKUP, "--reason", MARKUP], MARKUP)
+        self.assertEqual(shown("outcome"), ["aborted"])
+
+    def test_the_permit_of_an_overdue_host_is_released(self) -> None:
+        self.do("rollout", "start", "reboots", "--deadline", "1s")
+        self.host("reboots", MARKUP, "sleep", "600")
+        self.visit("rollout?name=reboots")
+        self.sees("is overdue")
+        self.act("Release", "onerror", ["rollout", "release", "reboots", MARKUP])
+        self.assertEqual(self.item("rollouts", "reboots")["running"], 0)
 
     def test_services(self) -> None:
         self.put_all({f"+svc/{service}/{name}/instance": fields(address=address, zone=MARKUP, version=MARKUP)
@@ -169,6 +183,7 @@ class Pages(Acting):
         self.act("Restore", "other", ["override", MARKUP, "other", "--clear"])
         self.click("10.0.0.1:80")
         self.begin("Drain all", "", ["override", "--host", "10.0.0.1"])
+        self.sees("This takes the last instance of db out of service", "dialog")
         self.put_all({"+svc/new/new-1/instance": fields(address="10.0.0.1:81")})
         self.sees("3 instances")
         self.is_refused_as_changed()

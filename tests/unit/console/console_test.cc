@@ -10,7 +10,7 @@
 #include "conclave/console/acting/action.h"
 #include "conclave/console/acting/carry_out.h"
 #include "conclave/console/reading/rights.h"
-#include "conclave/console/reading/situation_keeper.h"
+#include "conclave/console/reading/state_cache.h"
 #include "conclave/console/serving/access.h"
 #include "conclave/console/serving/page_text.h"
 
@@ -32,7 +32,7 @@ std::vector<std::string> briefly(const std::vector<Finding>& findings) {
 
 TEST(Findings, OfMembers) {
   using Role = MemberState::Role;
-  Situation now;
+  StoreState now;
   now.cluster.members = {
       {.name = "a", .role = Role::follower, .lag = 9'000},
       {.name = "b", .role = Role::unreachable},
@@ -44,30 +44,43 @@ TEST(Findings, OfMembers) {
                                                      "!f alarm", "a lagging", "d space"));
   now.cluster = {.members = {{.name = "c", .role = Role::unknown}}};
   EXPECT_THAT(findings_of(now), IsEmpty());
+  now.cluster = {
+      .members = {{.name = "a", .role = Role::leader, .errors = {"stalled: its disk hangs"}},
+                  {.name = "b", .role = Role::follower, .warnings = {"it expires"}}},
+      .has_leader = true};
+  now.error = Error{Errc::unavailable, "no answer"};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! unavailable", "!a stalled", "!b warning"));
 }
 
 TEST(Findings, OfRolloutsTellAPauseFromAStopAndEndWithSuccess) {
-  Situation now;
-  RolloutState& state = now.rollouts["os"].state;
+  RolloutState state;
+  const auto findings = [&state] {
+    StoreState now;
+    now[Section::rollouts]["os"] = summarize(RolloutRecord{state}, 0);
+    return findings_of(now);
+  };
   state.obstacles = {
       {RolloutReason::paused}, {RolloutReason::window_closed}, {RolloutReason::full}};
-  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("os paused"));
+  EXPECT_THAT(briefly(findings()), ElementsAre("os paused"));
   state.obstacles.push_back({RolloutReason::stopped});
   state.hosts = {{.id = "a", .state = RolloutHost::State::overdue},
                  {.id = "b", .state = RolloutHost::State::overdue}};
-  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("!os stopped", "!os overdue", "os paused"));
-  EXPECT_EQ(findings_of(now)[1].text, "a and 1 more are overdue");
+  EXPECT_THAT(briefly(findings()), ElementsAre("!os stopped", "!os overdue", "os paused"));
+  EXPECT_EQ(findings()[1].text, "a and 1 more are overdue");
   state.outcome = RolloutState::Outcome::succeeded;
-  EXPECT_THAT(findings_of(now), IsEmpty());
+  EXPECT_THAT(findings(), IsEmpty());
 }
 
 TEST(Findings, OfJobsGoByTheNewestRun) {
   using State = JobRun::State;
-  Situation now;
-  now.jobs["dead"].runs = {{.state = State::died}, {.state = State::succeeded}};
-  now.jobs["mended"].runs = {{.state = State::succeeded}, {.state = State::failed}};
-  now.jobs["running"].runs = {{.state = State::running}};
-  now.jobs["slow"].runs = {{.state = State::running, .left_out = 1}};
+  StoreState now;
+  const auto add = [&now](const char* name, std::vector<JobRun> runs) {
+    now[Section::jobs][name] = summarize(JobRecord{std::move(runs)});
+  };
+  add("dead", {{.state = State::died}, {.state = State::succeeded}});
+  add("mended", {{.state = State::succeeded}, {.state = State::failed}});
+  add("running", {{.state = State::running}});
+  add("slow", {{.state = State::running, .left_out = 1}});
   EXPECT_THAT(briefly(findings_of(now)), ElementsAre("!dead failed", "!slow overdue"));
 }
 
@@ -80,51 +93,49 @@ Event erase_at(std::int64_t revision, const std::string& key) {
   return {Event::Type::erase, {key, "", 0, revision}, std::nullopt};
 }
 
-TEST(SituationKeeper, KeepsNoValueOfDataOrCheckpoints) {
-  SituationKeeper keeper;
-  keeper.apply({put_at(2, "data/1", "large"), put_at(3, "data/node-7", "large", 7),
-                put_at(4, "+sem/s/c/id", "large"), put_at(5, "deploy/7", "", 7)},
-               1);
-  keeper.refresh(1);
-  EXPECT_EQ(keeper.keys().names.size(), 4U);
-  EXPECT_THAT(keeper.keys().recipes, ElementsAre(testing::Key("deploy/7")));
-  EXPECT_THAT(keeper.situation().locks, ElementsAre(testing::Key("deploy")));
-  keeper.apply({put_at(6, "deploy/7", "overwritten without its lease")}, 2);
-  keeper.refresh(2);
-  EXPECT_THAT(keeper.situation().locks, IsEmpty());
+TEST(StateCache, KeepsNoValueOfDataOrCheckpoints) {
+  StateCache cache;
+  cache.apply({put_at(2, "data/1", "large"), put_at(3, "data/node-7", "large", 7),
+               put_at(4, "+sem/s/c/id", "large"), put_at(5, "deploy/7", "", 7)},
+              1);
+  cache.refresh(1);
+  EXPECT_THAT(cache.keys().values, ElementsAre(testing::Key("deploy/7")));
+  EXPECT_THAT(cache.state()[Section::locks], ElementsAre(testing::Key("deploy")));
+  cache.apply({put_at(6, "deploy/7", "overwritten without its lease")}, 2);
+  cache.refresh(2);
+  EXPECT_THAT(cache.state()[Section::locks], IsEmpty());
 }
 
-TEST(SituationKeeper, NotesEachTermAlsoWithinOneBatch) {
-  SituationKeeper keeper;
-  keeper.apply({put_at(2, "e/a", "A", 10), put_at(3, "e/b", "B", 11), put_at(4, "e/c", "C", 12)},
-               1);
-  keeper.refresh(1);
-  keeper.apply({erase_at(5, "e/a"), erase_at(6, "e/b")}, 2);
-  keeper.refresh(2);
+TEST(StateCache, NotesEachTermAlsoWithinOneBatch) {
+  StateCache cache;
+  cache.apply({put_at(2, "e/a", "A", 10), put_at(3, "e/b", "B", 11), put_at(4, "e/c", "C", 12)}, 1);
+  cache.refresh(1);
+  cache.apply({erase_at(5, "e/a"), erase_at(6, "e/b")}, 2);
+  cache.refresh(2);
   const auto term = [](const char* value, std::int64_t ended_ms) {
-    return testing::AllOf(testing::Field(&Term::value, value),
-                          testing::Field(&Term::ended_ms, ended_ms));
+    return testing::AllOf(testing::Field(&ElectionRecord::Term::value, value),
+                          testing::Field(&ElectionRecord::Term::ended_ms, ended_ms));
   };
-  EXPECT_THAT(keeper.situation().elections.at("e").terms,
+  EXPECT_THAT(cache.state()[Section::elections].at("e").as<ElectionRecord>().terms,
               ElementsAre(term("A", 2), term("B", 2), term("C", 0)));
 }
 
-TEST(SituationKeeper, WhatHasVanishedIsVacantForAnHourOrAsLongAsItIsExpected) {
-  SituationKeeper keeper({.services = {"db"}});
-  keeper.load({});
-  keeper.apply({put_at(2, "e/a", "A", 10), put_at(3, "+svc/web/a/instance", "address=a:1\n"),
-                put_at(4, "+svc/gone/a/override", "weight=1\n")},
-               1);
-  keeper.refresh(1);
-  EXPECT_THAT(briefly(keeper.findings()), ElementsAre("!db no_instance"));
-  keeper.load({});  // the store was wiped
-  keeper.refresh(5);
-  EXPECT_THAT(briefly(keeper.findings()),
+TEST(StateCache, WhatHasVanishedIsVacantForAnHourOrAsLongAsItIsExpected) {
+  StateCache cache({.services = {"db"}});
+  cache.load({});
+  cache.apply({put_at(2, "e/a", "A", 10), put_at(3, "+svc/web/a/instance", "address=a:1\n"),
+               put_at(4, "+svc/gone/a/override", "weight=1\n")},
+              1);
+  cache.refresh(1);
+  EXPECT_THAT(briefly(cache.findings()), ElementsAre("!db no_instance"));
+  cache.load({});  // the store was wiped
+  cache.refresh(5);
+  EXPECT_THAT(briefly(cache.findings()),
               ElementsAre("!e no_leader", "!db no_instance", "!web no_instance"));
-  keeper.refresh(4 + SituationKeeper::kVacancyMs);
-  EXPECT_EQ(keeper.findings().size(), 3U);
-  EXPECT_TRUE(keeper.refresh(5 + SituationKeeper::kVacancyMs));
-  EXPECT_THAT(briefly(keeper.findings()), ElementsAre("!db no_instance"));
+  cache.refresh(4 + StateCache::kVacancyMs);
+  EXPECT_EQ(cache.findings().size(), 3U);
+  EXPECT_TRUE(cache.refresh(5 + StateCache::kVacancyMs));
+  EXPECT_THAT(briefly(cache.findings()), ElementsAre("!db no_instance"));
 }
 
 TEST(Rights, RangesThatTouchCountAsOne) {
@@ -140,11 +151,50 @@ TEST(Rights, RangesThatTouchCountAsOne) {
   EXPECT_FALSE(rights.may_change("b/"));
 }
 
+TEST(Scope, IncludesTheEntriesOfItsElectionsAndLimitsBrowsing) {
+  const auto has = [](const KeyRanges& ranges, const char* key) {
+    return covers(ranges, KeyRange::of_request(key, ""));
+  };
+  const Scope scope{{"db/", "+svc/web/"}, {{"db/config/", "other/"}}};
+  for (const char* key :
+       {"db/7", "+elect/db/s/ready", "+elect/db%2fa/s/ready", "+svc/web/a/instance"}) {
+    EXPECT_TRUE(has(scope.ranges(), key)) << key;
+  }
+  for (const char* key : {"db2/7", "+elect/db2/s/ready", "+svc/mail/a/instance", "other/x"}) {
+    EXPECT_FALSE(has(scope.ranges(), key)) << key;
+    EXPECT_FALSE(has(scope.browsable_without_login(), key)) << key;
+  }
+  EXPECT_TRUE(has(scope.browsable_without_login(), "db/config/a"));
+  EXPECT_TRUE(has(scope.browsable_without_login(), "+svc/web/a/instance"));
+  EXPECT_FALSE(has(scope.browsable_without_login(), "db/password"));
+}
+
+TEST(Action, WarnsIfAServiceWouldHaveNoInstanceLeft) {
+  using Kind = Action::Kind;
+  StateCache cache;
+  cache.apply({put_at(2, "+svc/db/a/instance", "address=one:1\n"),
+               put_at(3, "+svc/db/b/instance", "address=two:1\nstatus=down\n"),
+               put_at(4, "+svc/web/a/instance", "address=one:2\n"),
+               put_at(5, "+svc/web/b/instance", "address=one:3\n")},
+              1);
+  cache.refresh(1);
+  const auto warning = [&cache](const Action& action) {
+    return warning_for(cache.state(), action);
+  };
+  EXPECT_THAT(warning({Kind::drain, "db", "a"}), testing::HasSubstr("last instance of db "));
+  EXPECT_THAT(warning({Kind::set_weight, "db", "a", "", "0"}), testing::HasSubstr("of db "));
+  EXPECT_THAT(warning({Kind::drain_host, "one"}), testing::HasSubstr("of db, web "));
+  EXPECT_EQ(warning({Kind::set_weight, "db", "a", "", "1"}), "");
+  EXPECT_EQ(warning({Kind::drain, "db", "b"}), "");
+  EXPECT_EQ(warning({Kind::drain, "web", "a"}), "");
+  EXPECT_EQ(warning({Kind::drain_host, "two"}), "");
+}
+
 TEST(Access, ActionsNeedLoopbackOrALoginOrAConsent) {
   EXPECT_EQ(action_refusal({}, false), "");
   EXPECT_NE(action_refusal({.listens_on_loopback = false}, false), "");
   EXPECT_EQ(action_refusal({.listens_on_loopback = false}, true), "");
-  EXPECT_EQ(action_refusal({.listens_on_loopback = false, .allows_strangers = true}, false), "");
+  EXPECT_EQ(action_refusal({.listens_on_loopback = false, .allows_anonymous = true}, false), "");
   EXPECT_NE(action_refusal({.read_only = true}, true), "");
   for (const char* host : {"localhost", "127.0.0.2", "::1"}) EXPECT_TRUE(is_loopback(host)) << host;
   for (const char* host : {"0.0.0.0", "::", "127.example"}) EXPECT_FALSE(is_loopback(host)) << host;
@@ -153,7 +203,7 @@ TEST(Access, ActionsNeedLoopbackOrALoginOrAConsent) {
 TEST(Access, HostAndOriginMustBeTheConsolesOwn) {
   const AccessRules rules{{"Ops-1"}, {normal_origin(" HTTPS://Ops.Example:443/path").value()}};
   const auto status = [&rules](http::Fields headers) {
-    const auto refusal = foreign_refusal(rules, {"GET", "/api/page", {}, std::move(headers)});
+    const auto refusal = cross_site_refusal(rules, {"GET", "/api/page", {}, std::move(headers)});
     return refusal ? refusal->status : 200;
   };
   for (const char* host : {"localhost:1", "[::1]:2390", "10.0.0.1", "ops-1:2390", "ops.example"}) {
@@ -204,8 +254,8 @@ class RacingStore final : public PartialStore {
 };
 
 TEST(Action, ItsGuardIsPartOfTheTransactionThatWrites) {
-  const KeyCopy nothing;
-  RacingStore store(CopyStore(nothing).executor());
+  const KeyCache nothing;
+  RacingStore store(CachedStore(nothing).executor());
   const Result<void> done = carry_out(store, {Action::Kind::drain, "web", "a", "", "", "", {5, 0}});
   ASSERT_FALSE(done);
   EXPECT_EQ(done.error(), changed_meanwhile());

@@ -1,4 +1,4 @@
-#include "conclave/console/reading/key_copy.h"
+#include "conclave/console/reading/key_cache.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,11 +6,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/console/reading/rights.h"
-#include "conclave/election/standing/entries.h"
-#include "conclave/once/entries.h"
-#include "conclave/registry/entries.h"
-#include "conclave/rollout/entries.h"
-#include "conclave/semaphore/entries.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -33,27 +28,21 @@ Executor& immediate_executor() {
 
 }  // namespace
 
-std::optional<Owner> recipe_of(std::string_view key) {
-  if (!key.starts_with('+')) return std::nullopt;
-  const std::string services = registry::registry_prefix();
-  const std::pair<std::string_view, Section> roots[] = {
-      {services, Section::services},
-      {rollout::kAllRollouts, Section::rollouts},
-      {semaphore::kAllSemaphores, Section::semaphores},
-      {once::kAllJobs, Section::jobs},
-      {election::kElectionsRoot, Section::locks}};
-  for (const auto& [root, section] : roots) {
-    if (!key.starts_with(root)) continue;
-    const std::size_t slash = key.find('/', root.size());
-    if (slash == std::string_view::npos || slash == root.size()) return std::nullopt;
-    if (section == Section::semaphores && key.substr(slash).starts_with("/c/")) return std::nullopt;
-    return Owner{section, session::decode_part(key.substr(root.size(), slash - root.size()))};
+std::optional<Owner> owner_by_root(std::string_view key) {
+  for (const auto& [section, recipe] : kRecipes) {
+    if (recipe.root.empty() || !key.starts_with(recipe.root)) continue;
+    key.remove_prefix(recipe.root.size());
+    const std::size_t slash = key.find('/');
+    if (slash == std::string_view::npos || slash == 0) break;
+    if (!recipe.data_folder.empty() && key.substr(slash + 1).starts_with(recipe.data_folder)) break;
+    return Owner{section == Section::elections ? Section::locks : section,
+                 session::decode_part(key.substr(0, slash))};
   }
   return std::nullopt;
 }
 
 std::optional<Owner> owner_of(const KeyValue& kv) {
-  if (std::optional<Owner> recipe = recipe_of(kv.key)) return recipe;
+  if (std::optional<Owner> owner = owner_by_root(kv.key)) return owner;
   const std::size_t slash = kv.key.rfind('/');
   if (kv.lease == 0 || slash == std::string::npos || slash == 0) return std::nullopt;
   const std::string_view key = kv.key;
@@ -66,20 +55,20 @@ std::optional<Owner> owner_of(const KeyValue& kv) {
   return Owner{Section::locks, kv.key.substr(0, slash)};
 }
 
-std::int64_t KeyCopy::mod_revision(std::string_view key) const {
-  const auto found = recipes.find(key);
-  return found == recipes.end() ? 0 : found->second.mod_revision;
+std::int64_t KeyCache::mod_revision(std::string_view key) const {
+  const auto found = values.find(key);
+  return found == values.end() ? 0 : found->second.mod_revision;
 }
 
-CopyStore::CopyStore(const KeyCopy& copy, std::string leased_prefix)
+CachedStore::CachedStore(const KeyCache& copy, std::string leased_prefix)
     : PartialStore(immediate_executor()), copy_(copy), leased_prefix_(std::move(leased_prefix)) {}
 
-GetResult CopyStore::read(const Get& get) const {
+GetResult CachedStore::read(const Get& get) const {
   const KeyRange range = KeyRange::of_request(get.key, get.range_end);
   GetResult result;
   result.revision = copy_.revision;
-  for (auto each = copy_.recipes.lower_bound(range.begin);
-       each != copy_.recipes.end() && range.is_before_end(each->first); ++each) {
+  for (auto each = copy_.values.lower_bound(range.begin);
+       each != copy_.values.end() && range.is_before_end(each->first); ++each) {
     result.kvs.push_back(each->second);
   }
   if (get.sort_target == SortTarget::create_revision) {
@@ -92,11 +81,11 @@ GetResult CopyStore::read(const Get& get) const {
   return result;
 }
 
-void CopyStore::get(Get get, Instant /*deadline*/, Done<GetResult> done) {
+void CachedStore::get(Get get, Instant /*deadline*/, Done<GetResult> done) {
   done(read(get));
 }
 
-void CopyStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
+void CachedStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
   if (!txn.compares.empty()) return refuse(std::move(done));
   TxnResult result{.revision = copy_.revision, .succeeded = true, .results = {}};
   result.results.reserve(txn.success.size());
@@ -108,10 +97,10 @@ void CopyStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
   done(std::move(result));
 }
 
-void CopyStore::leases(Instant /*deadline*/, Done<std::vector<LeaseId>> done) {
+void CachedStore::leases(Instant /*deadline*/, Done<std::vector<LeaseId>> done) {
   std::vector<LeaseId> ids;
-  for (auto each = copy_.recipes.lower_bound(leased_prefix_);
-       each != copy_.recipes.end() && each->first.starts_with(leased_prefix_); ++each) {
+  for (auto each = copy_.values.lower_bound(leased_prefix_);
+       each != copy_.values.end() && each->first.starts_with(leased_prefix_); ++each) {
     ids.push_back(each->second.lease);
   }
   done(std::move(ids));

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "conclave/console/reading/partial_store.h"
-#include "conclave/console/reading/situation.h"
+#include "conclave/console/reading/recipes.h"
 
 namespace conclave::console {
 
@@ -18,26 +18,26 @@ struct Owner {
   Section section = Section::locks;
   std::string name{};
 };
-// By the key's name alone, which does not tell a contender from data. Checkpoints have none.
-std::optional<Owner> recipe_of(std::string_view key);
+// By the key's name alone, which does not tell a contender from data. Users' data, such as a
+// checkpoint, has none.
+std::optional<Owner> owner_by_root(std::string_view key);
 // Also of contenders. nullopt: it is data, whose value the console does not keep.
 std::optional<Owner> owner_of(const KeyValue& kv);
 
-// What the console keeps of a store: the keys of the recipes, and the names of all keys.
-struct KeyCopy {
+// What the console keeps of a store: the keys of the recipes, with their values.
+struct KeyCache {
   std::int64_t revision = 0;
-  std::map<std::string, KeyValue, std::less<>> recipes{};
-  std::map<std::string, std::int64_t, std::less<>> names{};  // with their mod revisions
+  std::map<std::string, KeyValue, std::less<>> values{};
 
   // Of a key of the recipes; 0: it is absent.
   std::int64_t mod_revision(std::string_view key) const;
 };
 
-// Answers reads from a copy, so that the recipes' own functions decode it. Their blocking calls
+// Answers reads from a KeyCache, so that the recipes' own functions decode it. Their blocking calls
 // return at once. leases() lists those of the keys below `leased_prefix`.
-class CopyStore final : public PartialStore {
+class CachedStore final : public PartialStore {
  public:
-  explicit CopyStore(const KeyCopy& copy, std::string leased_prefix = {});
+  explicit CachedStore(const KeyCache& copy, std::string leased_prefix = {});
 
   void get(Get get, Instant deadline, Done<GetResult> done) override;
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override;
@@ -46,7 +46,7 @@ class CopyStore final : public PartialStore {
  private:
   GetResult read(const Get& get) const;
 
-  const KeyCopy& copy_;
+  const KeyCache& copy_;
   std::string leased_prefix_;
 };
 

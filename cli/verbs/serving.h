@@ -1,8 +1,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string_view>
@@ -11,11 +9,10 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/http/monitoring.h"
 #include "conclave/http/server.h"
-#include "conclave/registry/directory.h"
 
 namespace conclave::cli {
 
-// What the verbs that serve have in common: flags, the way they run and end, /health and /metrics.
+// What the verbs that serve have in common: their flags, and the way they run and end.
 
 // TLS for the verb's own clients, by the names that conclaved has for it. --cert, --key and
 // --cacert are for the connection to the store.
@@ -39,39 +36,30 @@ inline constexpr Flag kListenMetricsFlag{.name = "listen-metrics",
                                          .help = "HOST:PORT for /health and /metrics",
                                          .input = InputKind::word};
 
-// The HOST:PORT of a flag. ":PORT" means every address; with port 0 the system chooses one.
-// Errors: invalid_argument, naming the flag.
-Result<Url> listen_url(const Arguments& arguments, std::string_view flag);
-// The three flags of TLS; nullopt if none is given. Errors: invalid_argument, naming the flag.
-Result<std::optional<tls::Files>> listen_tls(const Arguments& arguments);
-// Binds the address of `flag`, and lets the process open as many files as it may. Errors: as above;
-// io, naming the address or the file.
-Result<std::unique_ptr<http::Server>> bind_http(const Arguments& arguments, std::string_view flag,
-                                                std::optional<tls::Files> tls);
+// From --listen and the three flags of TLS. ":PORT" means every address; with port 0 the system
+// chooses one. Errors: invalid_argument, naming the flag.
+Result<http::ServerOptions> listener_options(const Arguments& arguments);
+// The address of --listen alone, and that of --listen-metrics if it is given. Errors: as above.
+Result<Url> listen_url(const Arguments& arguments, std::string_view flag = "listen");
+Result<std::optional<Url>> metrics_url(const Arguments& arguments);
+// Writes to stderr; with --quiet, only the warnings.
+http::OperatorLog operator_log(const Arguments& arguments);
 
 // Connects to the store and calls `serve`, which returns the exit status, at the latest once
 // `stop` is requested. A signal does that, and then ends the process. Call it while the process
 // has one thread: start servers inside `serve`, and stop them there.
 int run_serving(const Arguments& arguments,
                 const std::function<int(Client& client, const std::stop_token& stop)>& serve);
-// Blocks until a stop is requested.
-void wait_for_stop(const std::stop_token& stop);
 
-// /health and /metrics of a bridge that shows the registry: not healthy before the first view.
-// Thread-safe. It must outlive the server.
-class DirectoryMonitor {
- public:
-  // The monitor tells of the directory for as long as the result lives.
-  [[nodiscard]] std::shared_ptr<void> show(const Directory& directory);
-  // `more` adds the bridge's own metrics; may be empty.
-  http::Monitor monitor(std::function<void(MetricsText&)> more = {}) const;
-
- private:
-  http::Health health() const;
-  void add_metrics(MetricsText& text) const;
-
-  mutable std::mutex mutex_;
-  const Directory* directory_ = nullptr;
-};
+// The whole of a bridge's verb: runs `serve` with the options that were parsed from the flags.
+template <class Options>
+int run_bridge(const Arguments& arguments, const Result<Options>& options,
+               Result<void> (*serve)(Store&, const Options&, const std::stop_token&)) {
+  if (!options) return fail(options.error());
+  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
+    const Result<void> served = serve(client, *options, stop);
+    return served ? 0 : fail(served.error());
+  });
+}
 
 }  // namespace conclave::cli

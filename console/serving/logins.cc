@@ -1,4 +1,4 @@
-#include "conclave/console/serving/visitors.h"
+#include "conclave/console/serving/logins.h"
 
 #include <algorithm>
 #include <utility>
@@ -21,7 +21,7 @@ std::string hash_of_secret(std::string_view secret) {
 
 }  // namespace
 
-std::shared_ptr<Viewer> Visitors::by_token(std::string_view token, Instant now) {
+std::shared_ptr<Viewer> Logins::by_token(std::string_view token, Instant now) {
   const auto found = sessions_.find(hash_of_secret(token));
   if (found == sessions_.end() || now - found->second.at > kIdleMax) return nullptr;
   Use& session = found->second;
@@ -33,25 +33,29 @@ std::shared_ptr<Viewer> Visitors::by_token(std::string_view token, Instant now) 
   return session.viewer;
 }
 
-std::shared_ptr<Viewer> Visitors::by_password(const std::string& user, const std::string& password,
-                                              Instant now) {
-  for (Use& use : viewers_) {
+std::shared_ptr<Viewer> Logins::by_password(const std::string& user,
+                                            const std::string& password) const {
+  for (const Use& use : viewers_) {
     if (use.viewer->user() != user || use.viewer->needs_login()) continue;
-    if (hash_of_secret(use.viewer->client.options().password) != hash_of_secret(password)) continue;
-    use.at = now;
-    return use.viewer;
+    if (hash_of_secret(use.viewer->client.options().password) == hash_of_secret(password)) {
+      return use.viewer;
+    }
   }
   return nullptr;
 }
 
-std::shared_ptr<Viewer> Visitors::add(std::shared_ptr<Viewer> viewer, Instant now) {
-  auto earlier = by_password(viewer->user(), viewer->client.options().password, now);
-  if (earlier == viewer) return viewer;
-  viewers_.push_back({viewer, earlier ? now - 2 * kIdleMax : now});
-  return earlier ? std::move(earlier) : std::move(viewer);
+std::shared_ptr<Viewer> Logins::add(std::shared_ptr<Viewer> viewer, bool is_scrape, Instant now) {
+  // A viewer that was slower is listed too, so that take_ended() disposes of it.
+  if (std::ranges::count(viewers_, viewer, &Use::viewer) == 0) viewers_.push_back({viewer, now});
+  if (auto first = by_password(viewer->user(), viewer->client.options().password))
+    viewer = std::move(first);
+  Use& use = *std::ranges::find(viewers_, viewer, &Use::viewer);
+  use.at = now;
+  if (is_scrape) use.scraped_at = now;
+  return viewer;
 }
 
-Result<std::string> Visitors::open_session(const std::shared_ptr<Viewer>& viewer, Instant now) {
+Result<std::string> Logins::open_session(const std::shared_ptr<Viewer>& viewer, Instant now) {
   std::string random(32, '\0');
   if (RAND_bytes(reinterpret_cast<unsigned char*>(random.data()), 32) != 1) {
     return Error{Errc::io, "there are no random numbers for a session"};
@@ -65,19 +69,20 @@ Result<std::string> Visitors::open_session(const std::shared_ptr<Viewer>& viewer
   return token;
 }
 
-void Visitors::close_session(std::string_view token) {
+void Logins::close_session(std::string_view token) {
   sessions_.erase(hash_of_secret(token));
 }
 
-std::vector<std::shared_ptr<Viewer>> Visitors::take_ended(Instant now) {
+std::vector<std::shared_ptr<Viewer>> Logins::take_ended(Instant now) {
+  std::erase_if(sessions_, [now](const auto& one) { return now - one.second.at > kIdleMax; });
   std::ranges::sort(viewers_, std::greater(), &Use::at);
   std::vector<std::shared_ptr<Viewer>> ended;
   std::size_t kept = 0;
   std::erase_if(viewers_, [&](const Use& use) {
-    if (now - use.at <= kIdleMax && !use.viewer->needs_login() && ++kept <= kViewersMax) {
-      return false;
-    }
-    std::erase_if(sessions_, [&use](const auto& one) { return one.second.viewer == use.viewer; });
+    const auto is_its = [&use](const auto& session) { return session.second.viewer == use.viewer; };
+    const bool is_used = now < use.scraped_at + kIdleMax || std::ranges::any_of(sessions_, is_its);
+    if (is_used && !use.viewer->needs_login() && ++kept <= kViewersMax) return false;
+    std::erase_if(sessions_, is_its);
     ended.push_back(use.viewer);
     return true;
   });

@@ -1,0 +1,74 @@
+#include "conclave/cli/verbs/serving.h"
+
+#include <string>
+#include <utility>
+
+#include <sys/resource.h>
+
+#include "conclave/runner/supervisor/signals.h"
+
+namespace conclave::cli {
+
+Result<Url> listen_url(const Arguments& arguments, std::string_view flag) {
+  const std::string text = arguments.text(flag);
+  Result<Url> url = parse_url((text.starts_with(':') ? "http://0.0.0.0" : "http://") + text);
+  if (url) return url;
+  return Error{Errc::invalid_argument, "--" + std::string(flag) + ": \"" + text +
+                                           "\" is not of the form HOST:PORT, as 127.0.0.1:8080"};
+}
+
+Result<http::ServerOptions> listener_options(const Arguments& arguments) {
+  const Result<Url> url = listen_url(arguments);
+  if (!url) return url.error();
+  if (!arguments.has("cert-file") && !arguments.has("key-file") &&
+      !arguments.has("trusted-ca-file")) {
+    return http::ServerOptions{.url = *url};
+  }
+  tls::Files files{.certificate = arguments.text("cert-file"),
+                   .private_key = arguments.text("key-file"),
+                   .trusted_ca = arguments.text("trusted-ca-file"),
+                   .require_client_certificate = arguments.has("trusted-ca-file")};
+  if (files.certificate.empty() || files.private_key.empty()) {
+    return Error{Errc::invalid_argument, "TLS needs both --cert-file and --key-file"};
+  }
+  if (files.require_client_certificate && files.trusted_ca.empty()) {
+    return Error{Errc::invalid_argument, "--trusted-ca-file names no file"};
+  }
+  files.on_refused = [](const std::string& why) { say(why); };
+  return http::ServerOptions{.url = *url, .tls = std::move(files)};
+}
+
+Result<std::optional<Url>> metrics_url(const Arguments& arguments) {
+  if (!arguments.has(kListenMetricsFlag.name)) return std::optional<Url>();
+  const Result<Url> url = listen_url(arguments, kListenMetricsFlag.name);
+  if (!url) return url.error();
+  return std::optional(*url);
+}
+
+http::OperatorLog operator_log(const Arguments& arguments) {
+  return arguments.is_set("quiet") ? http::OperatorLog{.warn = say} : http::OperatorLog{say, say};
+}
+
+int run_serving(const Arguments& arguments,
+                const std::function<int(Client& client, const std::stop_token& stop)>& serve) {
+  // This may ask for a password, which ^C must be able to end.
+  auto options = client_options(arguments);
+  if (!options) return fail(options.error());
+  // Each client has a connection, and one Prometheus with many services needs more than the usual
+  // soft limit of 1,024.
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &files);
+  }
+  const Signals signals(/*with_command=*/false);
+  ignore_broken_pipes();
+  StopOnSignal stop(signals);
+  const int status = [&] {
+    auto client = Client::connect(std::move(*options));
+    return client ? serve(*client, stop.token()) : fail(client.error());
+  }();
+  if (const auto signal = stop.finish()) die_by(*signal);
+  return status;
+}
+
+}  // namespace conclave::cli

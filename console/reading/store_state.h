@@ -1,0 +1,81 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/error.h"
+#include "conclave/console/reading/recipes.h"
+
+namespace conclave::console {
+
+// What is going on in a store, as plain values. Times are milliseconds since 1970; 0: none.
+
+struct MemberState {
+  // `unknown`: the user may not ask it.
+  enum class Role : std::uint8_t { leader, follower, learner, unreachable, unknown };
+  std::uint64_t id = 0;
+  std::string name{};
+  std::string address{};
+  Role role = Role::unreachable;
+  std::string version{};
+  std::uint64_t lag = 0;  // entries of the log that it has not applied
+  std::int64_t size_bytes = 0;
+  std::int64_t used_bytes = 0;
+  std::int64_t quota_bytes = 0;         // 0: it does not say
+  std::vector<std::string> errors{};    // its alarms, and whether its disk hangs
+  std::vector<std::string> warnings{};  // such as a certificate that expires soon
+
+  friend bool operator==(const MemberState&, const MemberState&) = default;
+};
+inline std::string_view name_of(MemberState::Role role) {
+  constexpr std::string_view kNames[] = {"leader", "follower", "learner", "unreachable", "unknown"};
+  return kNames[static_cast<std::size_t>(role)];
+}
+
+struct ClusterState {
+  std::vector<MemberState> members{};  // by name
+  std::int64_t revision = 0;
+  bool has_leader = false;  // a member says so
+
+  friend bool operator==(const ClusterState&, const ClusterState&) = default;
+};
+
+// Elections and services, which leave no key behind when their last process has ended.
+struct Names {
+  std::vector<std::string> elections{};
+  std::vector<std::string> services{};
+};
+
+// The items of one recipe, by name.
+using Items = std::map<std::string, summary::Summary>;
+
+struct StoreState {
+  ClusterState cluster{};
+  std::array<Items, kSections> sections{};
+  // The items whose keys cannot be decoded, each with the reason.
+  std::map<std::pair<Section, std::string>, std::string> unreadable{};
+  Names vanished{};  // that only the store's history has
+  // Why the store cannot be read. Everything else is then the last known state.
+  std::optional<Error> error{};
+  std::int64_t error_since_ms = 0;
+
+  Items& operator[](Section section) { return sections.at(static_cast<std::size_t>(section)); }
+  const Items& operator[](Section section) const {
+    return sections.at(static_cast<std::size_t>(section));
+  }
+  // The recipe's own record of an item; null if there is no such item.
+  template <class Record>
+  const Record* find(Section section, const std::string& name) const {
+    const auto found = (*this)[section].find(name);
+    return found == (*this)[section].end() ? nullptr : &found->second.as<Record>();
+  }
+};
+
+}  // namespace conclave::console
