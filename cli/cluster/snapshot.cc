@@ -12,11 +12,24 @@
 namespace conclave::cli {
 namespace {
 
+struct SaveFlags {
+  std::string path;
+  ClientOptions store;
+  CallOptions call;
+};
+
+// This may ask for a password.
+Result<SaveFlags> save_flags(const Arguments& arguments) {
+  Result<ClientOptions> store = client_options(arguments);
+  if (!store) return store.error();
+  return SaveFlags{arguments.operands.at(0), *std::move(store), call_options(arguments)};
+}
+
 // Chooses the endpoint to save from. A single one is taken even without a quorum: it may be all
 // that is left of the cluster. Of several, the first that answers a linearizable read is taken: its
 // state contains every write acknowledged before.
-Result<std::string> source(Client& client, const Arguments& arguments, const CallOptions& options) {
-  const std::vector<std::string> endpoints = endpoints_of(arguments);
+Result<std::string> source(Client& client, const std::vector<std::string>& endpoints,
+                           const CallOptions& options) {
   if (endpoints.size() == 1) return endpoints.front();
   Error last{Errc::unavailable, "no endpoint is given"};
   for (const std::string& endpoint : endpoints) {
@@ -70,17 +83,16 @@ struct Saved {
   bool fills_standard_output = false;
 };
 
-Result<Saved> save(const Arguments& arguments, ClientOptions store, std::stop_token stop) {
-  auto client = Client::connect(std::move(store));
+Result<Saved> save(const SaveFlags& flags, std::stop_token stop) {
+  auto client = Client::connect(flags.store);
   if (!client) return client.error();
-  const std::string& path = arguments.operands.at(0);
   // A file that grows beyond `ulimit -f` is then an error like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
-  auto file = SnapshotFile::create(path);
+  auto file = SnapshotFile::create(flags.path);
   if (!file) return file.error();
-  CallOptions options = call_options(arguments);
+  CallOptions options = flags.call;
   options.stop = std::move(stop);
-  const auto endpoint = source(*client, arguments, options);
+  const auto endpoint = source(*client, flags.store.endpoints, options);
   if (!endpoint) return endpoint.error();
   auto stream =
       RawClient(*client).open_at(*endpoint, "/etcdserverpb.Maintenance/Snapshot", options);
@@ -91,7 +103,7 @@ Result<Saved> save(const Arguments& arguments, ClientOptions store, std::stop_to
   const bool fills_standard_output = file->is_standard_output();
   if (auto committed = file->commit(); !committed) return committed.error();
   return Saved{
-      {.path = path, .endpoint = *endpoint, .size = file->size(), .sha256 = file->sha256()},
+      {.path = flags.path, .endpoint = *endpoint, .size = file->size(), .sha256 = file->sha256()},
       fills_standard_output};
 }
 
@@ -102,13 +114,13 @@ int run_snapshot_save(const Invocation& invocation) {
   if (!printer) return fail(printer.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (const auto shown = (*printer)->snapshot_saved({}); !shown) return fail(shown.error());
-  // This may ask for a password, which Ctrl-C must end at once.
-  auto store = client_options(invocation.arguments);
-  if (!store) return fail(store.error());
+  // This comes before signals are taken, so that Ctrl-C ends a prompt for the password at once.
+  const Result<SaveFlags> flags = save_flags(invocation.arguments);
+  if (!flags) return fail(flags.error());
   // A signal makes the work fail, so that it removes its file, and then ends the process.
   const Signals signals(false);
-  StopOnSignal stop(signals, SnapshotFile::patience_for(invocation.arguments.operands.at(0)));
-  const auto saved = save(invocation.arguments, *std::move(store), stop.token());
+  StopOnSignal stop(signals, SnapshotFile::patience_for(flags->path));
+  const auto saved = save(*flags, stop.token());
   if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());
   const auto text = (*printer)->snapshot_saved(saved->snapshot);

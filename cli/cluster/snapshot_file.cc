@@ -7,12 +7,12 @@
 #include <utility>
 
 #include <fcntl.h>
-#include <poll.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/write_all.h"
 #include "conclave/cli/signals.h"
 
 namespace conclave::cli {
@@ -91,18 +91,7 @@ Result<void> SnapshotFile::append_sha256() {
 
 Result<void> SnapshotFile::write_out(std::string_view bytes) {
   size_ += bytes.size();
-  while (!bytes.empty()) {
-    const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0 && errno == EAGAIN) {
-      // Standard output may have been inherited without blocking.
-      pollfd room{file_.get(), POLLOUT, 0};
-      (void)::poll(&room, 1, -1);
-      continue;
-    }
-    if (written < 0) return failed("write", part_);
-    bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
+  if (write_all(file_.get(), bytes) != 0) return failed("write", part_);
   return {};
 }
 

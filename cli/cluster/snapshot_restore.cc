@@ -1,5 +1,6 @@
 #include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <cstdio>
 #include <functional>
 #include <optional>
@@ -24,20 +25,37 @@ namespace {
 
 using server::SnapshotSummary;
 
-// Only `snapshot status` counts the keys, and has etcdutl's fields.
-Result<std::string> show(const Arguments& arguments, const SnapshotSummary& summary) {
-  const bool is_status = arguments.verb->name == "snapshot status";
-  const std::string format = arguments.text("write-out");
+// The flags of all verbs that read a snapshot.
+struct SnapshotFlags {
+  std::string file;
+  std::string format;
+  bool is_status = false;  // only `snapshot status` counts the keys, and has etcdutl's fields
+  server::ReadOptions reading;
+};
+
+struct RestoreFlags {
+  SnapshotFlags snapshot;
+  server::NodeOptions member;
+  std::int64_t revision_bump = 0;
+};
+
+struct ExportFlags {
+  SnapshotFlags snapshot;
+  std::string target;
+};
+
+Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summary) {
+  const std::string& format = flags.format;
   const auto number = [](auto value) { return std::to_string(value); };
   if (format == "json") {
     Json out = Json::object().add("revision", summary.revision).add("index", summary.index);
     out.add("records", summary.records).add("leases", summary.leases);
     out.add("bytes", summary.bytes).add("checksum", summary.checksum);
-    if (!is_status) return out.line();
+    if (!flags.is_status) return out.line();
     out.add("hash", summary.checksum).add("totalKey", summary.keys);
     return out.add("totalSize", summary.database_bytes).add("version", summary.etcd_version).line();
   }
-  if (format == "fields" && is_status) {
+  if (format == "fields" && flags.is_status) {
     return "\"Hash\" : " + number(summary.checksum) +
            "\n\"Revision\" : " + number(summary.revision) + "\n\"Keys\" : " + number(summary.keys) +
            "\n\"Size\" : " + number(summary.database_bytes) +
@@ -106,30 +124,53 @@ Result<std::int64_t> revision_bump_of(const Arguments& arguments) {
   return keeps ? 0 : bump;
 }
 
+SnapshotFlags snapshot_flags(const Arguments& arguments) {
+  const std::string& file = arguments.operands.at(0);
+  return {.file = file == "-" ? "/dev/stdin" : file,
+          .format = arguments.text("write-out"),
+          .is_status = arguments.verb->name == "snapshot status",
+          .reading = {.skips_hash_check = arguments.is_set("skip-hash-check"),
+                      .lock_timeout = arguments.duration("timeout")}};
+}
+
+Result<RestoreFlags> restore_flags(const Arguments& arguments) {
+  Result<server::NodeOptions> member = member_of(arguments);
+  if (!member) return member.error();
+  const Result<std::int64_t> revision_bump = revision_bump_of(arguments);
+  if (!revision_bump) return revision_bump.error();
+  return RestoreFlags{snapshot_flags(arguments), *std::move(member), *revision_bump};
+}
+
+Result<ExportFlags> export_flags(const Arguments& arguments) {
+  ExportFlags flags{snapshot_flags(arguments), arguments.text("to-etcd")};
+  if (flags.target.empty()) return wrong_flag("to-etcd", "must name the file to write");
+  return flags;
+}
+
 using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& file,
                                                            const server::ReadOptions& reading)>;
 
 // Runs the work with a progress bar, and returns its summary as text. A signal makes the work fail,
 // so that it removes what it has made, and then ends the process.
-Result<std::string> work_on_snapshot(const Arguments& arguments, const SnapshotWork& work,
+Result<std::string> work_on_snapshot(const SnapshotFlags& flags, const SnapshotWork& work,
                                      std::chrono::milliseconds patience = StopOnSignal::kPatience) {
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
-  if (auto shown = show(arguments, {}); !shown) return shown;
+  if (auto shown = show(flags, {}); !shown) return shown;
   // A file that grows beyond `ulimit -f` is then an error like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
   const Signals signals(false);
   StopOnSignal stop(signals, patience);
   ProgressBar bar;
-  const std::string& file = arguments.operands.at(0);
-  const Result<SnapshotSummary> summary =
-      work(file == "-" ? "/dev/stdin" : file,
-           {.skips_hash_check = arguments.is_set("skip-hash-check"),
-            .lock_timeout = arguments.duration("timeout"),
-            .stop = stop.token(),
-            .on_progress = std::bind_front(&ProgressBar::show, &bar)});
+  server::ReadOptions reading = flags.reading;
+  reading.stop = stop.token();
+  reading.on_progress = std::bind_front(&ProgressBar::show, &bar);
+  const Result<SnapshotSummary> summary = work(flags.file, reading);
   bar.clear();
   const std::optional<int> signal = stop.finish();
-  if (summary) return show(arguments, *summary);
+  if (summary) {
+    for (const std::string& warning : summary->warnings) say("warning: " + printable(warning));
+    return show(flags, *summary);
+  }
   if (signal) die_by(*signal);
   return summary.error();
 }
@@ -137,27 +178,24 @@ Result<std::string> work_on_snapshot(const Arguments& arguments, const SnapshotW
 }  // namespace
 
 int run_snapshot_status(const Invocation& invocation) {
-  return print(work_on_snapshot(invocation.arguments, server::inspect_snapshot));
+  return print(work_on_snapshot(snapshot_flags(invocation.arguments), server::inspect_snapshot));
 }
 
 int run_snapshot_restore(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  const auto options = member_of(arguments);
-  if (!options) return fail(options.error());
-  const auto revision_bump = revision_bump_of(arguments);
-  if (!revision_bump) return fail(revision_bump.error());
-  return print(work_on_snapshot(arguments, [&](const std::string& file, const auto& reading) {
-    return server::restore_snapshot(file, *options, *revision_bump, reading);
+  const Result<RestoreFlags> flags = restore_flags(invocation.arguments);
+  if (!flags) return fail(flags.error());
+  return print(work_on_snapshot(flags->snapshot, [&](const std::string& file, const auto& reading) {
+    return server::restore_snapshot(file, flags->member, flags->revision_bump, reading);
   }));
 }
 
 int run_snapshot_export(const Invocation& invocation) {
-  const std::string path = invocation.arguments.text("to-etcd");
-  if (path.empty()) return fail(wrong_flag("to-etcd", "must name the file to write"));
+  const Result<ExportFlags> flags = export_flags(invocation.arguments);
+  if (!flags) return fail(flags.error());
   bool fills_standard_output = false;
   const auto write_file = [&](const std::string& file,
                               const server::ReadOptions& reading) -> Result<SnapshotSummary> {
-    Result<SnapshotFile> out = SnapshotFile::create(path, SnapshotFile::Existing::keep);
+    Result<SnapshotFile> out = SnapshotFile::create(flags->target, SnapshotFile::Existing::keep);
     if (!out) return out.error();
     fills_standard_output = out->is_standard_output();
     Result<SnapshotSummary> summary = server::export_snapshot(
@@ -168,7 +206,7 @@ int run_snapshot_export(const Invocation& invocation) {
     return summary;
   };
   const Result<std::string> text =
-      work_on_snapshot(invocation.arguments, write_file, SnapshotFile::patience_for(path));
+      work_on_snapshot(flags->snapshot, write_file, SnapshotFile::patience_for(flags->target));
   if (!text || !fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;

@@ -14,13 +14,13 @@ using namespace etcdserverpb;  // NOLINT: a list of this package's requests
 // The name of the user, and of the role, that may do everything.
 constexpr std::string_view kRoot = "root";
 
+}  // namespace
+
 bool is_range(const Permission& permission) {
   if (permission.key().empty()) return false;
   const std::string& end = permission.range_end();
   return end.empty() || end == std::string_view("\0", 1) || permission.key() < end;
 }
-
-}  // namespace
 
 bool Accounts::User::has_role(std::string_view role) const {
   return std::ranges::binary_search(roles, role);

@@ -17,6 +17,9 @@
 
 namespace conclave::auth {
 
+// Whether a permission covers any key. Only such permissions can be granted.
+bool is_range(const authpb::Permission& permission);
+
 // Users, roles, and the rights of each role, as replicated state: every change is a log entry.
 //
 // A request is checked against the user's permissions when it executes, not those at login.

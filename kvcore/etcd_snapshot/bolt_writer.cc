@@ -48,9 +48,9 @@ Result<void> Writer::add(std::string_view key, std::string_view value) {
 // whole file. With a page each, values of 2 KiB would double it.
 void Writer::add_item(std::string_view key, std::string_view value) {
   const std::uint64_t used = kHeaderBytes + leaf_items_.size() * kElementBytes + leaf_bytes_.size();
-  const std::uint64_t room = in_whole_pages(used);
-  const bool fits = used + kElementBytes + key.size() + value.size() <= room;
-  if (!fits && room - used <= room / 8) write_leaf();
+  const std::uint64_t capacity = in_whole_pages(used);
+  const bool fits = used + kElementBytes + key.size() + value.size() <= capacity;
+  if (!fits && capacity - used <= capacity / 8) write_leaf();
   leaf_items_.push_back(
       {static_cast<std::uint32_t>(key.size()), static_cast<std::uint32_t>(value.size())});
   leaf_bytes_ += key;

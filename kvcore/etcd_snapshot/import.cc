@@ -90,14 +90,16 @@ Result<Contents> inspect(ByteSource& file, bool counts_keys) {
                                     std::to_string(layout.root * layout.page_bytes) +
                                     ", or not etcd's: it lacks the bucket key or meta"};
   }
-  Result<replica::SnapshotState> state = state_of(buckets, history.last_revision());
+  std::vector<std::string> warnings;
+  Result<replica::SnapshotState> state = state_of(buckets, history.last_revision(), warnings);
   if (!state) return state.error();
   return Contents{.state = std::move(*state),
                   .record_count = history.record_count(),
                   .hash = hash,
                   .key_count = history.key_count(),
                   .database_bytes = layout.page_count * layout.page_bytes,
-                  .version = storage_version_of(buckets)};
+                  .version = storage_version_of(buckets),
+                  .warnings = std::move(warnings)};
 }
 
 Result<void> convert(ByteSource& file, const Contents& contents, const ByteSink& sink) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/etcd_snapshot/bytes.h"
@@ -26,6 +27,8 @@ struct Contents {
   std::uint64_t key_count = 0;  // 0 unless asked for
   std::uint64_t database_bytes = 0;
   std::string version{};
+
+  std::vector<std::string> warnings{};  // about what `state` has in another form than the file
 };
 
 // Checks every page and record, but not the SHA-256. Errors: Errc::corrupt, naming the byte;

@@ -143,7 +143,45 @@ Result<void> import_users(const SmallBuckets& buckets, auth::AccountsRecord& acc
   return {};
 }
 
-Result<void> import_roles(const SmallBuckets& buckets, auth::AccountsRecord& accounts) {
+// Gives the role the rights that etcd gave it, in the form that Accounts keeps: sorted by key, and
+// with one permission for each range.
+void import_permissions(const StoredRole& stored, auth::RoleRecord& role,
+                        std::vector<std::string>& warnings) {
+  using authpb::Permission;
+  std::vector<Permission> sorted(stored.permissions().begin(), stored.permissions().end());
+  std::ranges::stable_sort(sorted, {}, &Permission::key);
+  std::map<std::pair<std::string, std::string>, Permission*> by_range;
+  bool has_void = false;
+  bool has_merged = false;
+  for (const Permission& given : sorted) {
+    // etcd 3.4 stores these. To etcd an empty key is above all keys, and to us below them.
+    if (!auth::is_range(given) || !Permission::Type_IsValid(given.permtype())) {
+      has_void = true;
+      continue;
+    }
+    // etcd may store a range again at each grant, and gives the rights of all copies.
+    Permission*& kept = by_range[{given.key(), given.range_end()}];
+    if (kept == nullptr) {
+      kept = role.add_permissions();
+      *kept = given;
+    } else if (kept->permtype() != given.permtype()) {
+      kept->set_permtype(Permission::READWRITE);
+      has_merged = true;
+    }
+  }
+  const std::string subject = "the role " + stored.name() + " has ";
+  if (has_void) {
+    warnings.push_back(subject + "a permission that grants nothing on etcd, such as one with an " +
+                       "empty key; it is left out");
+  }
+  if (has_merged) {
+    warnings.push_back(subject + "different permissions for the same range; as on etcd, they " +
+                       "add up to readwrite");
+  }
+}
+
+Result<void> import_roles(const SmallBuckets& buckets, auth::AccountsRecord& accounts,
+                          std::vector<std::string>& warnings) {
   for (const auto& [name, value] : bucket_named(buckets, "authRoles")) {
     StoredRole stored;
     if (!stored.ParseFromString(value.bytes) || stored.name() != name) {
@@ -153,15 +191,13 @@ Result<void> import_roles(const SmallBuckets& buckets, auth::AccountsRecord& acc
     stored.DiscardUnknownFields();
     auth::RoleRecord& role = *accounts.add_roles();
     role.set_name(name);
-    auto& permissions = *role.mutable_permissions();
-    permissions = stored.permissions();
-    std::stable_sort(permissions.begin(), permissions.end(),
-                     [](const auto& left, const auto& right) { return left.key() < right.key(); });
+    import_permissions(stored, role, warnings);
   }
   return {};
 }
 
-Result<void> import_accounts(const SmallBuckets& buckets, SnapshotHead& head) {
+Result<void> import_accounts(const SmallBuckets& buckets, SnapshotHead& head,
+                             std::vector<std::string>& warnings) {
   auth::AccountsRecord accounts;
   accounts.set_version(1);
   if (const BucketValue* enabled = value_named(buckets, "auth", "authEnabled")) {
@@ -175,7 +211,7 @@ Result<void> import_accounts(const SmallBuckets& buckets, SnapshotHead& head) {
   if (!revision) return revision.error();
   accounts.set_revision(*revision);
   if (Result<void> taken = import_users(buckets, accounts); !taken) return taken;
-  if (Result<void> taken = import_roles(buckets, accounts); !taken) return taken;
+  if (Result<void> taken = import_roles(buckets, accounts, warnings); !taken) return taken;
   head.set_accounts(accounts.SerializeAsString());
   return {};
 }
@@ -246,7 +282,8 @@ Result<void> export_accounts(const SnapshotHead& head, SmallBuckets& buckets) {
 
 }  // namespace
 
-Result<SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_revision) {
+Result<SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_revision,
+                               std::vector<std::string>& warnings) {
   if (Result<void> known = check_storage_version(buckets); !known) return known.error();
   SnapshotState state;
   SnapshotHead& head = state.head;
@@ -262,7 +299,7 @@ Result<SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_re
   head.mutable_place()->set_term(1);
   Result<void> taken = import_revisions(buckets, last_revision, head);
   if (taken) taken = import_leases(buckets, state);
-  if (taken) taken = import_accounts(buckets, head);
+  if (taken) taken = import_accounts(buckets, head, warnings);
   if (taken) taken = import_alarms(buckets, head);
   if (!taken) return taken.error();
   return state;

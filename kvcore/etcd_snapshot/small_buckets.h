@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/replica/snapshots/snapshot.h"
@@ -20,9 +21,11 @@ struct BucketValue {
 using SmallBucket = std::map<std::string, BucketValue, std::less<>>;
 using SmallBuckets = std::map<std::string, SmallBucket, std::less<>>;
 
-// `last_revision` is that of the last record. The result has no members. Errors: Errc::corrupt,
+// `last_revision` is that of the last record. The result has no members. `warnings` gets a
+// sentence for each role whose permissions had to be rewritten. Errors: Errc::corrupt,
 // with the place; Errc::refused: a later etcd wrote it, or it has a name that we cannot store.
-Result<replica::SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_revision);
+Result<replica::SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_revision,
+                                        std::vector<std::string>& warnings);
 
 // The reverse, as every etcd from 3.4 on takes it. Errors: Errc::corrupt; Errc::refused: a later
 // release wrote the state.

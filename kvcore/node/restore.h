@@ -6,6 +6,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/node/node.h"
@@ -24,6 +25,7 @@ struct SnapshotSummary {
   std::uint64_t keys = 0;            // that exist at the revision; only inspect_snapshot() counts
   std::uint64_t database_bytes = 0;  // without what etcd has reserved, and without its SHA-256
   std::string etcd_version{};        // of the file's schema, from etcd 3.6 on
+  std::vector<std::string> warnings{};  // what the operator should know before using the data
 };
 
 // The functions below take a snapshot of ours, one of etcd 3.4 to 3.7, or the file `db` of a

@@ -14,8 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/base/os/write_all.h"
 #include "conclave/etcd_snapshot/bolt_reader.h"
 #include "conclave/node/snapshot_seal.h"
+#include "conclave/replica/storage/alarms.h"
 
 namespace conclave::server {
 namespace {
@@ -166,12 +168,7 @@ Result<void> SnapshotInput::copy_to_temporary_file() {
   std::uint64_t copied = 0;
   Result<void> all = read_through("receiving", [&](std::string_view bytes) -> Result<void> {
     copied += bytes.size();
-    while (!bytes.empty()) {
-      const ssize_t written = ::write(copy.get(), bytes.data(), bytes.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) return input_failure(what);
-      bytes.remove_prefix(static_cast<std::size_t>(written));
-    }
+    if (write_all(copy.get(), bytes) != 0) return input_failure(what);
     return {};
   });
   file_ = std::move(copy);
@@ -238,11 +235,29 @@ Result<SnapshotSummary> SnapshotInput::finish(replica::SnapshotReader& reader,
                                               .checksum = reader.checksum(),
                                               .database_bytes = reader.byte_count()});
   summary.revision = head.revision();
+  if (replica::Alarms alarms; alarms.restore(head.alarms())) {
+    if (alarms.any(etcdserverpb::CORRUPT)) {
+      summary.warnings.emplace_back(
+          "the snapshot has the alarm CORRUPT, so the new cluster will refuse all writes; check "
+          "the "
+          "data, then run: conclave alarm disarm");
+    } else if (beginning != nullptr && alarms.any(etcdserverpb::NOSPACE)) {
+      summary.warnings.emplace_back(
+          "the snapshot has the alarm NOSPACE, so the new cluster will refuse puts until you run: "
+          "conclave alarm disarm");
+    }
+  }
   return summary;
 }
 
 std::optional<SnapshotSummary> SnapshotInput::etcd_summary() const {
   if (!etcd_) return std::nullopt;
+  std::vector<std::string> warnings = etcd_->warnings;
+  if (!etcd_snapshot::ends_with_sha256(size())) {
+    warnings.push_back(path_ +
+                       " does not end with a hash, so its keys and values could not be verified; "
+                       "that is normal only for a copy of member/snap/db");
+  }
   return SnapshotSummary{.revision = etcd_->state.head.revision(),
                          .index = etcd_->state.head.place().index(),
                          .records = etcd_->record_count,
@@ -251,7 +266,8 @@ std::optional<SnapshotSummary> SnapshotInput::etcd_summary() const {
                          .checksum = etcd_->hash,
                          .keys = etcd_->key_count,
                          .database_bytes = etcd_->database_bytes,
-                         .etcd_version = etcd_->version};
+                         .etcd_version = etcd_->version,
+                         .warnings = std::move(warnings)};
 }
 
 void SnapshotInput::begin_step(std::string_view step) {

@@ -1,4 +1,5 @@
 """Moves from etcd and back, by the steps and commands of docs/moving.md."""
+import base64
 import fcntl
 import gzip
 import json
@@ -8,6 +9,8 @@ import pty
 import re
 import signal
 import subprocess
+import urllib.error
+import urllib.request
 from typing import Any
 
 from rig import BIN, PEERS, Process, Rig, get
@@ -127,6 +130,64 @@ class WithCurrentEtcd(Servers):
         self.do("--user", "root:r", "lease", "revoke", self.lease)
         self.assertEqual(self.output("--user", "root:r", "get", "k-leased"), "")
 
+    def test_rights_and_passwords_mean_the_same_on_both_sides(self) -> None:
+        server = self.serve(self.etcd, "etcd", self.public)
+        password = "0123456789" * 9
+        # Only etcd 3.4 stores such a password, and a permission without a key. Later ones inherit both.
+        if self.conclave("user", "add", f"root:{password}").wait() != 0:
+            self.do("user", "add", f"root:{password[:72]}")
+        for line in ("user add ann:p", "role add app", "user grant-role ann app", "role grant-permission app read c",
+                     *["role grant-permission app readwrite c --prefix"] * 2):
+            self.do(*line.split())
+        void = {"name": "app", "perm": {"permType": "READWRITE", "range_end": base64.b64encode(b"\0").decode()}}
+        try:
+            urllib.request.urlopen(f"http://{self.endpoints}/v3/auth/role/grant", json.dumps(void).encode()).close()
+            has_void = True
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            has_void = False
+        self.do("auth", "enable")
+        root = ("--user", f"root:{password}")
+
+        def rights() -> list[bool]:
+            return [self.conclave("--user", "ann:p", *line.split()).wait() == 0
+                    for line in ("get c1", "put c1 x", "get secret", "put secret x")]
+
+        self.assertEqual(rights(), [True, True, False, False])
+        self.do(*root, "snapshot", "save", "etcd.db")
+        server.terminate()
+        server.wait()
+        self.do("snapshot", "restore", "etcd.db", "--data-dir", "moved", *self.member)
+        self.assertEqual("the role app has a permission that grants nothing" in self.recent(), has_void)
+        server = self.serve(BIN / "conclaved", "moved", self.public)
+        self.assertEqual(rights(), [True, True, False, False])
+        self.assertEqual(self.conclave("--user", f"root:{password[:71]}", "get", "c").wait(), 1)
+        self.do(*root, "role", "grant-permission", "app", "read", "c", "--prefix")
+        self.assertEqual(rights(), [True, False, False, False])
+
+        self.do(*root, "snapshot", "save", "ours.db")
+        server.terminate()
+        server.wait()
+        self.do("snapshot", "export", "ours.db", "--to-etcd", "back.db")
+        self.follow("etcdutl snapshot restore back.db --data-dir back")
+        self.serve(self.etcd, "back", self.public)
+        self.assertEqual(rights(), [True, False, False, False])
+        self.do(*root, "get", "c")
+
+    def test_an_alarm_that_moves_along_is_named(self) -> None:
+        server = self.serve(self.etcd, "etcd", self.public)
+        alarm = {"action": "ACTIVATE", "memberID": "1", "alarm": "CORRUPT"}
+        urllib.request.urlopen(f"http://{self.endpoints}/v3/maintenance/alarm", json.dumps(alarm).encode()).close()
+        self.do("snapshot", "save", "etcd.db")
+        server.terminate()
+        server.wait()
+        self.do("snapshot", "restore", "etcd.db", "--data-dir", "moved", *self.member)
+        self.assertIn("the alarm CORRUPT, so the new cluster will refuse all writes", self.recent())
+        self.start(BIN / "conclaved", "--data-dir", "moved", "--listen-client-urls", f"http://{self.endpoints}")
+        self.until("the alarm", lambda: "CORRUPT" in get(self.public, "/health")[1])
+        self.do("alarm", "disarm")
+        self.do("put", "k", "v")
+
     def test_the_file_of_a_stopped_member(self) -> None:
         server = self.serve(self.etcd, "etcd", self.public)
         self.do("put", "k", "v")
@@ -216,6 +277,14 @@ class Files(Servers):
             (self.folder / "bad.db").write_bytes(damaged)
             for words in (("status",), ("restore", "--data-dir", "a/b"), ("export", "--to-etcd", "out.db")):
                 self.assertRegex(self.refused(*words, "bad.db"), r"bad.db: .*damaged.* at byte \d+")
+
+    def test_a_file_without_its_hash_is_called_unverified(self) -> None:
+        self.do("snapshot", "restore", SAMPLE, "--data-dir", "whole")
+        self.assertNotIn("warning", self.recent())
+        (self.folder / "cut.db").write_bytes(SAMPLE.read_bytes()[:-32])
+        for count, words in enumerate((("status",), ("restore", "--data-dir", "cut"), ("export", "--to-etcd", "out"))):
+            self.do("snapshot", *words, "cut.db")
+            self.assertEqual(self.recent().count("could not be verified"), count + 1, self.recent())
 
     def test_other_files_are_called_by_their_names(self) -> None:
         (self.folder / "packed").write_bytes(gzip.compress(SAMPLE.read_bytes()))

@@ -12,6 +12,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "conclave/base/os/write_all.h"
+
 namespace conclave {
 namespace {
 
@@ -25,15 +27,6 @@ Error cannot_write(const fs::path& path, const std::string& why) {
 }
 Error cannot_write(const fs::path& path, int error) {
   return errno_error("cannot write " + path.string(), error);
-}
-
-int write_all(int file, std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = ::write(file, bytes.data(), bytes.size());
-    if (written < 0 && errno != EINTR) return errno;
-    if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
-  return 0;
 }
 
 // Writes and syncs the bytes, then closes the file.

@@ -31,16 +31,16 @@ void Passwords::check(RequestId id, const api::AuthenticateCall& call, Instant n
   const auth::Accounts& accounts = core_.state.accounts();
   const api::Reply<std::string> hash = accounts.password_hash(call.request->name());
   if (!hash) return core_.answer(id, hash.error());
-  if (hash->empty() || call.request->password().size() > kPasswordBytesMax) {
-    return core_.answer(id, Refusal::authentication_failed);
-  }
+  if (hash->empty()) return core_.answer(id, Refusal::authentication_failed);
+  // etcd 3.4 stores longer passwords, and every etcd compares only their beginning.
+  std::string password = call.request->password().substr(0, kPasswordBytesMax);
   Proposal proposal;
   Caller& caller = *proposal.mutable_login()->mutable_caller();
   caller.set_user(call.request->name());
   caller.set_revision(accounts.revision());
   const Instant deadline = now + core_.options.request_timeout;
-  if (const auto refusal = begin({id, call.response, std::move(proposal), deadline},
-                                 call.request->password(), *hash)) {
+  if (const auto refusal =
+          begin({id, call.response, std::move(proposal), deadline}, std::move(password), *hash)) {
     core_.answer(id, refusal);
   }
 }

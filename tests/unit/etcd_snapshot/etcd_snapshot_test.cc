@@ -11,6 +11,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/auth/record.pb.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/file.h"
 #include "conclave/etcd_snapshot/bolt_reader.h"
@@ -227,6 +228,35 @@ TEST(EtcdSnapshot, WhatAServerCouldNotLoadIsRefused) {
   EXPECT_THAT(with("authUsers", "\xff", "\n\1\xff"), HasSubstr("not UTF-8"));
   EXPECT_THAT(with("meta", "storageVersion", "3.10.0"), HasSubstr("of etcd 3.10.0"));
   EXPECT_THAT(refusal_of(file_of({{"other", {}}})), HasSubstr("not etcd's"));
+}
+
+TEST(EtcdSnapshot, ARoleGetsExactlyTheRightsThatEtcdGaveIt) {
+  using authpb::Permission;
+  StoredRole role;
+  role.set_name("app");
+  const auto grant = [&role](Permission::Type type, const char* key, const std::string& end) {
+    Permission& permission = *role.add_permissions();
+    permission.set_permtype(type);
+    permission.set_key(key);
+    permission.set_range_end(end);
+  };
+  grant(Permission::READWRITE, "", std::string(1, '\0'));
+  grant(Permission::READWRITE, "", "z");
+  grant(Permission::READ, "m", "a");
+  grant(Permission::WRITE, "c", "d");
+  grant(Permission::READ, "c", "");
+  grant(Permission::READ, "c", "d");
+  grant(Permission::READ, "c", "");
+  Buckets buckets = history_of(1, 1);
+  buckets["authRoles"]["app"] = role.SerializeAsString();
+  const Contents contents = contents_of(file_of(buckets)).value();
+  auth::AccountsRecord accounts;
+  ASSERT_TRUE(accounts.ParseFromString(contents.state.head.accounts()));
+  EXPECT_EQ(accounts.roles(0).ShortDebugString(),
+            R"(name: "app" permissions { permType: READWRITE key: "c" range_end: "d" } )"
+            R"(permissions { key: "c" })");
+  EXPECT_THAT(contents.warnings, testing::ElementsAre(HasSubstr("app has a permission that grants"),
+                                                      HasSubstr("add up to readwrite")));
 }
 
 TEST(EtcdSnapshot, MutatedFilesKeepTheFuzzersPromises) {
