@@ -1,5 +1,9 @@
 // Requests in JSON, and answers.
 
+#include <string>
+#include <utility>
+#include <vector>
+
 #include <gtest/gtest.h>
 
 #include "conclave/api/rpc.pb.h"
@@ -75,13 +79,13 @@ std::string understood(const std::string& json) {
 }
 
 TEST(JsonMessageTest, Base64HasSeveralForms) {
-  for (const char* text :
-       {"+/8=", "+/8", "-_8=", "-_8", R"(+/\n8=\r\n)", R"(+\/8\u003d)", "+/9="}) {
+  for (const char* text : {"+/8=", "+/8", "-_8=", "-_8", R"(+/\n8=\r\n)", R"(+\/8\u003d)",
+                           "+/9=", " +/ 8= ", "+/8."}) {
     EXPECT_EQ(understood<pb::PutRequest>(R"({"key":")" + std::string(text) + "\"}"),
               R"(key: "\373\377")")
         << text;
   }
-  for (const char* text : {"+_8=", "+/8==", " /8=", "Y", "YQ=", "YQ==YQ==", "====", "YQ.."}) {
+  for (const char* text : {"+_8=", "+/8==", "+/8%", "Y", "YQ=", "YQ==YQ==", "====", "YQ."}) {
     EXPECT_EQ(understood<pb::PutRequest>(R"({"key":")" + std::string(text) + "\"}"),
               R"(error: invalid value for the field "key": expected base64)")
         << text;
@@ -106,10 +110,9 @@ TEST(JsonMessageTest, NumbersAreWholeAndExact) {
 // Each of these would run the transaction under another condition than its client means.
 TEST(JsonMessageTest, ACompareIsNeverDroppedOrChanged) {
   for (const char* compare :
-       {"[null]", R"([{"key":"YQ=="},null])", "[[]]", R"([[{"key":"YQ=="}]])", R"({"key":"YQ=="})",
-        "\"\"", "0", "false", R"([{"key":"YQ=="}],"compare":[])", R"([{"result":"greater"}])",
-        R"([{"target":"MODIFIED"}])", R"([{"version":1,"value":"YQ=="}])",
-        R"([{"mod_revision":1,"modRevision":2}])"}) {
+       {"[null]", R"([{"key":"YQ=="},null])", "[[null]]", "\"\"", "0", "false", "[,]",
+        R"([{"result":"grater"}])", R"([{"result":""}])", R"([{"target":"MODIFIED"}])",
+        R"([{"version":1,"value":"YQ=="}])", R"([{"mod_revision":1,"modRevision":2}])"}) {
     const std::string read =
         understood<pb::TxnRequest>(R"({"compare":)" + std::string(compare) + "}");
     EXPECT_TRUE(read.starts_with("error: ")) << compare << " gives " << read;
@@ -118,6 +121,42 @@ TEST(JsonMessageTest, ACompareIsNeverDroppedOrChanged) {
                 R"({"compare":[{"result":"equal","target":1,"createRevision":0,"value":null}],)"
                 R"("x":{"compare":[null,{}]},"failure":null})"),
             "compare { target: CREATE create_revision: 0 }");
+}
+
+TEST(JsonMessageTest, WhatRelease01CarriedOutIsAcceptedAndNoted) {
+  const std::string put = R"(success { request_put { key: "a" prev_kv: true } })";
+  const std::string compare = R"(compare { result: GREATER key: "a" })";
+  for (const auto& [json, meant] : std::vector<std::pair<std::string, std::string>>{
+           {R"({"success":[{"request_put":{"key":"YQ==","prev_kv":true,},} , ],})", put},
+           {R"({'success':[{'request_put':{'key':'YQ==','prev_kv':true,'x':'"\'}'}}]})", put},
+           {"{success:[{request_put :{key:\"Y\\Q==\n\",prev_kv:true,$x:1.}}]}", put},
+           {R"({"success":{"request_put":{"key":"YQ==","prev_kv":true}}})", put},
+           {R"({"success":[{"request_put":{"key":"YQ==","prev_kv":"True"}}]})", put},
+           {R"({"success":[null,{"request_put":{"key":"YQ==","prev_kv":true}}]})", put},
+           {R"({"success":[{"request_put":{"key":"Yg==","key":"YQ==","prev_kv":true}}]})", put},
+           {R"({"compare":[{"key":"YQ==","result":"greater"}]})", compare},
+           {R"({"compare":{"key":"YQ==","result":"GREATER"}})", compare},
+           {R"({"compare":[[{"key":"YQ==","result":"GREATER"}],[]]})", compare},
+           {R"({"compare":[{"key":"YQ==","result":"GREATER"}],"compare":[]})", compare},
+           {R"({"success":[{"request_range":{"sort_order":"desc","sort_target":""}}]})",
+            "success { request_range { sort_order: DESCEND } }"},
+           {R"({"compare":[{"version":"+7\n"}]})", "compare { version: 7 }"}}) {
+    EXPECT_EQ(understood<pb::TxnRequest>(json), meant) << json;
+    bool is_lenient = false;
+    EXPECT_TRUE(message_of_json(json, *pb::TxnRequest::descriptor(), 100, &is_lenient));
+    EXPECT_TRUE(is_lenient) << json;
+    JsonValues values;
+    values.add(json);
+    EXPECT_EQ(values.next(), json);
+  }
+  bool is_lenient = true;
+  EXPECT_TRUE(message_of_json(R"({"compare":[{"result":"equal"}],"failure":null})",
+                              *pb::TxnRequest::descriptor(), 100, &is_lenient));
+  EXPECT_FALSE(is_lenient);
+  for (const char* json : {"{,}", "{key:YQ}", "{'key':'YQ==", R"({"prev_kv":"maybe"})",
+                           R"({"lease":"+-1"})", R"({"lease":1,,})"}) {
+    EXPECT_TRUE(understood<pb::PutRequest>(json).starts_with("error: ")) << json;
+  }
 }
 
 TEST(JsonMessageTest, NestingAndFieldsHaveLimitsThatAreNamed) {
