@@ -1,6 +1,7 @@
 # Only the program conclaved needs this, not an embedded server: flags, log, and the service manager.
 conclave_room(conclaved
-  SOURCES auto_tls.cc config_file.cc flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
+  SOURCES auto_tls.cc certificate_monitor.cc config_file.cc
+          flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
           log.cc service_manager.cc
   DEPENDS base client front proxy tls transport
   LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json

@@ -134,8 +134,11 @@ constexpr TlsFlags kPeerTls{
     "peer-client-cert-auth", "peer-crl-file",  "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
     "peer-auto-tls"};
 
-// Returns whether this server has to make its own certificate.
-bool read_tls(FlagReader& values, const TlsFlags& names, bool is_used, tls::Files& tls) {
+// `https_flag` is the first flag that has an https URL; null if there is none. Returns whether this
+// server has to make its own certificate.
+bool read_tls(FlagReader& values, const TlsFlags& names, const char* https_flag, tls::Files& tls) {
+  const bool is_used = https_flag != nullptr;
+  tls.flags = {names.trusted_ca, names.revoked, names.allowed_names, names.allowed_hosts};
   for (const char* name :
        {names.certificate, names.private_key, names.trusted_ca, names.require_certificate,
         names.revoked, names.allowed_names, names.allowed_hosts, names.makes_own}) {
@@ -155,7 +158,7 @@ bool read_tls(FlagReader& values, const TlsFlags& names, bool is_used, tls::File
   if (!is_used) return false;
   const bool makes_own = values.boolean(names.makes_own) && tls.certificate.empty();
   if (!makes_own && (tls.certificate.empty() || tls.private_key.empty())) {
-    values.fail_flag(names.urls, std::string("https needs --") + names.certificate + " and --" +
+    values.fail_flag(https_flag, std::string("https needs --") + names.certificate + " and --" +
                                      names.private_key);
   }
   for (const char* name :
@@ -169,10 +172,11 @@ bool read_tls(FlagReader& values, const TlsFlags& names, bool is_used, tls::File
   return makes_own;
 }
 
-void read_client_tls(FlagReader& values, Config& config, bool is_used) {
+void read_client_tls(FlagReader& values, Config& config, const char* https_flag) {
   using Version = tls::Files::Version;
   tls::Files& tls = config.front.tls;
-  config.auto_tls = read_tls(values, kClientTls, is_used, tls);
+  config.serves_clients_with_tls = https_flag != nullptr;
+  config.auto_tls = read_tls(values, kClientTls, https_flag, tls);
   config.certificate_validity =
       std::chrono::hours(24 * 365) * values.number("self-signed-cert-validity", 1, 100);
   // An empty value stands for the default, as in etcd.
@@ -198,12 +202,13 @@ void read_listening(FlagReader& values, Config& config) {
   config.front.listen_urls = listen_urls(values, "listen-client-urls");
   if (config.front.listen_urls.empty()) values.fail_flag("listen-client-urls", "names no URL");
   read_client_port(values, config.front);
-  bool any_tls = false;
-  for (const auto* urls :
-       {&config.front.listen_urls, &config.front.http_urls, &config.front.metrics_urls}) {
-    for (const Url& url : *urls) any_tls = any_tls || url.is_tls();
+  const char* https_flag = nullptr;
+  for (const auto& [flag, urls] : {std::pair("listen-client-urls", &config.front.listen_urls),
+                                   std::pair("listen-client-http-urls", &config.front.http_urls),
+                                   std::pair("listen-metrics-urls", &config.front.metrics_urls)}) {
+    if (https_flag == nullptr && std::ranges::any_of(*urls, &Url::is_tls)) https_flag = flag;
   }
-  read_client_tls(values, config, any_tls);
+  read_client_tls(values, config, https_flag);
   if (values.given("advertise-client-urls")) {
     config.node.client_urls = texts(values.urls("advertise-client-urls", parse_client_urls));
   } else {
@@ -223,7 +228,8 @@ void read_listening(FlagReader& values, Config& config) {
 void read_member(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   node.name = values.text("name");
-  node.data_dir = values.given("data-dir") ? values.text("data-dir") : node.name + ".conclave";
+  node.data_dir = values.given("data-dir") ? values.text("data-dir")
+                                           : node.name + ".conclave";
   node.wal_dir = values.text("wal-dir");
   const std::uint64_t heartbeat_ms = values.number("heartbeat-interval", 1, 10'000);
   const std::uint64_t election_ms = values.number("election-timeout", 1, 50'000);
@@ -329,12 +335,15 @@ void read_cluster(FlagReader& values, Config& config) {
                           "needs --initial-cluster with the members of the cluster and this one");
   }
   node.bootstrap_error = values.bootstrap_error();
-  const bool any_tls = std::ranges::any_of(listen, [](const Url& url) { return url.is_tls(); });
-  config.peer_auto_tls = read_tls(values, kPeerTls, any_tls, node.peer_tls);
+  config.serves_members_with_tls = std::ranges::any_of(listen, &Url::is_tls);
+  config.peer_auto_tls = read_tls(
+      values, kPeerTls, config.serves_members_with_tls ? kPeerTls.urls : nullptr, node.peer_tls);
   node.peer_tls.client_certificate = values.text("peer-client-cert-file");
   node.peer_tls.client_private_key = values.text("peer-client-key-file");
-  if (node.peer_tls.client_certificate.empty() != node.peer_tls.client_private_key.empty()) {
-    values.fail_flag("peer-client-cert-file", "and --peer-client-key-file go together");
+  for (const auto& [one, other] : {std::pair("peer-client-cert-file", "peer-client-key-file"),
+                                   std::pair("peer-client-key-file", "peer-client-cert-file")}) {
+    if (values.given(one) && !values.given(other))
+      values.fail_flag(one, std::string("needs --") + other);
   }
   node.listen_peer_urls = texts(listen);
   node.listens_only_for_others = !values.given("listen-peer-urls");

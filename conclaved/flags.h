@@ -13,7 +13,7 @@
 
 namespace conclave::server {
 
-// The settings of `conclaved`, checked as far as possible without touching the machine.
+// The settings of `conclaved`, checked as far as possible without changing the machine.
 struct Config {
   NodeOptions node;
   front::FrontOptions front;
@@ -22,6 +22,9 @@ struct Config {
   LogOptions log;
   bool advertises_listen_urls =
       false;  // node.client_urls become the listening URLs, with their real ports
+  // Whether any URL is https: of the client port, and of the peer port.
+  bool serves_clients_with_tls = false;
+  bool serves_members_with_tls = false;
   // Make self-signed certificates: for the client port, and for the links between members.
   bool auto_tls = false;
   bool peer_auto_tls = false;

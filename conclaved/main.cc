@@ -5,6 +5,8 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <ctime>
+#include <memory>
 #include <mutex>
 #include <string_view>
 
@@ -20,6 +22,7 @@
 #include "conclave/base/os/program_start.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/conclaved/auto_tls.h"
+#include "conclave/conclaved/certificate_monitor.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
 #include "conclave/conclaved/own_store.h"
@@ -114,19 +117,18 @@ std::string joined(const std::vector<Url>& urls) {
   return text;
 }
 
-// Logs whether the certificate files are usable. It reloads nothing: new connections do that.
-void tell_of_certificates(const Config& config, Log& log) {
-  for (const auto& [port, files] :
-       {std::pair("clients", &config.front.tls), std::pair("members", &config.node.peer_tls)}) {
-    if (files->certificate.empty()) continue;
-    const Result<tls::Pem> pem = tls::read_pem(*files);
-    if (pem) {
-      log.info("new connections use the certificate as it is now", {{"for", port}});
-    } else {
-      log.error("the former certificate stays in use",
-                {{"for", port}, {"error", pem.error().message}});
-    }
-  }
+front::Hooks hooks_of(const CertificateMonitor& certificates, Log& log) {
+  return {.warnings = [&certificates] { return certificates.warnings(); },
+          .metrics = [&certificates] { return certificates.metrics(); },
+          .on_lenient_json =
+              [&log, once = std::make_shared<std::once_flag>()](const std::string& method) {
+                std::call_once(*once, [&] {
+                  log.warn(
+                      "a client sends JSON that etcd would refuse, such as a trailing comma or a "
+                      "quoted boolean; it is accepted, and not logged again",
+                      {{"method", method}});
+                });
+              }};
 }
 
 // The number of members according to the flags.
@@ -157,7 +159,8 @@ bool is_open_to_web_pages(const front::FrontOptions& front) {
 // if the node failed.
 std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMail& failure,
                                             const Config& config, const front::Front& front,
-                                            Log& log, const ServiceManager& manager) {
+                                            Log& log, const ServiceManager& manager,
+                                            CertificateMonitor& certificates) {
   using Clock = std::chrono::steady_clock;
   bool ready = false;
   auto patient_until = Clock::now() + std::chrono::seconds(5);
@@ -184,12 +187,14 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
     }
     pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure.event_fd(), POLLIN, 0}};
     constexpr int kReadyPoll_ms = 10;
-    if (poll(fds, 2, ready ? -1 : kReadyPoll_ms) <= 0) continue;
+    const int woken = poll(fds, 2, ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms);
+    certificates.check(std::time(nullptr));
+    if (woken <= 0) continue;
     if (fds[1].revents != 0) return std::nullopt;
     signalfd_siginfo info{};
     if (read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
     if (info.ssi_signo == SIGHUP) {
-      tell_of_certificates(config, log);
+      certificates.report(std::time(nullptr));
       continue;
     }
     return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
@@ -197,13 +202,15 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
 }
 
 // Waits for a signal to end, and returns its name.
-std::string wait_for_signal(int signal_fd, const Config& config, Log& log) {
+std::string wait_for_signal(int signal_fd, CertificateMonitor& certificates) {
   while (true) {
     pollfd ready{signal_fd, POLLIN, 0};
     signalfd_siginfo info{};
-    if (poll(&ready, 1, -1) <= 0 || read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
+    const int woken = poll(&ready, 1, CertificateMonitor::kCheckInterval_ms);
+    certificates.check(std::time(nullptr));
+    if (woken <= 0 || read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
     if (info.ssi_signo != SIGHUP) return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
-    tell_of_certificates(config, log);
+    certificates.report(std::time(nullptr));
   }
 }
 
@@ -238,15 +245,14 @@ Result<void> check_not_own_store(const std::vector<std::string>& endpoints,
 }
 
 // Serves from the store of another cluster: there is no node, and no data.
-int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
+int serve_as_proxy(const Config& config, int signal_fd, Log& log,
+                   CertificateMonitor& certificates) {
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
-  front::FrontOptions front_options = config.front;
-  front_options.tls.on_refused = [&log](const std::string& text) { log.warn(text); };
   const Result<void> apart = check_not_own_store(config.proxy->endpoints, config.front.listen_urls);
   if (!apart) return complain(apart.error(), kWrongFlags);
   Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
   if (!proxy) return cannot_start(proxy.error(), config);
-  Result<std::unique_ptr<front::Front>> front = front::Front::listen(front_options, **proxy);
+  Result<std::unique_ptr<front::Front>> front = front::Front::listen(config.front, **proxy);
   if (!front) return cannot_start(front.error(), config);
   for (const std::string& notice : config.notices) log.warn(notice);
   if (is_open_to_web_pages(config.front)) {
@@ -262,7 +268,7 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log) {
   manager.tell("READY=1\nSTATUS=serving clients on " + urls + " from " + store);
   log.info("ready to serve client requests as a proxy",
            {{"client_url", urls}, {"store", store}, {"version", CONCLAVE_VERSION}});
-  const std::string signal = wait_for_signal(signal_fd, config, log);
+  const std::string signal = wait_for_signal(signal_fd, certificates);
   manager.tell("STOPPING=1");
   log.info("stopping", {{"signal", signal}});
   const sigset_t set = ending_signals();
@@ -285,18 +291,18 @@ int serve(Config config, int signal_fd) {
   if (!opened) return cannot_start(opened.error(), config);
   Log& log = **opened;
   take_grpc_log(&log);
-  if (config.proxy) return serve_as_proxy(config, signal_fd, log);
+  CertificateMonitor certificates(config, log);
+  certificates.check(std::time(nullptr));
+  config.front.hooks = hooks_of(certificates, log);
+  if (config.proxy) return serve_as_proxy(config, signal_fd, log, certificates);
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
 
   FailureMail failure;
   NodeOptions options = config.node;
   options.notice = [&log](const std::string& text) { log.warn(text); };
-  options.peer_tls.on_refused = options.notice;
-  front::FrontOptions front_options = config.front;
-  front_options.tls.on_refused = options.notice;
   // The node is declared first, so that it is destroyed after the front, whose thread drives it.
   std::unique_ptr<Node> node;
-  Result<std::unique_ptr<front::Front>> front = front::Front::open(front_options);
+  Result<std::unique_ptr<front::Front>> front = front::Front::open(config.front);
   if (!front) return cannot_start(front.error(), config);
   if (config.advertises_listen_urls) {
     options.client_urls.clear();
@@ -315,7 +321,8 @@ int serve(Config config, int signal_fd) {
 
   // Logged only now, so that a start that fails prints only the reason.
   for (const std::string& notice : config.notices) log.warn(notice);
-  const auto signal = wait_for_the_end(*node, signal_fd, failure, config, **front, log, manager);
+  const auto signal =
+      wait_for_the_end(*node, signal_fd, failure, config, **front, log, manager, certificates);
   manager.tell("STOPPING=1");
   if (signal) {
     log.info("stopping", {{"signal", *signal}});

@@ -150,6 +150,7 @@ Result<void> Front::serve(RequestHandler& handler, Driven* driven) {
       parts.options.max_request_bytes + api::kWireOverheadBytes, kWatchResponseCost,
       parts.options.times_calls};
   parts.calls = std::make_shared<Calls>(handler, parts.loop.mailbox(), parts.loop.timers(), limits);
+  parts.calls->hooks = parts.options.hooks;
   parts.connections =
       std::make_unique<Connections>(parts.loop, parts.calls, parts.options.max_connections);
   parts.loop.start();

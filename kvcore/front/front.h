@@ -9,6 +9,7 @@
 #include "conclave/base/result.h"
 #include "conclave/base/text/url.h"
 #include "conclave/front/connections/driven.h"
+#include "conclave/front/hooks.h"
 #include "conclave/front/http/web_access.h"
 #include "conclave/front/memory/memory_account.h"
 #include "conclave/front/request_handler.h"
@@ -30,9 +31,9 @@ struct FrontOptions {
   std::uint64_t max_request_bytes = 1572864;
   std::size_t max_txn_operations = 128;  // bounds the fields of a request; the handler enforces it
   std::uint64_t max_client_memory_bytes = kDefaultClientMemoryBytes;  // of all connections
-  std::uint32_t max_concurrent_streams = UINT32_MAX;  // per connection
-  std::uint64_t max_connections = UINT64_MAX;         // further ones are closed at once
-  std::uint64_t max_header_bytes = 16 << 10;          // of one request
+  std::uint32_t max_concurrent_streams = UINT32_MAX;                  // per connection
+  std::uint64_t max_connections = UINT64_MAX;  // further ones are closed at once
+  std::uint64_t max_header_bytes = 16 << 10;   // of one request
   std::uint32_t max_resets_per_second = 1000;  // per connection; a burst may be ten times as many
   std::chrono::milliseconds header_timeout{std::chrono::seconds(10)};  // for a request's head
   std::chrono::milliseconds tls_handshake_timeout{std::chrono::seconds(10)};
@@ -41,6 +42,7 @@ struct FrontOptions {
   std::chrono::milliseconds ping_interval_min{std::chrono::seconds(5)};
   std::chrono::milliseconds ping_interval{std::chrono::hours(2)};
   std::chrono::milliseconds ping_timeout{std::chrono::seconds(20)};
+  Hooks hooks{};
 };
 
 // Serves the etcd v3 API (KV, Watch, Lease, Maintenance, Cluster, Auth, Lock and Election) in front

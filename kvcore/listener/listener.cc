@@ -21,7 +21,7 @@ constexpr std::chrono::milliseconds kCloseTime{500};
 // restart. gRPC's own C++ credentials load them only once.
 class TlsCredentials final : public grpc::ServerCredentials {
  public:
-  explicit TlsCredentials(std::unique_ptr<tls::Certificates> certificates)
+  explicit TlsCredentials(std::shared_ptr<tls::Certificates> certificates)
       : certificates_(std::move(certificates)) {
     const auto ask = certificates_->files().require_client_certificate
                          ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
@@ -73,7 +73,7 @@ class TlsCredentials final : public grpc::ServerCredentials {
     });
   }
 
-  const std::unique_ptr<tls::Certificates> certificates_;
+  const std::shared_ptr<tls::Certificates> certificates_;
   std::shared_ptr<const tls::Pem> loaded_;
   grpc_server_credentials* credentials_ = nullptr;
 };
@@ -125,6 +125,8 @@ Result<void> Listener::start(const Sorter& sorter) {
       grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters taken;
       taken.listener_fd = listener;
       taken.fd = connection;
+      // gRPC makes its TLS connection on this thread, before the next call returns.
+      const tls::CallerScope caller(connection);
       server->HandleNewConnection(&taken);
     };
     const Result<void> started = port.acceptor->start([serve, sorter](int listener, int fd) {

@@ -2,8 +2,10 @@
 
 #include <array>
 #include <cstdint>
+#include <ctime>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 
 #include "conclave/base/result.h"
@@ -14,6 +16,10 @@ namespace conclave::tls {
 // The certificate of this process. The files are checked for changes on every call of current(), so
 // that new connections use a renewed certificate without a restart.
 //
+// A certificate or CA file that has expired, or is not valid yet, does not replace one that is
+// valid. It comes into use when it becomes valid, or when the former one expires. Changes of the
+// other files take effect meanwhile.
+//
 // Caveat: certificate and key are two files. While only one of them has been replaced, current()
 // returns the former pair and calls Files::on_refused. To replace both at once, rename a
 // directory or a link.
@@ -21,11 +27,13 @@ namespace conclave::tls {
 // Thread-safe. Blocks while it stats, or reads, a few files.
 class Certificates {
  public:
-  // Errors: see read_pem().
-  static Result<std::unique_ptr<Certificates>> read(Files files);
+  // Returns Files::shared if that is set. Errors: see read_pem().
+  static Result<std::shared_ptr<Certificates>> read(Files files);
 
   // The last usable certificate. Returns the same object as long as the files do not change.
-  std::shared_ptr<const Pem> current();
+  std::shared_ptr<const Pem> current(std::time_t now = std::time(nullptr));
+  // Why the last call of current() did not return what the files hold; "" if it did.
+  std::string refusal() const;
 
   const Files& files() const { return files_; }
 
@@ -42,14 +50,23 @@ class Certificates {
   using Stamps = std::array<Stamp, 4>;
 
   Certificates(Files files, const Stamps& seen, Pem pem)
-      : files_(std::move(files)), seen_(seen), pem_(std::make_shared<const Pem>(std::move(pem))) {}
+      : files_(std::move(files)),
+        seen_(seen),
+        latest_(std::move(pem)),
+        pem_(std::make_shared<const Pem>(latest_)) {}
 
   static Stamps stamps_of(const Files& files);
+  void take_latest(std::time_t now);
+  void warn_of_flaws(const Pem& former) const;
 
   const Files files_;
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   Stamps seen_;  // at the last read, whether or not the files were usable
+  Pem latest_;   // of the last read that succeeded
   std::shared_ptr<const Pem> pem_;
+  std::string read_error_;
+  std::string held_back_;     // why pem_ differs from latest_
+  std::time_t taken_at_ = 0;  // the last call of take_latest()
 };
 
 }  // namespace conclave::tls

@@ -11,6 +11,8 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "conclave/tls/validity.h"
+
 namespace conclave::tls {
 namespace {
 
@@ -21,11 +23,6 @@ constexpr int kSecurityBitsMin = 80;
 // Limits on the work that a stranger can cause, as in Go.
 constexpr int kKeyBitsMax = 8192;
 constexpr int kIssuersTriedMax = 100;
-
-std::time_t seconds_of(const ASN1_TIME* time) {
-  std::tm parts{};
-  return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
-}
 
 bool has_unknown_critical_extension(const X509* certificate) {
   constexpr std::array kKnown{NID_key_usage,          NID_ext_key_usage,
@@ -44,18 +41,17 @@ bool has_unknown_critical_extension(const X509* certificate) {
 }
 
 // Checks what every certificate of a path needs, the trusted one included.
-int fault_of_certificate(X509* certificate, Purpose purpose, std::time_t now) {
-  const bool is_malformed =
-      (X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0 ||
-      ASN1_STRING_type(X509_get0_serialNumber(certificate)) == V_ASN1_NEG_INTEGER;
+int check_certificate(X509* certificate, bool is_trusted, Purpose purpose, std::time_t now) {
+  const bool is_malformed = (X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0;
   const EVP_PKEY* key = X509_get0_pubkey(certificate);
-  if (is_malformed || key == nullptr || EVP_PKEY_get_bits(key) > kKeyBitsMax) {
+  if (is_malformed || key == nullptr || (!is_trusted && EVP_PKEY_get_bits(key) > kKeyBitsMax)) {
     return X509_V_ERR_CERT_REJECTED;
   }
   if (EVP_PKEY_get_security_bits(key) < kSecurityBitsMin) return X509_V_ERR_EE_KEY_TOO_SMALL;
   if (has_unknown_critical_extension(certificate)) return X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
-  if (now < seconds_of(X509_get0_notBefore(certificate))) return X509_V_ERR_CERT_NOT_YET_VALID;
-  if (now > seconds_of(X509_get0_notAfter(certificate))) return X509_V_ERR_CERT_HAS_EXPIRED;
+  const Validity validity = validity_of(*certificate);
+  if (now < validity.not_before) return X509_V_ERR_CERT_NOT_YET_VALID;
+  if (now > validity.not_after) return X509_V_ERR_CERT_HAS_EXPIRED;
   // A certificate without the extension has all usages.
   const std::uint32_t usages =
       XKU_ANYEKU | (purpose == Purpose::client ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
@@ -64,10 +60,13 @@ int fault_of_certificate(X509* certificate, Purpose purpose, std::time_t now) {
 }
 
 // Checks that path[at] has signed the certificate before it, and may vouch for all before it.
-int fault_of_issuer(const Path& path, std::size_t at) {
+int check_issuer(const Path& path, std::size_t at) {
   X509* issuer = path[at];
-  // Version 1 has no extensions, so only the operator can make such a certificate a CA.
-  const bool is_old_root = at + 1 == path.size() && X509_get_version(issuer) < X509_VERSION_3;
+  // Only the operator can make a certificate without basic constraints a CA. It must be of version
+  // 1, which has no extensions, or claim in another way to sign certificates. Otherwise a client
+  // whose own certificate is listed as trusted could issue one for any user.
+  const bool is_old_root = at + 1 == path.size() && (X509_get_version(issuer) < X509_VERSION_3 ||
+                                                     X509_check_ca(issuer) != 0);
   if (!is_old_root && (X509_get_extension_flags(issuer) & EXFLAG_CA) == 0) {
     return X509_V_ERR_INVALID_CA;
   }
@@ -110,13 +109,13 @@ bool has_valid_policies(const Path& path) {
 }
 
 // Begins at the trusted end, so that no key is used before a trusted one has vouched for it.
-ChainVerdict verdict_of_path(const Path& path, Purpose purpose, std::time_t now) {
+ChainVerdict verify_path(const Path& path, Purpose purpose, std::time_t now) {
   std::time_t valid_until = std::numeric_limits<std::time_t>::max();
   for (std::size_t at = path.size(); at-- > 0;) {
-    int fault = fault_of_certificate(path[at], purpose, now);
-    if (fault == X509_V_OK && at > 0) fault = fault_of_issuer(path, at);
+    int fault = check_certificate(path[at], at + 1 == path.size(), purpose, now);
+    if (fault == X509_V_OK && at > 0) fault = check_issuer(path, at);
     if (fault != X509_V_OK) return {fault};
-    valid_until = std::min(valid_until, seconds_of(X509_get0_notAfter(path[at])));
+    valid_until = std::min(valid_until, validity_of(*path[at]).not_after);
   }
   if (!has_valid_policies(path)) return {X509_V_ERR_NO_EXPLICIT_POLICY};
   return {X509_V_OK, valid_until};
@@ -138,7 +137,7 @@ struct PathSearch {
         if (!may_follow(issuer.get())) continue;
         if (++issuers_tried > kIssuersTriedMax) return false;
         path.push_back(issuer.get());
-        if (issuers == &trusted) verdict = verdict_of_path(path, purpose, now);
+        if (issuers == &trusted) verdict = verify_path(path, purpose, now);
         if (issuers == &trusted ? verdict.fault == X509_V_OK : completes_path()) return true;
         path.pop_back();
       }
@@ -177,12 +176,25 @@ ChainVerdict verify_chain(const Chain& shown, const Chain& trusted, Purpose purp
   const auto is_same = [&](const auto& each) { return X509_cmp(each.get(), search.path[0]) == 0; };
   ERR_set_mark();  // paths that fail leave errors, which a handshake would take for its own
   if (std::ranges::any_of(trusted, is_same)) {
-    search.verdict = verdict_of_path(search.path, purpose, now);
+    search.verdict = verify_path(search.path, purpose, now);
   } else {
     search.completes_path();
   }
   ERR_pop_to_mark();
   return search.verdict;
+}
+
+std::string flaw_of(const Chain& certificates) {
+  for (const auto& each : certificates) {
+    if (X509_get_version(each.get()) >= X509_VERSION_3 && X509_check_ca(each.get()) != 0 &&
+        (X509_get_extension_flags(each.get()) & EXFLAG_BCONS) == 0) {
+      return "a CA certificate without basic constraints";
+    }
+    if (ASN1_STRING_type(X509_get0_serialNumber(each.get())) == V_ASN1_NEG_INTEGER) {
+      return "a certificate with a negative serial number";
+    }
+  }
+  return "";
 }
 
 // X509_check_host() would refuse a wildcard before a single label, as in *.local.

@@ -28,9 +28,14 @@ struct ChainVerdict {
 // for the path decides otherwise than etcd: it wants a root at the end, gives up after the first
 // path, and has further rules for key usages and key identifiers.
 //
-// Unlike etcd, it accepts sound algorithms that Go lacks, and enforces constraints on subjects.
+// Unlike etcd, it accepts sound algorithms that Go lacks and the flaws that flaw_of() names, and
+// enforces constraints on subjects.
 ChainVerdict verify_chain(const Chain& shown, const Chain& trusted, Purpose purpose,
                           std::time_t now);
+
+// Describes the first certificate that is accepted here but refused by etcd 3.7, such as "a CA
+// certificate without basic constraints". Returns "" if there is none.
+std::string flaw_of(const Chain& certificates);
 
 // Whether a name in a certificate fits a host's. A wildcard stands for the whole first label.
 bool fits_dns_name(std::string_view pattern, std::string_view host);

@@ -1,13 +1,18 @@
 #include "conclave/tls/client_check.h"
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstring>
 #include <ctime>
 #include <memory>
+#include <optional>
 #include <utility>
 
+#include <netdb.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 
 #include "conclave/base/check.h"
 
@@ -27,6 +32,67 @@ struct ClientCheck {
 
 thread_local std::unique_ptr<ClientCheck> check_of_next_context;
 
+// What a connection knows of its other end. It is freed together with the connection.
+struct TlsCaller {
+  std::string address;
+  std::string refused_certificate{};  // from ClientRules::explain()
+};
+
+thread_local std::optional<std::string> address_in_scope;
+
+std::string peer_address_of(int socket) {
+  sockaddr_storage peer{};
+  socklen_t size = sizeof(peer);
+  auto* const address = reinterpret_cast<sockaddr*>(&peer);
+  if (::getpeername(socket, address, &size) != 0) return "a caller that has left";
+  std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
+  if (peer.ss_family == AF_UNIX ||
+      ::getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
+    return "a local caller";
+  }
+  const std::string text = host.data();
+  return (peer.ss_family == AF_INET6 ? "[" + text + "]" : text) + ":" + port.data();
+}
+
+// Where a connection keeps its TlsCaller. From the first call on, OpenSSL reports each connection
+// that is made or freed.
+int caller_slot() {
+  static const int slot = SSL_get_ex_new_index(
+      0, nullptr,
+      [](void* ssl, void*, CRYPTO_EX_DATA*, int index, long, void*) {
+        if (!address_in_scope) return;
+        const int kept =
+            SSL_set_ex_data(static_cast<SSL*>(ssl), index, new TlsCaller{*address_in_scope});
+        CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a connection");
+      },
+      nullptr,
+      [](void*, void* caller, CRYPTO_EX_DATA*, int, long, void*) {
+        delete static_cast<TlsCaller*>(caller);
+      });
+  return slot;
+}
+
+// Null for a connection that was made outside of a CallerScope.
+TlsCaller* caller_of(const SSL* ssl) {
+  return static_cast<TlsCaller*>(SSL_get_ex_data(ssl, caller_slot()));
+}
+
+bool lacks_certificate() {
+  return ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE;
+}
+
+// Gets every message of a connection. A handshake that fails ends with an alert.
+void report_refusal(int is_sent, int, int kind, const void*, std::size_t, SSL* ssl,
+                    void* argument) {
+  if (is_sent == 0 || kind != SSL3_RT_ALERT) return;
+  if (SSL_get_verify_result(ssl) == X509_V_OK && !lacks_certificate()) return;
+  ClientCheck& check = *static_cast<ClientCheck*>(argument);
+  const std::time_t period = std::time(nullptr) / 10;
+  if (check.reported_in.exchange(period) != period) check.on_refused(explain_failure(*ssl));
+}
+
 Chain shown_in(X509_STORE_CTX* handshake) {
   Chain shown;
   const auto add = [&shown](X509* certificate) {
@@ -39,28 +105,28 @@ Chain shown_in(X509_STORE_CTX* handshake) {
   return shown;
 }
 
-int judge_client(X509_STORE_CTX* handshake, void* argument) {
-  ClientCheck& check = *static_cast<ClientCheck*>(argument);
-  const std::time_t now = std::time(nullptr);
-  const ChainVerdict verdict = check.rules.judge(shown_in(handshake), Purpose::client, now);
+int verify_client(X509_STORE_CTX* handshake, void* argument) {
+  const ClientCheck& check = *static_cast<const ClientCheck*>(argument);
+  const auto* ssl = static_cast<const SSL*>(
+      X509_STORE_CTX_get_ex_data(handshake, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  const Chain shown = shown_in(handshake);
+  const ChainVerdict verdict = check.rules.judge(shown, Purpose::client, std::time(nullptr));
   X509_STORE_CTX_set_error(handshake, verdict.fault);
   if (verdict.fault != X509_V_OK) {
-    if (check.on_refused && check.reported_in.exchange(now / 10) != now / 10) {
-      check.on_refused(X509_verify_cert_error_string(verdict.fault));
+    if (TlsCaller* caller = caller_of(ssl)) {
+      caller->refused_certificate = check.rules.explain(shown, verdict.fault);
     }
     return 0;
   }
   // The time travels in the session's tickets, also in those that are issued after a resumption.
-  const auto* ssl = static_cast<const SSL*>(
-      X509_STORE_CTX_get_ex_data(handshake, SSL_get_ex_data_X509_STORE_CTX_idx()));
   return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &verdict.valid_until,
                                          sizeof(verdict.valid_until));
 }
 
 // A ticket that is ignored leads to a full handshake. Only the time needs a check: when the files
 // change there is a new context, which cannot read the tickets of this one.
-SSL_TICKET_RETURN judge_ticket(SSL*, SSL_SESSION* session, const unsigned char*, std::size_t,
-                               SSL_TICKET_STATUS status, void*) {
+SSL_TICKET_RETURN verify_ticket(SSL*, SSL_SESSION* session, const unsigned char*, std::size_t,
+                                SSL_TICKET_STATUS status, void*) {
   const bool is_read = status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW;
   void* data = nullptr;
   std::size_t size = 0;
@@ -72,9 +138,13 @@ SSL_TICKET_RETURN judge_ticket(SSL*, SSL_SESSION* session, const unsigned char*,
 }
 
 void attach_check(SSL_CTX* context, int slot, std::unique_ptr<ClientCheck> check) {
-  SSL_CTX_set_cert_verify_callback(context, judge_client, check.get());
-  SSL_CTX_set_session_ticket_cb(context, nullptr, judge_ticket, nullptr);
-  // Sessions that are resumed by their id would not pass judge_ticket().
+  SSL_CTX_set_cert_verify_callback(context, verify_client, check.get());
+  if (check->on_refused) {
+    SSL_CTX_set_msg_callback(context, report_refusal);
+    SSL_CTX_set_msg_callback_arg(context, check.get());
+  }
+  SSL_CTX_set_session_ticket_cb(context, nullptr, verify_ticket, nullptr);
+  // Sessions that are resumed by their id would not pass verify_ticket().
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   const int kept = SSL_CTX_set_ex_data(context, slot, check.release());
   CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a context");
@@ -106,6 +176,30 @@ void check_clients_of_next_context(const ClientRules& rules,
                                    std::function<void(const std::string& why)> on_refused) {
   check_slot();
   check_of_next_context = std::make_unique<ClientCheck>(rules, std::move(on_refused));
+}
+
+CallerScope::CallerScope(int socket) {
+  caller_slot();
+  address_in_scope = peer_address_of(socket);
+}
+
+CallerScope::~CallerScope() {
+  address_in_scope.reset();
+}
+
+std::string explain_failure(const ssl_st& connection) {
+  const TlsCaller* caller = caller_of(&connection);
+  const std::string who = caller != nullptr ? caller->address : "a caller";
+  if (caller != nullptr && !caller->refused_certificate.empty()) {
+    return who + " showed " + caller->refused_certificate;
+  }
+  const auto* check = static_cast<const ClientCheck*>(
+      SSL_CTX_get_ex_data(SSL_get_SSL_CTX(&connection), check_slot()));
+  if (check != nullptr && lacks_certificate()) {
+    return who + " showed " + check->rules.explain_absence();
+  }
+  const char* reason = ERR_peek_error() != 0 ? ERR_reason_error_string(ERR_peek_error()) : nullptr;
+  return reason != nullptr ? who + " failed in the handshake: " + reason : "";
 }
 
 }  // namespace conclave::tls

@@ -6,6 +6,7 @@
 #include "conclave/tls/client_rules.h"
 
 struct ssl_ctx_st;
+struct ssl_st;
 
 namespace conclave::tls {
 
@@ -14,8 +15,24 @@ namespace conclave::tls {
 void check_clients(ssl_ctx_st& context, const ClientRules& rules);
 
 // The same for the next context that this thread makes, for gRPC, which gives no access to its
-// contexts. `on_refused` may be empty; it is called on any thread, once in ten seconds at most.
+// contexts. `on_refused` may be empty. It gets what explain_failure() says of a caller that is
+// refused for its certificate, on any thread, once in ten seconds at most.
 void check_clients_of_next_context(const ClientRules& rules,
                                    std::function<void(const std::string& why)> on_refused);
+
+// While this object lives, the TLS connections that its thread makes remember the address of the
+// socket's other end. gRPC gives OpenSSL no socket that could be asked later.
+class CallerScope {
+ public:
+  explicit CallerScope(int socket);
+  ~CallerScope();
+  CallerScope(const CallerScope&) = delete;
+  CallerScope& operator=(const CallerScope&) = delete;
+};
+
+// Says who has called and why the handshake has failed: `10.0.0.7:4711 showed a certificate for
+// "bob", which --client-cert-allowed-cn does not allow`. Returns "" if the caller has only closed
+// the connection. Call it on the thread of the handshake, before OpenSSL's errors are cleared.
+std::string explain_failure(const ssl_st& connection);
 
 }  // namespace conclave::tls

@@ -39,7 +39,8 @@ ClientRules::ClientRules(const Files& files, const Pem& pem, Lists revoked)
     : trusted_(certificates_in(pem.trusted_ca)),
       names_(files.allowed_names),
       hosts_(files.allowed_hosts),
-      revoked_(std::move(revoked)) {}
+      revoked_(std::move(revoked)),
+      flags_(files.flags) {}
 
 Result<ClientRules> ClientRules::make(const Files& files, const Pem& pem) {
   Lists revoked = revoked_in(pem.revoked);
@@ -65,17 +66,38 @@ int ClientRules::fault_by_rules(const Chain& shown) const {
     }
   }
   const X509& own = *shown.front();
-  const bool is_named = names_.empty() || std::ranges::count(names_, common_name(own)) > 0;
   const auto is_for_it = [&](const std::string& host) { return is_for_host(own, host); };
   const bool is_of_host = hosts_.empty() || std::ranges::any_of(hosts_, is_for_it);
-  return is_named && is_of_host ? X509_V_OK : X509_V_ERR_HOSTNAME_MISMATCH;
+  return allows_name_of(own) && is_of_host ? X509_V_OK : X509_V_ERR_HOSTNAME_MISMATCH;
+}
+
+bool ClientRules::allows_name_of(const x509_st& certificate) const {
+  return names_.empty() || std::ranges::count(names_, common_name(certificate)) > 0;
+}
+
+std::string ClientRules::explain(const Chain& shown, int fault) const {
+  if (shown.empty()) return explain_absence();
+  const std::string subject = describe_certificate(*shown.front()) + ", which ";
+  if (fault == X509_V_ERR_CERT_REVOKED) {
+    return subject + "--" + flags_.revoked + " lists as revoked";
+  }
+  if (fault == X509_V_ERR_HOSTNAME_MISMATCH) {
+    const char* flag = allows_name_of(*shown.front()) ? flags_.allowed_hosts : flags_.allowed_names;
+    return subject + "--" + flag + " does not allow";
+  }
+  return subject + "fails the check against --" + flags_.trusted_ca + ": " +
+         X509_verify_cert_error_string(fault);
+}
+
+std::string ClientRules::explain_absence() const {
+  return std::string("no certificate, but --") + flags_.trusted_ca + " requires one";
 }
 
 std::string ClientRules::fault_of(const std::string& shown) const {
   const Chain chain = certificates_in(shown);
-  if (chain.empty()) return "no certificate";
+  if (chain.empty()) return explain_absence();
   const int fault = fault_by_rules(chain);
-  return fault == X509_V_OK ? "" : X509_verify_cert_error_string(fault);
+  return fault == X509_V_OK ? "" : explain(chain, fault);
 }
 
 }  // namespace conclave::tls

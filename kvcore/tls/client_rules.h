@@ -28,9 +28,14 @@ class ClientRules {
 
   // The whole decision about the certificates that the other end has shown, its own one first.
   ChainVerdict judge(const Chain& shown, Purpose purpose, std::time_t now) const;
-  // Applies only the further rules, to certificates in PEM form. Returns an error message, or "" if
-  // they are accepted.
+  // Applies only the further rules, to certificates in PEM form. Returns what explain() does, or ""
+  // if they are accepted.
   std::string fault_of(const std::string& shown) const;
+  // Says which certificate was shown and which flag refuses it, for a fault that judge() has
+  // returned: `a certificate for "bob", which --client-crl-file lists as revoked`.
+  std::string explain(const Chain& shown, int fault) const;
+  // The same for a caller that has shown none.
+  std::string explain_absence() const;
 
   bool has_any() const { return !revoked_.empty() || !names_.empty() || !hosts_.empty(); }
 
@@ -40,11 +45,13 @@ class ClientRules {
   ClientRules(const Files& files, const Pem& pem, Lists revoked);
 
   int fault_by_rules(const Chain& shown) const;
+  bool allows_name_of(const x509_st& certificate) const;
 
   Chain trusted_;
   std::vector<std::string> names_;
   std::vector<std::string> hosts_;
   Lists revoked_;
+  RuleFlags flags_;
 };
 
 }  // namespace conclave::tls

@@ -1,5 +1,7 @@
 #include "conclave/tls/common_name.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <memory>
 
 #include <openssl/pem.h>
@@ -31,6 +33,15 @@ std::string common_name(const std::string& pem) {
   const std::unique_ptr<X509, decltype(&X509_free)> certificate(
       PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), &X509_free);
   return certificate == nullptr ? std::string() : common_name(*certificate);
+}
+
+std::string describe_certificate(const x509_st& certificate) {
+  constexpr std::size_t kNameBytesMax = 128;
+  std::string name = as_utf8(common_name(certificate).substr(0, kNameBytesMax));
+  if (name.empty()) return "a certificate without a common name";
+  std::ranges::replace_if(
+      name, [](char each) { return is_ascii_control(each) || each == '"'; }, '?');
+  return "a certificate for \"" + name + "\"";
 }
 
 }  // namespace conclave::tls

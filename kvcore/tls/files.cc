@@ -45,6 +45,15 @@ Result<void> check(const Files& files, const Pem& pem) {
 
 }  // namespace
 
+Files Files::for_dialling() const {
+  Files files = *this;
+  if (client_certificate.empty()) return files;
+  files.certificate = client_certificate;
+  files.private_key = client_private_key;
+  files.shared = shared_for_dialling;
+  return files;
+}
+
 Result<Pem> read_pem(const Files& files) {
   Pem pem;
   for (const auto& [path, into] :

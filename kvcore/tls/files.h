@@ -1,12 +1,23 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "conclave/base/result.h"
 
 namespace conclave::tls {
+
+class Certificates;
+
+// The flags that a message names as the reason for refusing a certificate.
+struct RuleFlags {
+  const char* trusted_ca = "trusted-ca-file";
+  const char* revoked = "client-crl-file";
+  const char* allowed_names = "client-cert-allowed-cn";
+  const char* allowed_hosts = "client-cert-allowed-hostname";
+};
 
 // Files in PEM form.
 struct Files {
@@ -29,8 +40,17 @@ struct Files {
   Version version_min = Version::tls12;
   Version version_max = Version::tls13;
   std::string cipher_list{};  // of TLS 1.2, in OpenSSL's form; empty: all that are up to date
-  // Called with the reason when changed files cannot be used. Called on any thread; must not block.
+  // Gets a line for the log when files cannot be used or have a flaw, or a caller is refused.
+  // Called on any thread; must not block.
   std::function<void(const std::string& why)> on_refused{};
+  RuleFlags flags{};
+  // If set, the files have been read already, and all ports use this object. So they all show the
+  // same certificate, which its owner can watch. The second one is for `client_certificate`.
+  std::shared_ptr<Certificates> shared{};
+  std::shared_ptr<Certificates> shared_for_dialling{};
+
+  // The files for outgoing connections.
+  Files for_dialling() const;
 };
 
 // The contents of these files.
@@ -39,6 +59,8 @@ struct Pem {
   std::string private_key{};
   std::string trusted_ca{};
   std::string revoked{};
+
+  friend bool operator==(const Pem&, const Pem&) = default;
 };
 
 // Reads the files; a file without a name gives an empty text. Errors: Errc::io, naming the file, if

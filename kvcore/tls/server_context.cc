@@ -113,6 +113,7 @@ Ssl ServerContext::accept(int fd) {
       certificates_->files().on_refused(renewed.error().message);
     }
   }
+  const CallerScope caller(fd);
   Ssl ssl(SSL_new(context_.get()));
   CONCLAVE_CHECK(ssl != nullptr && SSL_set_fd(ssl.get(), fd) == 1, "OpenSSL takes no connection");
   SSL_set_accept_state(ssl.get());

@@ -34,7 +34,7 @@ class ServerContext {
   };
   using Context = std::unique_ptr<ssl_ctx_st, FreeContext>;
 
-  ServerContext(std::unique_ptr<Certificates> certificates, std::shared_ptr<const Pem> used,
+  ServerContext(std::shared_ptr<Certificates> certificates, std::shared_ptr<const Pem> used,
                 Context context)
       : certificates_(std::move(certificates)),
         used_(std::move(used)),
@@ -42,7 +42,7 @@ class ServerContext {
 
   static Result<Context> context_of(const Files& files, const Pem& pem);
 
-  const std::unique_ptr<Certificates> certificates_;
+  const std::shared_ptr<Certificates> certificates_;
   std::shared_ptr<const Pem> used_;  // the PEM data last tried, even if it failed to load
   Context context_;
 };

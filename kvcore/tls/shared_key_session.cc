@@ -16,18 +16,18 @@ namespace {
 
 constexpr char kSharedKeyIdentity[] = "conclave";
 
-unsigned int copy_shared_key(SSL* ssl, const char*, unsigned char* key, unsigned int room) {
+unsigned int copy_shared_key(SSL* ssl, const char*, unsigned char* key, unsigned int capacity) {
   const auto& own = *static_cast<const std::string*>(SSL_get_app_data(ssl));
-  if (own.size() > room) return 0;
+  if (own.size() > capacity) return 0;
   own.copy(reinterpret_cast<char*>(key), own.size());
   return static_cast<unsigned int>(own.size());
 }
 
 unsigned int name_shared_key(SSL* ssl, const char*, char* identity, unsigned int identity_room,
-                             unsigned char* key, unsigned int room) {
+                             unsigned char* key, unsigned int capacity) {
   if (identity_room < sizeof(kSharedKeyIdentity)) return 0;
   std::memcpy(identity, kSharedKeyIdentity, sizeof(kSharedKeyIdentity));
-  return copy_shared_key(ssl, nullptr, key, room);
+  return copy_shared_key(ssl, nullptr, key, capacity);
 }
 
 }  // namespace

@@ -88,11 +88,12 @@ class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
     const auto text = [](grpc::string_ref ref) { return std::string(ref.begin(), ref.end()); };
     const tls::Chain shown =
         tls::certificates_in(text(request.peer_cert()) + text(request.peer_cert_full_chain()));
-    int fault = rules_->judge(shown, tls::Purpose::server, std::time(nullptr)).fault;
-    if (fault == X509_V_OK && !is_for_target(*shown.front(), text(request.target_name()))) {
-      fault = X509_V_ERR_HOSTNAME_MISMATCH;
-    }
-    return fault == X509_V_OK ? "" : X509_verify_cert_error_string(fault);
+    const int fault = rules_->judge(shown, tls::Purpose::server, std::time(nullptr)).fault;
+    if (fault != X509_V_OK) return "the member showed " + rules_->explain(shown, fault);
+    const std::string target = text(request.target_name());
+    if (is_for_target(*shown.front(), target)) return "";
+    return "the member showed " + tls::describe_certificate(*shown.front()) +
+           ", which is not valid for the host of its peer URL, " + target;
   }
 
   const Result<tls::ClientRules> rules_;
@@ -125,12 +126,7 @@ std::shared_ptr<grpc::ChannelCredentials> credentials_of(const tls::Files& files
 }  // namespace
 
 Result<ChannelMaker> ChannelMaker::create(const Options& options) {
-  tls::Files files = options.tls;
-  if (!files.client_certificate.empty()) {
-    files.certificate = files.client_certificate;
-    files.private_key = files.client_private_key;
-  }
-  auto certificates = tls::Certificates::read(std::move(files));
+  auto certificates = tls::Certificates::read(options.tls.for_dialling());
   if (!certificates) return std::move(certificates).error();
 
   grpc::ChannelArguments arguments;

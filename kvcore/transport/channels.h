@@ -28,13 +28,13 @@ class ChannelMaker {
 
  private:
   struct Tls {
-    std::unique_ptr<tls::Certificates> certificates;
+    std::shared_ptr<tls::Certificates> certificates;
     std::mutex mutex;
     std::shared_ptr<const tls::Pem> pem;
     std::shared_ptr<grpc::ChannelCredentials> credentials;
   };
 
-  ChannelMaker(std::unique_ptr<tls::Certificates> certificates, grpc::ChannelArguments arguments)
+  ChannelMaker(std::shared_ptr<tls::Certificates> certificates, grpc::ChannelArguments arguments)
       : tls_(std::make_shared<Tls>()), arguments_(std::move(arguments)) {
     tls_->certificates = std::move(certificates);
   }

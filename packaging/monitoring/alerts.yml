@@ -22,6 +22,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} uses over 80 % of its quota; delete keys, or raise it."}
+      - alert: ConclaveCertificateExpires
+        expr: conclave_certificate_expires_soon == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The certificate in --{{ $labels.flag }} of {{ $labels.instance }} is near or past its end."}
       - alert: ConclaveSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m

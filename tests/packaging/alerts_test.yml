@@ -17,6 +17,8 @@ tests:
       - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="healthy"}', values: 70x120}
       - {series: 'etcd_server_quota_backend_bytes{instance="sick"}', values: 100x120}
       - {series: 'etcd_server_quota_backend_bytes{instance="healthy"}', values: 100x120}
+      - {series: 'conclave_certificate_expires_soon{instance="sick",flag="cert-file"}', values: 1x120}
+      - {series: 'conclave_certificate_expires_soon{instance="healthy",flag="cert-file"}', values: 0x120}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="1"}', values: 0x120}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="+Inf"}', values: 0+9x120}
       - {series: 'conclave_member_stalled{instance="sick"}', values: 1x120}
@@ -38,4 +40,4 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 16}]
+        exp_samples: [{labels: '{instance="sick"}', value: 17}]

@@ -14,6 +14,7 @@
 #include "conclave/front/calls/renewal_rounds.h"
 #include "conclave/front/connections/mailbox.h"
 #include "conclave/front/connections/timers.h"
+#include "conclave/front/hooks.h"
 #include "conclave/front/memory/admission.h"
 #include "conclave/front/memory/request_cost.h"
 #include "conclave/front/pages/front_counts.h"
@@ -84,6 +85,7 @@ class Calls {
   std::string certificate_name;
   FrontCounts counts;
   MethodCounts unknown_methods;
+  Hooks hooks;  // set before the first call, so any thread may read it
 
   // Adds a new call, which removes itself when it ends. If the call must be refused, returns the
   // reason and does not add it: nothing was done.

@@ -1,5 +1,6 @@
 #include "conclave/front/calls/unary_call.h"
 
+#include "conclave/api/server_name.h"
 #include "conclave/front/grpc/packed_ranges.h"
 
 namespace conclave::front {
@@ -22,6 +23,7 @@ UnaryCallBase::UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, c
     : GrpcCall(std::move(calls), head, Kind::answered_once),
       hides_codes_(traits.hides_codes),
       waits_for_turn_(traits.waits_for_turn),
+      is_status_(traits.is_status),
       arena_(reinterpret_cast<char*>(block_), sizeof(block_)),
       request_(traits.request.New(&arena_)),
       response_(traits.response.New(&arena_)),
@@ -78,6 +80,11 @@ void UnaryCallBase::submit() {
 }
 
 UnaryCallBase::Encoded UnaryCallBase::encode() {
+  if (is_status_ && calls().hooks.warnings) {
+    for (const std::string& text : calls().hooks.warnings()) {
+      api::add_warning(text, static_cast<etcdserverpb::StatusResponse&>(*response_));
+    }
+  }
   const std::size_t size = response_->ByteSizeLong();
   if (size < kPackedBytesMin && !space_.is_packed()) {
     return {.whole = framed(*response_, size), .size = size};

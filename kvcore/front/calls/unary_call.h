@@ -35,6 +35,7 @@ class UnaryCallBase : public GrpcCall {
     const google::protobuf::Message& response;
     bool hides_codes;
     bool waits_for_turn;  // and leaves a key behind unless the node learns that the client has gone
+    bool is_status;
   };
 
   UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits);
@@ -65,6 +66,7 @@ class UnaryCallBase : public GrpcCall {
 
   const bool hides_codes_;
   const bool waits_for_turn_;
+  const bool is_status_;
   std::unique_ptr<const api::Credentials> credentials_;
   bool has_request_ = false;
   bool is_abandoned_ = false;
@@ -86,7 +88,8 @@ class UnaryCall final : public UnaryCallBase {
       : UnaryCallBase(
             std::move(calls), head,
             {Request::default_instance(), Response::default_instance(), ApiCall::kHidesCodes,
-             std::same_as<ApiCall, api::LockCall> || std::same_as<ApiCall, api::CampaignCall>}) {}
+             std::same_as<ApiCall, api::LockCall> || std::same_as<ApiCall, api::CampaignCall>,
+             std::same_as<ApiCall, api::StatusCall>}) {}
 
  private:
   using Request = typename ApiCall::Request;

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "conclave/tls/client_check.h"
 #include "conclave/tls/tls_socket.h"
 
 namespace conclave::front {
@@ -19,12 +20,12 @@ constexpr std::chrono::seconds kRefusalPause{1};
 
 // Empty if the client just closed the connection.
 std::string reason_of_failure(const SSL* ssl) {
-  const unsigned long code = ERR_peek_error();
-  const char* reason = code != 0 ? ERR_reason_error_string(code) : nullptr;
-  if (reason == nullptr) return "";
-  const long verified = SSL_get_verify_result(ssl);
-  if (verified == X509_V_OK) return reason;
-  return std::string(reason) + " (" + X509_verify_cert_error_string(verified) + ")";
+  const int reason = ERR_GET_REASON(ERR_peek_error());
+  const char* flags = reason == SSL_R_UNSUPPORTED_PROTOCOL
+                          ? " (--tls-min-version, --tls-max-version)"
+                      : reason == SSL_R_NO_SHARED_CIPHER ? " (--cipher-suites)"
+                                                         : "";
+  return tls::explain_failure(*ssl) + flags;
 }
 
 }  // namespace

@@ -95,6 +95,7 @@ void MetricsPage::on_end() {
 }
 
 void MetricsPage::add_process(std::string text) {
+  if (calls_->hooks.metrics) text += calls_->hooks.metrics();
   worker_.run_soon([self = shared_from_this(), text = std::move(text)] {
     MetricsText process;
     write_process(process);

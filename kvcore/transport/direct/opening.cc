@@ -129,7 +129,7 @@ bool Opening::read(std::size_t bytes_max) {
   return true;
 }
 
-// Sends `bytes` as they are, and then the output of TLS. A new socket has room for so few.
+// Sends `bytes` as they are, and then the output of TLS. A new socket has space for so few.
 bool Opening::write(std::string bytes) {
   if (socket_.tls != nullptr) socket_.tls->take_output(bytes);
   return bytes.empty() ||

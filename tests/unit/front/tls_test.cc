@@ -102,7 +102,9 @@ TEST_F(TlsTest, TellsWhyATrustedCertificateIsRefused) {
   listen(with);
   EXPECT_EQ(put(client(true)).error_code(), grpc::StatusCode::UNAVAILABLE);
   const std::string why = refused.get_future().get();
-  EXPECT_NE(why.find("hostname mismatch"), std::string::npos) << why;
+  EXPECT_NE(why.find("refused: 127.0.0.1:"), std::string::npos) << why;
+  EXPECT_TRUE(why.ends_with(R"("localhost", which --client-cert-allowed-cn does not allow)"))
+      << why;
   front_.reset();  // it may still be refusing
 }
 

@@ -89,6 +89,36 @@ TEST_F(ChainTest, OnlyACaSigns) {
   EXPECT_EQ(fault({issue({.by = &below}), below}, {last}), X509_V_ERR_PATH_LENGTH_EXCEEDED);
 }
 
+TEST_F(ChainTest, AListedRootNeedsNoBasicConstraintsIfItClaimsToSign) {
+  const Issued old = issue({{"old"}, nullptr, false, {{"keyUsage", "keyCertSign"}}});
+  EXPECT_EQ(fault({issue({.by = &old})}, {old}), X509_V_OK);
+  EXPECT_EQ(flaw_of({root_.certificate, old.certificate}),
+            "a CA certificate without basic constraints");
+  EXPECT_EQ(flaw_of({root_.certificate, ann_.certificate}), "");
+
+  const Issued unlisted = issue({{"unlisted"}, &root_, false, {{"keyUsage", "keyCertSign"}}});
+  EXPECT_EQ(fault({issue({.by = &unlisted}), unlisted}, {root_}), X509_V_ERR_INVALID_CA);
+  const Issued pinned = issue({{"pinned"}});
+  EXPECT_EQ(fault({issue({.by = &pinned})}, {pinned}), X509_V_ERR_INVALID_CA);
+  const Issued denied = issue({{"denied"},
+                               nullptr,
+                               false,
+                               {{"keyUsage", "keyCertSign"}, {"basicConstraints", "CA:FALSE"}}});
+  EXPECT_EQ(fault({issue({.by = &denied})}, {denied}), X509_V_ERR_INVALID_CA);
+}
+
+TEST_F(ChainTest, ANegativeSerialNumberIsOnlyAFlaw) {
+  const Issued own = issue({.by = &root_});
+  ASN1_INTEGER_set(X509_get_serialNumber(own.certificate.get()), -5);
+  X509_sign(own.certificate.get(), root_.key.get(), EVP_sha256());
+  EXPECT_EQ(fault({own}, {root_}), X509_V_OK);
+  EXPECT_EQ(flaw_of({own.certificate}), "a certificate with a negative serial number");
+}
+
+TEST_F(ChainTest, AStrangersNameCannotForgeALineOfTheLog) {
+  EXPECT_EQ(describe_certificate(*issue({{"a\"\nb"}}).certificate), R"(a certificate for "a??b")");
+}
+
 TEST_F(ChainTest, OnlyExtendedKeyUsagesCount) {
   const Extensions of_server{{"extendedKeyUsage", "serverAuth"}};
   EXPECT_EQ(fault_with({}, of_server), X509_V_ERR_INVALID_PURPOSE);

@@ -59,17 +59,20 @@ std::string fault(const Files& files, const Pem& pem = {}) {
 }
 
 TEST(ClientRulesTest, NamesAndHostsHaveToFit) {
+  const std::string subject = "a certificate for \"localhost\", which ";
   EXPECT_EQ(fault({}), "");
   EXPECT_EQ(fault({.allowed_names = {"other", "localhost"}}), "");
-  EXPECT_EQ(fault({.allowed_names = {"other"}}), "hostname mismatch");
+  EXPECT_EQ(fault({.allowed_names = {"other"}}),
+            subject + "--client-cert-allowed-cn does not allow");
   EXPECT_EQ(fault({.allowed_hosts = {"localhost"}}), "");
   EXPECT_EQ(fault({.allowed_hosts = {"127.0.0.1"}}), "");
-  EXPECT_EQ(fault({.allowed_hosts = {"elsewhere", "10.0.0.1"}}), "hostname mismatch");
+  EXPECT_EQ(fault({.allowed_hosts = {"elsewhere", "10.0.0.1"}}),
+            subject + "--client-cert-allowed-hostname does not allow");
 }
 
 TEST(ClientRulesTest, ARevokedCertificateIsRefused) {
   EXPECT_EQ(fault({}, {.revoked = list_that_revokes(test::kCertificate, test::kPrivateKey)}),
-            "certificate revoked");
+            "a certificate for \"localhost\", which --client-crl-file lists as revoked");
   EXPECT_EQ(fault({}, {.revoked =
                            list_that_revokes(test::kRenewedCertificate, test::kRenewedPrivateKey)}),
             "");

@@ -1,0 +1,129 @@
+#include "conclave/conclaved/certificate_monitor.h"
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "conclave/base/metrics.h"
+
+namespace conclave::server {
+
+CertificateMonitor::CertificateMonitor(Config& config, Log& log)
+    : log_(log), is_proxy_(config.proxy.has_value()) {
+  tls::Files& clients = config.front.tls;
+  tls::Files& members = config.node.peer_tls;
+  clients.on_refused = members.on_refused = [this](const std::string& text) { warn_once(text); };
+  if (config.serves_clients_with_tls) {
+    clients.shared =
+        watch(clients, "clients", config.auto_tls ? "auto-tls" : "cert-file", "trusted-ca-file");
+  }
+  if (config.proxy) {
+    const auto& store = config.proxy->tls;
+    // A pipe can be read only once, and the proxy's client has to do that.
+    std::error_code unknown;
+    const bool is_pipe = std::filesystem::is_other(store.ca_file, unknown);
+    watch({store.cert_file, store.key_file, is_pipe ? "" : store.ca_file}, "store",
+          "proxy-cert-file", "proxy-trusted-ca-file");
+  } else if (config.serves_members_with_tls) {
+    members.shared =
+        watch(members, "members", config.peer_auto_tls ? "peer-auto-tls" : "peer-cert-file",
+              "peer-trusted-ca-file");
+    if (!members.client_certificate.empty()) {
+      members.shared_for_dialling =
+          watch(members.for_dialling(), "dialling", "peer-client-cert-file", nullptr);
+    }
+  }
+}
+
+std::shared_ptr<tls::Certificates> CertificateMonitor::watch(const tls::Files& files,
+                                                             const char* port, const char* flag,
+                                                             const char* ca_flag) {
+  auto read = tls::Certificates::read(files);
+  if (!read) return nullptr;
+  if (!files.certificate.empty()) files_.push_back({flag, *read, port});
+  if (!files.trusted_ca.empty() && ca_flag != nullptr) files_.push_back({ca_flag, *read, nullptr});
+  return *read;
+}
+
+// Ports often use the same file, and each reports what is wrong with it.
+void CertificateMonitor::warn_once(const std::string& text) {
+  {
+    const std::lock_guard guard(mutex_);
+    const std::time_t now = std::time(nullptr);
+    if (std::exchange(warned_at_, now) != now) warned_.clear();
+    if (!warned_.insert(text).second) return;
+  }
+  log_.warn(text);
+}
+
+void CertificateMonitor::check(std::time_t now) {
+  if (files_.empty() || std::exchange(checked_at_, now) == now) return;
+  std::vector<std::string> warnings;
+  MetricsText ends;
+  MetricsText soon;
+  ends.begin("conclave_certificate_expiry_timestamp_seconds", "gauge",
+             "When the certificate that is in use expires, in seconds since 1970.");
+  soon.begin("conclave_certificate_expires_soon", "gauge",
+             "1 if the certificate that is in use is near its end, or is not valid.");
+  for (WatchedFile& file : files_) {
+    const std::shared_ptr<const tls::Pem> pem = file.certificates->current(now);
+    const tls::Validity validity = file.port != nullptr
+                                       ? tls::validity_of_chain(pem->certificate)
+                                       : tls::validity_of_authorities(pem->trusted_ca, now);
+    const bool is_due = validity.expires_soon(now) || !validity.contains(now);
+    ends.add({{"flag", file.flag}}, static_cast<double>(validity.not_after));
+    soon.add({{"flag", file.flag}}, is_due ? 1 : 0);
+    if (!is_due) continue;
+    // A proxy adds its warnings to those of the member behind it.
+    warnings.push_back("the certificate in " + std::string(is_proxy_ ? "the proxy's --" : "--") +
+                       file.flag + " " + validity.describe(now));
+    log_expiry(file, validity, now);
+  }
+  const std::lock_guard guard(mutex_);
+  warnings_ = std::move(warnings);
+  metrics_ = ends.take() + soon.take();
+}
+
+void CertificateMonitor::log_expiry(WatchedFile& file, const tls::Validity& validity,
+                                    std::time_t now) {
+  constexpr std::time_t kDay_s = std::time_t{24} * 60 * 60;
+  const std::string text = "the certificate in --" + file.flag + " " + validity.describe(now);
+  if (text == file.logged && now - file.logged_at < kDay_s) return;
+  file.logged = text;
+  file.logged_at = now;
+  const tls::Files& paths = file.certificates->files();
+  const LogField path{"file", file.port != nullptr ? paths.certificate : paths.trusted_ca};
+  if (validity.contains(now)) {
+    log_.warn(text + "; renew it", {path});
+  } else {
+    log_.error(text + "; new connections fail", {path});
+  }
+}
+
+void CertificateMonitor::report(std::time_t now) {
+  for (WatchedFile& file : files_) file.logged.clear();
+  checked_at_ = 0;
+  check(now);
+  for (const WatchedFile& file : files_) {
+    if (file.port == nullptr) continue;
+    if (const std::string refusal = file.certificates->refusal(); !refusal.empty()) {
+      log_.error("the former certificate stays in use", {{"for", file.port}, {"error", refusal}});
+      continue;
+    }
+    const auto validity = tls::validity_of_chain(file.certificates->current(now)->certificate);
+    log_.info("new connections use the certificate as it is now",
+              {{"for", file.port}, {"validity", validity.describe(now)}});
+  }
+}
+
+std::vector<std::string> CertificateMonitor::warnings() const {
+  const std::lock_guard guard(mutex_);
+  return warnings_;
+}
+
+std::string CertificateMonitor::metrics() const {
+  const std::lock_guard guard(mutex_);
+  return metrics_;
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace conclave::front {
+
+// Connects a front with the program around it. Each function may be empty. They are called on any
+// thread, for as long as the handler answers calls, and must not block.
+struct Hooks {
+  // Sentences to add to the response of Status; see api::add_warning().
+  std::function<std::vector<std::string>()> warnings{};
+  // Lines to add to /metrics.
+  std::function<std::string()> metrics{};
+  // Gets the name of the method for each JSON request that is accepted although etcd refuses it.
+  std::function<void(const std::string& method)> on_lenient_json{};
+};
+
+}  // namespace conclave::front
