@@ -11,6 +11,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/base/text/url.h"
+#include "conclave/conclaved/data_paths.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_values.h"
 #include "conclave/conclaved/given_flags.h"
@@ -25,8 +26,9 @@ class FlagReader {
       for (const Flag& flag : group.flags) {
         const auto found = given.values.find(flag.name);
         const bool is_given = found != given.values.end();
-        values_[flag.name] = is_given ? Value{found->second.text, found->second.origin, true}
-                                      : Value{flag.fallback, std::string("--") + flag.name, false};
+        values_[flag.name] =
+            is_given ? Value{found->second.text, found->second.origin, true, found->second.raw_text}
+                     : Value{flag.fallback, std::string("--") + flag.name, false, flag.fallback};
       }
     }
   }
@@ -55,6 +57,15 @@ class FlagReader {
   bool given(const std::string& name) const { return values_.at(name).given; }
   const std::string& text(const std::string& name) const { return values_.at(name).text; }
 
+  // The directory for data that is named by the flag's value and `suffix`; see choose_data_path().
+  std::string data_path(const std::string& name, const std::string& suffix = "") {
+    const Value& value = values_.at(name);
+    Result<std::string> path =
+        choose_data_path(value.text + suffix, value.raw_text + suffix, value.origin, notices_);
+    if (path) return *std::move(path);
+    fail(path.error());
+    return "";
+  }
   std::uint64_t number(const std::string& name, std::uint64_t min, std::uint64_t max) {
     const auto value = parse_number(text(name), max);
     if (value && *value >= min) return *value;
@@ -93,6 +104,7 @@ class FlagReader {
     std::string text;
     std::string origin;
     bool given = false;
+    std::string raw_text;
   };
 
   std::map<std::string, Value> values_;

@@ -228,9 +228,9 @@ void read_listening(FlagReader& values, Config& config) {
 void read_member(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   node.name = values.text("name");
-  node.data_dir = values.given("data-dir") ? values.text("data-dir")
-                                           : node.name + ".conclave";
-  node.wal_dir = values.text("wal-dir");
+  node.data_dir = values.given("data-dir") ? values.data_path("data-dir")
+                                           : values.data_path("name", ".conclave");
+  node.wal_dir = values.data_path("wal-dir");
   const std::uint64_t heartbeat_ms = values.number("heartbeat-interval", 1, 10'000);
   const std::uint64_t election_ms = values.number("election-timeout", 1, 50'000);
   if (election_ms < 5 * heartbeat_ms) {

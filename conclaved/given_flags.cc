@@ -6,6 +6,8 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/os/path_as_meant.h"
+#include "conclave/base/text/input.h"
 #include "conclave/conclaved/config_file.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_values.h"
@@ -51,22 +53,42 @@ bool is_one_of(std::string_view text, std::string_view choices) {
   }
 }
 
+// The rule follows from the kind of value that the flag's row names.
+std::string value_as_meant(const Flag& flag, std::string_view text) {
+  if (is_one_of(flag.argument, "FILE")) return path_as_meant(text);
+  if (is_one_of(flag.argument, "DIR|NAME|TOKEN")) {
+    return std::string(as_line(text));
+  }
+  const bool is_list = is_one_of(flag.argument, "URLS|ENDPOINTS|ORIGINS|HOSTS|NAMES") ||
+                       std::string_view(flag.argument).ends_with(",...");
+  if (!is_list) return std::string(without_padding(text));
+  // A list may have one item in each line, with or without a comma.
+  std::string list;
+  for (const std::string& item : split_list(as_list(text))) {
+    const std::string_view bare = without_padding(item);
+    if (!bare.empty()) list.append(list.empty() ? "" : ",").append(bare);
+  }
+  return list.empty() ? as_list(text) : list;
+}
+
 class Gatherer {
  public:
   // Stores the value of a known flag, which may have any name that etcd has used for it. Replaces
   // an earlier value.
-  Result<void> take(std::string_view given_name, std::string text, std::string origin) {
+  Result<void> take(std::string_view given_name, const std::string& raw_text, std::string origin) {
     const std::string_view name = current_name(given_name);
     if (const Flag* flag = find_flag(name)) {
+      std::string text = value_as_meant(*flag, raw_text);
       flags_.values.erase(flag->name);
       const bool says_nothing = text.empty() && !flag->is_parsed();
       if (!says_nothing) {
-        flags_.values.emplace(flag->name, GivenFlag{std::move(text), std::move(origin)});
+        flags_.values.emplace(flag->name, GivenFlag{std::move(text), std::move(origin), raw_text});
       }
       return {};
     }
     const IdleFlag* idle = find_idle_flag(name);
     CONCLAVE_CHECK(idle != nullptr, "the flag is known");
+    const std::string text(without_padding(raw_text));
     if (idle->harmless != nullptr && !is_one_of(text, idle->harmless)) {
       return invalid_flag(origin + "=" + text + ": " + idle->why);
     }
@@ -99,12 +121,14 @@ Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
   std::vector<Argument> all;
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const std::string_view argument = arguments[i];
+    // A script with Windows line ends passes a CR with the last word of a line, or after it.
+    if (argument == "\r") continue;
     const std::size_t begin = argument.starts_with("--") ? 2 : 1;
     if (!argument.starts_with('-') || argument.size() == begin) {
       return invalid_flag("unexpected argument '" + arguments[i] + "'");
     }
     const std::size_t equals = argument.find('=', begin);
-    Argument flag{std::string(argument.substr(begin, equals - begin)), "", ""};
+    Argument flag{std::string(without_padding(argument.substr(begin, equals - begin))), "", ""};
     flag.origin = "--" + flag.name;
     const bool asks = flag.name == "help" || flag.name == "h" || flag.name == "version";
     if (!asks && !is_known(flag.name)) return invalid_flag(unknown(flag.origin, flag.name, "--"));
@@ -126,7 +150,7 @@ Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
 Result<void> take_variables(std::string_view prefix, const Environment& environment,
                             Gatherer& gatherer) {
   for (const auto& [variable, text] : environment) {
-    if (!variable.starts_with(prefix) || text.empty()) continue;
+    if (!variable.starts_with(prefix) || without_line_end(text).empty()) continue;
     const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
     if (is_known(name)) {
       if (Result<void> taken = gatherer.take(name, text, variable); !taken) return taken;
@@ -144,10 +168,14 @@ std::optional<std::string> config_file_of(const std::vector<Argument>& arguments
   std::string path;
   for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
     const auto found = environment.find(std::string(prefix) + "CONFIG_FILE");
-    if (found != environment.end() && !found->second.empty()) path = found->second;
+    if (found != environment.end() && !without_line_end(found->second).empty()) {
+      path = path_as_meant(found->second);
+    }
   }
   for (const Argument& argument : arguments) {
-    if (argument.name == "config-file" && !argument.text.empty()) path = argument.text;
+    if (argument.name == "config-file" && !without_line_end(argument.text).empty()) {
+      path = path_as_meant(argument.text);
+    }
   }
   return path.empty() ? std::nullopt : std::optional(path);
 }
@@ -179,10 +207,10 @@ Result<void> take_file(const std::string& path, Gatherer& gatherer) {
   for (const std::string& key : file->unknown_keys) {
     gatherer.note("ignored: " + unknown(path + ": " + key, "", ""));
   }
-  for (auto& [name, text] : file->flags) {
+  for (const auto& [name, text] : file->flags) {
     const std::string origin = path + ": " + name;
     if (!is_known(name)) return invalid_flag(unknown(origin, name, ""));
-    if (Result<void> taken = gatherer.take(name, std::move(text), origin); !taken) return taken;
+    if (Result<void> taken = gatherer.take(name, text, origin); !taken) return taken;
   }
   return {};
 }

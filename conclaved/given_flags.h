@@ -14,7 +14,8 @@ using Environment = std::map<std::string, std::string>;
 
 struct GivenFlag {
   std::string text;
-  std::string origin;  // where it was set: --name, ETCD_NAME, or file and key
+  std::string origin;    // where it was set: --name, ETCD_NAME, or file and key
+  std::string raw_text;  // with the invisible characters that `text` lacks
 };
 
 // The flags that an operator has set, from all sources, not yet interpreted.
@@ -31,7 +32,8 @@ struct GivenFlags {
 // counts.
 //
 // Flags have the form of Go's: one dash or two, and the value after "=" or as the next argument. A
-// BOOL takes its value only after "=".
+// BOOL takes its value only after "=". Values lose the invisible characters that cannot be meant,
+// such as the CR of a file that was saved on Windows (base/text/input.h).
 //
 // Errors: Errc::invalid_argument, in one line, for an unknown flag, with the most similar known
 // one; for a missing value; for a flag of etcd's that asks for what this server cannot do.

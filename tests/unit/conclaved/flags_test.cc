@@ -1,8 +1,13 @@
 #include "conclave/conclaved/flags.h"
 
+#include <filesystem>
+#include <fstream>
+
 #include <gtest/gtest.h>
 
 #include "conclave/conclaved/own_store.h"
+
+#include "tests/support/fresh_directory.h"
 
 namespace conclave::server {
 namespace {
@@ -26,6 +31,40 @@ std::string refusal(const std::vector<std::string>& arguments, Variables variabl
   EXPECT_EQ(line.error().code, Errc::invalid_argument);
   EXPECT_EQ(line.error().message.find('\n'), std::string::npos);
   return line.error().message;
+}
+
+TEST(Flags, ADirectoryWithACrIsUsedOnlyIfItAloneHasData) {
+  const test::FreshDirectory directory;
+  const auto fill = [](const std::string& path, const char* entry) {
+    std::filesystem::create_directories(path);
+    std::ofstream(path + "/" + entry) << "x";
+  };
+  const std::string data = directory.path() + "/data";
+  const std::string wal = directory.path() + "/wal";
+  const Variables saved{{"CONCLAVE_DATA_DIR", data + "\r"}, {"ETCD_WAL_DIR", wal + "\r"}};
+  fill(data + "\r", "tls");
+  EXPECT_EQ(config({}, saved).node.data_dir, data);
+  EXPECT_TRUE(config({}, saved).notices.empty());
+
+  fill(data, "lost+found");
+  fill(data + "\r", "member");
+  fill(wal + "\r", "log-1");
+  const Config kept = config({}, saved);
+  EXPECT_EQ(kept.node.data_dir, data + "\r");
+  EXPECT_EQ(kept.node.wal_dir, wal + "\r");
+  ASSERT_EQ(kept.notices.size(), 2U);
+  EXPECT_NE(kept.notices[0].find("$'" + data + "\\r'"), std::string::npos) << kept.notices[0];
+
+  const Config corrected = config({"--data-dir", data});
+  EXPECT_EQ(corrected.node.data_dir, data);
+  EXPECT_EQ(corrected.notices.size(), 1U);
+
+  fill(data, "member");
+  EXPECT_NE(refusal({}, saved).find("both " + data + " and "), std::string::npos);
+
+  // Without --data-dir, the name gives the directory.
+  fill(data + "\r.conclave", "member");
+  EXPECT_EQ(config({"--name", data + "\r"}).node.data_dir, data + "\r.conclave");
 }
 
 TEST(Flags, DefaultsServeALockUserOnThisMachine) {
@@ -282,6 +321,12 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{{"--listen-client-urls=https://127.0.0.1:1", "--cert-file=c", "--key-file=k",
                "--client-crl-file=r"},
               "--client-crl-file=r: needs --trusted-ca-file"},
+        Wrong{{"--listen-metrics-urls=https://127.0.0.1:1"},
+              "--listen-metrics-urls=https://127.0.0.1:1: https needs --cert-file and --key-file"},
+        Wrong{{"--listen-client-http-urls=https://[::1]:1"},
+              "--listen-client-http-urls=https://[::1]:1: https needs --cert-file and --key-file"},
+        Wrong{{"--peer-client-key-file=k"},
+              "--peer-client-key-file=k: needs --peer-client-cert-file"},
         Wrong{{"--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"},
               "--tls-min-version=TLS1.3: is above --tls-max-version"},
         Wrong{{"--header-timeout=5ms"}, "--header-timeout=5ms: must be at least 1s"},

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/conclaved/flag_list.h"
+
 #include "tests/support/fresh_directory.h"
 
 namespace conclave::server {
@@ -26,6 +28,26 @@ TEST(GivenFlags, TheLastOfEqualFlagsCounts) {
                  "corrupt-check-time"),
             "2h");
   EXPECT_EQ(text(gather({"--name=a", "--name="}), "name"), "not given");
+}
+
+TEST(GivenFlags, NoneKeepsAWindowsLineEnd) {
+  for (const FlagGroup& group : flag_groups()) {
+    for (const Flag& flag : group.flags) {
+      const std::string name = flag.name;
+      if (name == "config-file") continue;
+      EXPECT_EQ(text(gather({"--" + name + "=x\r", "\r"}), name), "x") << name;
+      EXPECT_EQ(text(gather({}, {{"CONCLAVE_" + name, "x\r"}}), name), "x") << name;
+      EXPECT_EQ(text(gather({}, {{"CONCLAVE_" + name, "\r"}}), name), "not given") << name;
+    }
+  }
+  EXPECT_EQ(text(gather({"--force-new-cluster\r"}), "force-new-cluster"), "true");
+  EXPECT_EQ(text(gather({"--cors= a,\r\nb\r\nc\r\n"}), "cors"), "a,b,c");
+  EXPECT_EQ(text(gather({"--data-dir=a \r"}), "data-dir"), "a ");
+  EXPECT_TRUE(gather({"--discovery=\r"}, {{"ETCD_CONFIG_FILE", "\r"}}).notices.empty());
+
+  const test::FreshDirectory directory;
+  std::ofstream(directory.path() + "/file") << "name: a\r\n";
+  EXPECT_EQ(text(gather({}, {{"ETCD_CONFIG_FILE", directory.path() + "/file\r"}}), "name"), "a");
 }
 
 TEST(GivenFlags, AreWrittenAsGosAre) {

@@ -1,0 +1,67 @@
+#include "conclave/conclaved/data_paths.h"
+
+#include <filesystem>
+#include <system_error>
+
+#include "conclave/conclaved/flag_values.h"
+
+namespace conclave::server {
+namespace {
+
+// A data directory has the first three entries; --wal-dir has log-1, log-2 and so on.
+bool has_member_data(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(directory, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::string name = entry->path().filename().string();
+    if (name == "member" || name == "log" || name == "store" || name.starts_with("log-")) {
+      return true;
+    }
+  }
+  return false;
+}
+
+// Quotes a path as bash does, so that the operator sees all of it and can paste it into `mv`.
+std::string bash_quoted(const std::string& path) {
+  constexpr const char* kHexDigits = "0123456789abcdef";
+  std::string text = "$'";
+  for (const char each : path) {
+    const auto byte = static_cast<unsigned char>(each);
+    if (each == '\r') {
+      text += "\\r";
+    } else if (byte < ' ' || byte > '~' || each == '\'' || each == '\\') {
+      text += {'\\', 'x', kHexDigits[byte >> 4], kHexDigits[byte & 15]};
+    } else {
+      text += each;
+    }
+  }
+  return text + "'";
+}
+
+}  // namespace
+
+Result<std::string> choose_data_path(const std::string& meant, const std::string& given,
+                                     const std::string& origin, std::vector<std::string>& notices) {
+  // The operator may have corrected the setting, and not the directory's name.
+  if (const std::string left = meant + "\r";
+      given == meant && !meant.empty() && !has_member_data(meant) && has_member_data(left)) {
+    notices.push_back(origin + " names a directory without data, but there are data in " +
+                      bash_quoted(left) + ", which are not used");
+  }
+  std::error_code error;
+  if (given == meant || !has_member_data(given) ||
+      std::filesystem::equivalent(given, meant, error)) {
+    return meant;
+  }
+  const std::string cause =
+      origin + " has an invisible character, as from a file with Windows line ends, and ";
+  if (has_member_data(meant)) {
+    return invalid_flag(cause + "both " + meant + " and " + bash_quoted(given) +
+                        " have data; move the directory away that is not to be used");
+  }
+  notices.push_back(cause + "the data are in " + bash_quoted(given) +
+                    "; that directory is used for as long as the setting stays as it is");
+  return given;
+}
+
+}  // namespace conclave::server
