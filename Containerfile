@@ -28,6 +28,7 @@ RUN useradd --system --create-home --home-dir /var/lib/conclave conclave
 USER conclave
 VOLUME /var/lib/conclave
 # Flags win over variables. Clients on the host reach the published port as localhost, which is what is advertised.
-ENV CONCLAVE_DATA_DIR=/var/lib/conclave/data CONCLAVE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 CONCLAVE_CORS=none
+# The image is closed to web pages by ETCD_CORS, so that a variable with either prefix can open it.
+ENV CONCLAVE_DATA_DIR=/var/lib/conclave/data CONCLAVE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_CORS=none
 EXPOSE 2379 2380
 ENTRYPOINT ["conclaved"]

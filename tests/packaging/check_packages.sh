@@ -24,6 +24,7 @@ root=$work/root
 rm -rf "$root"
 cp -a --one-file-system "$work/debian" "$root"
 "$here/../../packaging/package.sh" "$build" "$root/opt/first"
+if hash lintian 2> /dev/null; then lintian --fail-on error "$root"/opt/first/*.deb; fi
 REVISION=2 "$here/../../packaging/package.sh" "$build" "$root/opt/second"
 cp "$here"/{in_container,move_in}.sh "$here/../install/locker/main.cc" "$root/opt"
 "$here/../install/manual_example.sh" > "$root/opt/manual_example.h"

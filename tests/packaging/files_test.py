@@ -40,6 +40,37 @@ class Files(Rig):
         self.assertNotIn(str(self.folder), said)
         self.run_tool("systemd-analyze", "security", "--offline=yes", "--threshold=20", self.folder / "conclaved.service")
 
+    def test_the_unit_finds_the_data_with_the_settings_of_every_release(self) -> None:
+        def data_dir(settings: str, *with_data: str) -> str:
+            """Follows systemd: the files of variables override the unit's, and are read again for each command."""
+            root = self.folder / str(len(list(self.folder.iterdir())))
+            for name, text in (("etc/default/conclaved", settings), ("run/conclave/socket", ""),
+                               *((f"var/lib/{each}/member", "") for each in with_data)):
+                (root / name).parent.mkdir(parents=True, exist_ok=True)
+                (root / name).write_text(text.replace("/var/", f"{root}/var/"))
+            unit = (PACKAGING / "systemd/conclaved.service").read_text().replace("\\\n", " ")
+            unit = re.sub("/(etc|run|var)/", rf"{root}/\1/", unit)
+
+            def variables() -> dict[str, str]:
+                lines = re.findall("^Environment=(.*)", unit, re.M)
+                for file in map(pathlib.Path, re.findall("^EnvironmentFile=-?(.*)", unit, re.M)):
+                    lines += file.read_text().split() if file.exists() else []
+                return dict(line.split("=") for line in lines)
+
+            for command in re.findall("^ExecStartPre=(.*)", unit, re.M):
+                if subprocess.run(command, shell=True, env=variables(), stdout=self.log).returncode != 0:
+                    return "refused"
+            found = variables()
+            return found.get("CONCLAVE_DATA_DIR", found["ETCD_DATA_DIR"]).removeprefix(f"{root}/var/lib/")
+
+        self.assertEqual(data_dir("CONCLAVE_CORS=none", "conclave/data"), "conclave/data")
+        self.assertEqual(data_dir("ETCD_DATA_DIR=/var/lib/etcd", "conclave/data"), "conclave/data")
+        self.assertEqual(data_dir("ETCD_DATA_DIR=/var/lib/other", "conclave/data", "other"), "other")
+        self.assertEqual(data_dir("ETCD_DATA_DIR=/var/lib/other"), "other")
+        self.assertEqual(data_dir("CONCLAVE_DATA_DIR=/var/lib/other", "conclave/data"), "other")
+        self.assertEqual(data_dir("CONCLAVE_DATA_DIR=/var/lib/conclave", "conclave"), "conclave")
+        self.assertEqual(data_dir("", "conclave"), "refused")
+
     def test_a_unit_is_stopped_with_the_one_that_it_serves(self) -> None:
         for unit, whole in (("conclave-reboot", "conclave-reboot.timer"), ("examples/db-master", "redis-server.service"),
                             ("examples/web-register", "nginx.service")):
@@ -88,6 +119,10 @@ class Files(Rig):
         self.run_tool(PEERS / "promtool", "check", "rules", "queries.yml")
 
         ports = list(self.start_store(BIN / "conclaved"))
+        # Only a server with TLS has the metrics of certificates.
+        ports.append(self.port())
+        self.start(BIN / "conclaved", "--listen-client-urls", "https://127.0.0.1:0", "--auto-tls",
+                   "--listen-metrics-urls", f"http://127.0.0.1:{ports[-1]}")
         # The console refuses other names than its own, and get() calls it web.
         for words in (("console", "--origin", "http://web"), ("catalog",), ("fleetlock",)):
             ports.append(self.port())
