@@ -5,15 +5,19 @@ conclave_test(release_samples_test
   LABELS processes
   TIMEOUT 300)
 target_compile_definitions(release_samples_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
-  CONCLAVE_SAMPLES_DIR="${CMAKE_CURRENT_SOURCE_DIR}/0.1" CONCLAVE_CMAKE="${CMAKE_COMMAND}")
+  CONCLAVE_SAMPLES_DIR="${CMAKE_CURRENT_SOURCE_DIR}" CONCLAVE_CMAKE="${CMAKE_COMMAND}")
 add_dependencies(release_samples_test conclaved conclave)
 
-set(released ${PROJECT_BINARY_DIR}/releases/0.1)
-add_test(NAME release_build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 0f885f3 ${released})
-set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
+conclave_python_test(release_transcripts processes transcripts_test)
 
-conclave_test(release_upgrade_test SOURCES upgrade_test.cc LINKS conclave_faults_support LABELS long TIMEOUT 900)
+set(releases ${PROJECT_BINARY_DIR}/releases)
+add_test(NAME release_build_0.1 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 0f885f3 ${releases}/0.1)
+add_test(NAME release_build_0.2 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 020a579 ${releases}/0.2)
+set_tests_properties(release_build_0.1 release_build_0.2
+  PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
+
+conclave_test(release_upgrade_test SOURCES upgrade_test.cc LINKS conclave_faults_support LABELS long TIMEOUT 1800)
 target_compile_definitions(release_upgrade_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"
-  CONCLAVE_RELEASED_DIR="${released}")
+  CONCLAVE_RELEASES_DIR="${releases}")
 add_dependencies(release_upgrade_test conclaved conclave)
 set_tests_properties(release_upgrade_test PROPERTIES FIXTURES_REQUIRED release)

@@ -6,8 +6,8 @@
 # PROGRAMS has the release's conclave and conclaved. FOLDER gets samples.tar.gz and answers.txt.
 set -euo pipefail
 if [ "$(hostname)" != sample ]; then
-  # Holders write the name of their machine. In a network of its own, the usual ports are free.
-  exec unshare --map-root-user --uts --net sh -c 'hostname sample && ip link set lo up && exec "$@"' - "$0" "$@"
+  # In a network of its own, the usual ports are free.
+  exec "$(dirname "$0")/as_sample_host.sh" unshare --net sh -c 'ip link set lo up && exec "$@"' - "$0" "$@"
 fi
 PATH=$(realpath "$1"):$PATH
 shard_holder=$(realpath "$2")
@@ -74,6 +74,38 @@ store_recipes() {
   conclave mirror key --to ./mirrored/ --once
 }
 
+# The permits that stay held have their state files in host/.
+store_recipes_of_0_2() {
+  conclave lock orders --also cache --detach --ttl 24h --label detached > token
+  in_background first-reader lock schema --shared --label first-reader
+  in_background ranked-leader elect db ranked-leader --stay --priority 10 --on-leader true
+  in_background ranked-follower elect db ranked-follower --stay --priority 5 --on-follower true
+  in_background 127.0.0.2:83 register tagged 127.0.0.2:83 --tag blue --tag 'a, b'
+  conclave override tagged 127.0.0.2:83 --weight 3
+  conclave override --host 127.0.0.2 --reason reboot
+  conclave semaphore pinned --limit 1 --id web-1 --durable --pinned --state-dir host --ttl 24h -- \
+    sh -c 'conclave checkpoint put pinned-step && touch pinned.ready && sleep 60' &
+  await test -e pinned.ready
+
+  conclave rollout start upgrades --version v1 --fleet 7 --limit 3 --canary done --failure-budget 3 \
+    --window 'daily 00:00-24:00'
+  echo before > boot-id
+  local run=(conclave rollout run upgrades --state-dir host --boot-id-file boot-id)
+  "${run[@]}" --id done -- true
+  "${run[@]}" --id failed -- false || true
+  "${run[@]}" --id rebooting --zone rack-1 --reboot -- true
+  "${run[@]}" --id interrupted -- sh -c 'conclave checkpoint put half-way && touch rollout.ready && sleep 60' &
+  await test -e rollout.ready
+  conclave rollout hold upgrades held --reason busy
+  conclave rollout skip upgrades skipped
+  conclave rollout start reboots --limit 1
+  conclave rollout pause reboots --reason 'sales week'
+
+  mkdir rendered
+  echo 'one={{value.0}}' > rendered/template
+  conclave render rendered/template rendered/file --prefix key --once
+}
+
 store_accounts() {
   conclave user add root:secret
   conclave user add ann:secret
@@ -91,7 +123,14 @@ record() {
 }
 
 serve killed
-for part in keys recipes accounts; do "store_$part" > /dev/null; done
+files=(killed stopped snapshot mirrored)
+parts=(keys recipes accounts)
+is_0_1=$(conclave version | grep -c '^conclave 0\.1\.' || true)
+if [ "$is_0_1" = 0 ]; then
+  files+=(host token rendered)
+  parts=(keys recipes recipes_of_0_2 accounts)
+fi
+for part in "${parts[@]}"; do "store_$part" > /dev/null; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
 {
@@ -109,6 +148,15 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
   record semaphore backups --status
   record once --list
   record discover web
+  if [ "$is_0_1" = 0 ]; then
+    record lock --list orders
+    record lock --list schema
+    record elect --list db
+    record discover tagged
+    record semaphore pinned --status
+    record rollout status upgrades
+    record rollout status reboots
+  fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.
 conclave put ' late' yes > /dev/null
@@ -122,4 +170,4 @@ serve stopped
 kill "$server"
 wait "$server"
 
-tar --create --gzip --numeric-owner --file "$folder/samples.tar.gz" killed stopped snapshot mirrored
+tar --create --gzip --numeric-owner --file "$folder/samples.tar.gz" "${files[@]}"

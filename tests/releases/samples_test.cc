@@ -1,4 +1,5 @@
-// What release 0.1 has stored opens whole: its data directories, its snapshot, its recipes' keys.
+// What each release has stored opens whole: its data directories, its snapshot, its recipes' keys
+// and its hosts' state files.
 
 #include <algorithm>
 #include <chrono>
@@ -8,6 +9,7 @@
 #include <set>
 #include <sstream>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -24,7 +26,10 @@ namespace {
 
 using namespace std::chrono_literals;
 using nlohmann::json;
+using ::testing::Combine;
 using ::testing::HasSubstr;
+using ::testing::Not;
+using ::testing::Values;
 
 std::vector<std::string> words_of(const std::string& line) {
   std::istringstream stream(line);
@@ -49,11 +54,11 @@ void expect_has_all_of(const json& recorded, const json& now, const std::set<std
   }
 }
 
-// The parameter names a data directory of the samples, or their snapshot.
-class Samples : public ::testing::TestWithParam<std::string> {
+// The parameters name a release, and a data directory of its samples or their snapshot.
+class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::string>> {
  protected:
   void SetUp() override {
-    const std::string archive = CONCLAVE_SAMPLES_DIR "/samples.tar.gz";
+    const std::string archive = of_release("samples.tar.gz");
     Process unpack({CONCLAVE_CMAKE, "-E", "chdir", samples_.path(), CONCLAVE_CMAKE, "-E", "tar",
                     "xf", archive},
                    samples_.path() / "unpack.log");
@@ -66,7 +71,7 @@ class Samples : public ::testing::TestWithParam<std::string> {
               cluster_.initial_cluster());
       ASSERT_EQ(restored.status, 0) << restored.output;
     } else {
-      std::filesystem::rename(sample(GetParam()), cluster_.data_dir(0));
+      std::filesystem::rename(sample(std::get<1>(GetParam())), cluster_.data_dir(0));
     }
     cluster_.add_flags({"--auto-compaction-retention", "0"});
     cluster_.ask_as("root", "secret");
@@ -78,7 +83,11 @@ class Samples : public ::testing::TestWithParam<std::string> {
     ASSERT_TRUE(wait_until([&] { return run("get any").status == 0; })) << cluster_.log(0);
   }
 
-  static bool is_snapshot() { return GetParam() == "snapshot"; }
+  static std::string release() { return std::get<0>(GetParam()); }
+  static std::string of_release(const std::string& name) {
+    return CONCLAVE_SAMPLES_DIR "/" + release() + "/" + name;
+  }
+  static bool is_snapshot() { return std::get<1>(GetParam()) == "snapshot"; }
   std::string sample(const std::string& name) const { return samples_.path() / name; }
 
   // The command gets `line`, cut at its spaces. It runs `script`, if there is one.
@@ -91,10 +100,21 @@ class Samples : public ::testing::TestWithParam<std::string> {
     return command_.run(words);
   }
 
+  // Runs a line of the shell as the host that wrote the state files, in the folder of the samples.
+  Ended run_on_host(const std::string& line) {
+    Process process({CONCLAVE_SAMPLES_DIR "/as_sample_host.sh", "env", "-C", samples_.path(),
+                     "PATH=" CONCLAVE_BIN_DIR ":/usr/bin:/bin", "CONCLAVE_USER=root:secret",
+                     "CONCLAVE_ENDPOINTS=" + cluster_.endpoint(0), "sh", "-c", line},
+                    samples_.path() / ("host-" + std::to_string(++host_runs_)));
+    const int status = process.wait();
+    return {WIFEXITED(status) ? WEXITSTATUS(status) : -1, process.output()};
+  }
+
   void expect_recorded_answers() {
-    std::set<std::string> varying{"age_ms", "ttl", "raft_term", "revision", "Endpoint"};
+    std::set<std::string> varying{"age_ms",   "ttl",      "raft_term",
+                                  "revision", "Endpoint", "estimated_end_ms"};
     if (is_snapshot()) varying.insert({"cluster_id", "member_id"});
-    std::ifstream answers(CONCLAVE_SAMPLES_DIR "/answers.txt");
+    std::ifstream answers(of_release("answers.txt"));
     int compared = 0;
     for (std::string line, answer; std::getline(answers, line) && std::getline(answers, answer);) {
       const Ended ended = run(line + " -w json");
@@ -102,7 +122,7 @@ class Samples : public ::testing::TestWithParam<std::string> {
       expect_has_all_of(json::parse(answer), json::parse(ended.output), varying, line + ": ");
       ++compared;
     }
-    EXPECT_EQ(compared, 14);
+    EXPECT_EQ(compared, release() == "0.1" ? 14 : 21);
   }
 
   void revoke_leases_below(const std::string& prefix) {
@@ -169,12 +189,22 @@ class Samples : public ::testing::TestWithParam<std::string> {
   }
 
   TempDir samples_;
+  int host_runs_ = 0;
   Command command_;
   ConclaveCluster cluster_{1, {100, 1000}, nullptr, ConclaveCluster::Start::later};
 };
 
-INSTANTIATE_TEST_SUITE_P(Release01, Samples, ::testing::Values("killed", "stopped", "snapshot"),
-                         [](const auto& info) { return info.param; });
+class SamplesSince02 : public Samples {};
+
+std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
+  return std::get<1>(info.param);
+}
+const auto kStores = ::testing::Values("killed", "stopped", "snapshot");
+INSTANTIATE_TEST_SUITE_P(Release01, Samples, Combine(Values("0.1"), kStores), name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release02, Samples, Combine(Values("0.2"), kStores), name_of_sample);
+// A rollout in a restored cluster is another matter, which has tests of its own.
+INSTANTIATE_TEST_SUITE_P(Release02, SamplesSince02, Combine(Values("0.2"), Values("killed")),
+                         name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
   expect_recorded_answers();
@@ -195,6 +225,55 @@ TEST_P(Samples, EachRecipeGoesOnFromItsKeys) {
   if (!is_snapshot()) expect_mirrors_go_on();
   EXPECT_EQ(run("once report --every 1h", "true").status, 0);
   EXPECT_THAT(run("once --list -w json").output, HasSubstr(R"("number":2,)"));
+}
+
+TEST_P(SamplesSince02, TokensReadersCandidatesAndOverridesGoOn) {
+  std::string token;
+  std::ifstream(sample("token")) >> token;
+  EXPECT_EQ(run("lock cache --timeout 0", "true").status, 120);
+  EXPECT_EQ(run("lock orders --renew " + token).status, 0);
+  EXPECT_EQ(run("unlock orders " + token).status, 0);
+  EXPECT_EQ(run("lock cache --timeout 0", "true").status, 0);
+  EXPECT_EQ(run("lock schema --timeout 0", "true").status, 120);
+  EXPECT_EQ(run("lock schema --shared --timeout 0", "true").status, 0);
+  EXPECT_EQ(run("elect --leader db").output, "ranked-leader\n");
+  EXPECT_EQ(run("override --host 127.0.0.2 --clear").status, 0);
+  EXPECT_THAT(run("discover tagged --tag blue -w json").output, HasSubstr(R"("weight":3)"));
+}
+
+TEST_P(SamplesSince02, ARenderedFileIsKnownByItsRecord) {
+  const std::string render = "render " + sample("rendered/template") + " " +
+                             sample("rendered/file") + " --prefix key --once";
+  ASSERT_EQ(run("put key0 changed").status, 0);
+  EXPECT_EQ(run(render).output, "") << "it is render's own, so no copy is saved";
+  ASSERT_EQ(run("del key0").status, 0);
+  EXPECT_EQ(run(render).status, 1);
+}
+
+TEST_P(SamplesSince02, HostsGoOnFromTheirStateFiles) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const auto expect_end = [this](const std::string& line, int status, const auto& output) {
+    const Ended ended = run_on_host(line);
+    EXPECT_EQ(ended.status, status) << line << ": " << ended.output;
+    EXPECT_THAT(ended.output, output) << line;
+  };
+  revoke_leases_below("+sem/pinned/");
+  expect_end(
+      "conclave semaphore pinned --id web-1 --durable --pinned --state-dir host --resume "
+      "-- conclave checkpoint get",
+      0, HasSubstr("pinned-step"));
+  const std::string host =
+      "conclave rollout run upgrades --state-dir host --boot-id-file boot-id --timeout 60 --id ";
+  const auto runs_nothing = Not(HasSubstr("has-run"));
+  ASSERT_EQ(run_on_host("echo after > boot-id").status, 0);
+  expect_end(host + "done -- echo has-run", 0, runs_nothing);
+  expect_end(host + "skipped -- echo has-run", 0, runs_nothing);
+  expect_end(host + "failed -- echo has-run", 1, runs_nothing);
+  expect_end(host + "rebooting --zone rack-1 --reboot -- echo has-run", 0, runs_nothing);
+  expect_end(host + "interrupted -- conclave checkpoint get", 0, HasSubstr("half-way"));
+  expect_end(host + "new -- echo has-run", 0, HasSubstr("has-run"));
+  expect_end(host + "held --timeout 0 -- echo has-run", 120, runs_nothing);
+  EXPECT_THAT(run("rollout status upgrades -w json").output, HasSubstr(R"("done":4,"running":0)"));
 }
 
 }  // namespace

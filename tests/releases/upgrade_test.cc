@@ -1,4 +1,5 @@
-// A cluster of the last release is upgraded member by member, while both releases' commands use it.
+// A cluster of each earlier release is upgraded member by member, while that release's commands and
+// today's use it.
 
 #include <chrono>
 #include <cstdint>
@@ -12,6 +13,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/level.h"
+
 #include "tests/faults/cluster_rounds.h"
 #include "tests/faults/command.h"
 
@@ -20,14 +23,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr char kReleased[] = CONCLAVE_RELEASED_DIR;
 constexpr char kCurrent[] = CONCLAVE_BIN_DIR;
 
 // Two processes of each release take turns at one lock, election or semaphore, again and again.
 // Each turn writes "in RELEASE FENCE" and then "out RELEASE 0" into a file.
 class Contenders {
  public:
-  Contenders(const std::string& endpoints, const std::string& verb) {
+  Contenders(const std::string& released, const std::string& endpoints, const std::string& verb) {
     const std::string file = directory_.path() / "turns";
     const std::string turn =
         "echo in $0 ${CONCLAVE_FENCE:-0} >> " + file + "; sleep 0.05; echo out $0 0 >> " + file;
@@ -37,7 +39,7 @@ class Contenders {
     for (int i = 0; i < 4; ++i) {
       const bool is_released = i % 2 == 0;
       processes_.push_back(std::make_unique<Process>(
-          std::vector<std::string>{"/bin/sh", "-c", loop, is_released ? kReleased : kCurrent,
+          std::vector<std::string>{"/bin/sh", "-c", loop, is_released ? released : kCurrent,
                                    is_released ? "released" : "current"},
           directory_.path() / ("output-" + std::to_string(i))));
     }
@@ -88,35 +90,87 @@ class Contenders {
   std::vector<std::unique_ptr<Process>> processes_;
 };
 
-class Upgrade : public ::testing::Test {
+// A process of the release that holds a lock, a leadership or a permit from before the upgrade
+// until after it.
+class Holder {
+ public:
+  Holder(const std::string& released, const std::string& endpoints, const std::string& verb)
+      : verb_("--endpoints " + endpoints + " " + verb),
+        process_({"/bin/sh", "-c",
+                  "cd \"$1\" && exec \"$0/conclave\" " + verb_ +
+                      " --ttl 60 -- sh -c 'touch holds; until [ -e end ]; do sleep 0.2; done'",
+                  released, directory_.path()},
+                 directory_.path() / "output") {}
+
+  bool holds() const { return std::filesystem::exists(directory_.path() / "holds"); }
+  // The exit status of today's command when it asks for the same without waiting.
+  int status_of_rival() const {
+    Process rival(
+        {"/bin/sh", "-c", "exec \"$0/conclave\" " + verb_ + " --timeout 0 -- true", kCurrent},
+        directory_.path() / "rival");
+    const int status = rival.wait();
+    return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+  }
+  void expect_orderly_end() {
+    std::ofstream(directory_.path() / "end").put('\n');
+    EXPECT_EQ(process_.wait(), 0) << verb_ << ": " << process_.output();
+    EXPECT_EQ(status_of_rival(), 0) << verb_;
+  }
+
+ private:
+  TempDir directory_;
+  std::string verb_;
+  Process process_;
+};
+
+// The parameter is the release.
+class Upgrade : public ::testing::TestWithParam<std::string> {
  protected:
   void SetUp() override {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
-      cluster_.use_programs(i, kReleased);
+      cluster_.use_programs(i, released_);
       cluster_.start(i);
       endpoints_ += (i == 0 ? "" : ",") + cluster_.endpoint(i);
     }
     ASSERT_TRUE(cluster_.wait_until_ready()) << cluster_.recent_output();
   }
 
-  void restart(std::size_t member, const char* programs) {
+  void restart(std::size_t member, const std::string& programs) {
     ASSERT_EQ(cluster_.terminate(member), 0) << cluster_.log(member);
     cluster_.use_programs(member, programs);
     cluster_.start(member);
     ASSERT_TRUE(cluster_.wait_until_ready()) << cluster_.recent_output();
   }
 
+  const std::string released_ = CONCLAVE_RELEASES_DIR "/" + GetParam();
   ConclaveCluster cluster_{3, {100, 1000}, nullptr, ConclaveCluster::Start::later};
   std::string endpoints_;
 };
 
-TEST_F(Upgrade, MemberByMemberUnderLoadWithAStepBack) {
+INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::Values("0.1", "0.2"),
+                         [](const auto& release) { return "Release0" + release.param.substr(2); });
+
+TEST_P(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
+  Holder lock(released_, endpoints_, "lock deploy");
+  Holder election(released_, endpoints_, "elect master value");
+  Holder semaphore(released_, endpoints_, "semaphore upgrades --limit 1");
+  ASSERT_TRUE(wait_until([&] { return lock.holds() && election.holds() && semaphore.holds(); }));
+  for (std::size_t member = 0; member < cluster_.size(); ++member) {
+    ASSERT_NO_FATAL_FAILURE(restart(member, kCurrent));
+    ASSERT_TRUE(cluster_.make_leader(member));
+    for (const Holder* each : {&lock, &election, &semaphore})
+      EXPECT_EQ(each->status_of_rival(), 120);
+  }
+  for (Holder* each : {&lock, &election, &semaphore}) each->expect_orderly_end();
+}
+
+TEST_P(Upgrade, MemberByMemberUnderLoadWithAStepBack) {
   Load load({.endpoints = cluster_.endpoints(), .pause = 5ms});
-  Contenders lock(endpoints_, "lock deploy");
-  Contenders election(endpoints_, "elect master value");
-  Contenders semaphore(endpoints_, "semaphore upgrades --limit 1");
-  const std::vector<std::pair<std::size_t, const char*>> steps{
-      {0, kCurrent}, {1, kCurrent}, {0, kReleased}, {0, kCurrent}, {2, kCurrent}};
+  Contenders lock(released_, endpoints_, "lock deploy");
+  Contenders election(released_, endpoints_, "elect master value");
+  Contenders semaphore(released_, endpoints_, "semaphore upgrades --limit 1");
+  const std::vector<std::pair<std::size_t, std::string>> steps{
+      {0, kCurrent}, {1, kCurrent}, {0, released_}, {0, kCurrent}, {2, kCurrent}};
   for (const auto& [member, programs] : steps) {
     SCOPED_TRACE("member " + std::to_string(member) + " runs " + programs);
     ASSERT_NO_FATAL_FAILURE(restart(member, programs));
@@ -136,7 +190,7 @@ TEST_F(Upgrade, MemberByMemberUnderLoadWithAStepBack) {
   EXPECT_TRUE(cluster_.wait_until_equal());
 }
 
-TEST_F(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
+TEST_P(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
   ASSERT_NO_FATAL_FAILURE(restart(0, kCurrent));
   ASSERT_TRUE(cluster_.make_leader(0));
   Command command;
@@ -159,13 +213,19 @@ TEST_F(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
   EXPECT_EQ(command.run({"--endpoints", cluster_.endpoint(2), "user", "list"}).output, "ann\n");
 }
 
-TEST_F(Upgrade, TheReleaseRefusesTheDirectoryOnceAllAreUpgraded) {
+TEST_P(Upgrade, TheReleaseOpensTheDirectoryOnlyIfItKnowsTheLevel) {
   for (std::size_t i = 0; i < cluster_.size(); ++i) ASSERT_NO_FATAL_FAILURE(restart(i, kCurrent));
   ASSERT_TRUE(cluster_.client().put("kept", "yes"));
-  ASSERT_TRUE(wait_until([&] { return cluster_.says(0, "the cluster has level 3"); }))
-      << cluster_.log(0);
+  const Level level_of_release = GetParam() == "0.1" ? kAccountsLevel : kStatedLevel;
+  if (level_of_release == kOwnLevel) {
+    ASSERT_NO_FATAL_FAILURE(restart(0, released_));
+    EXPECT_TRUE(cluster_.wait_until_equal());
+    return;
+  }
+  const std::string risen = "the cluster has level " + std::to_string(kOwnLevel);
+  ASSERT_TRUE(wait_until([&] { return cluster_.says(0, risen); })) << cluster_.log(0);
   ASSERT_EQ(cluster_.terminate(0), 0);
-  cluster_.use_programs(0, kReleased);
+  cluster_.use_programs(0, released_);
   cluster_.start(0);
   ASSERT_TRUE(wait_until([&] { return cluster_.ended(0).has_value(); })) << cluster_.log(0);
   EXPECT_NE(cluster_.ended(0), 0);
