@@ -7,7 +7,7 @@ macro(cli_folder folder)
 endmacro()
 
 cli_folder(args account_requests.cc arguments.cc help.cc input_rules.cc member_requests.cc numbers.cc parse.cc
-  requests.cc run_access.cc secrets.cc semaphore_flags.cc suggestions.cc txn_script.cc unread_variables.cc)
+  requests.cc secrets.cc suggestions.cc txn_script.cc unread_variables.cc)
 
 cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
   member_text.cc printer.cc simple.cc table.cc text.cc)
@@ -23,7 +23,7 @@ cli_folder(accounts accounts.cc)
 
 cli_folder(completion completion_verbs.cc typed_line.cc)
 
-cli_folder(turns holding.cc queue_pace.cc queue_text.cc supervised.cc turn_queue.cc turn_wait.cc)
+cli_folder(turns queue_pace.cc queue_text.cc supervised.cc turn_queue.cc)
 
 cli_folder(lock lock.cc lock_verbs.cc)
 
@@ -31,8 +31,8 @@ cli_folder(election elect.cc election_operator.cc election_verbs.cc)
 
 cli_folder(once once.cc once_text.cc once_verbs.cc)
 
-cli_folder(semaphore checkpoint.cc command_permit.cc permit_wait.cc semaphore.cc semaphore_operator.cc
-  semaphore_text.cc semaphore_verbs.cc semaphore_watch.cc settling.cc)
+cli_folder(semaphore checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc semaphore_verbs.cc
+  semaphore_watch.cc)
 
 cli_folder(rollout plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc rollout_text.cc rollout_verbs.cc)
 

@@ -22,6 +22,10 @@ struct PlantedBugs {
   bool finish_uncounted = false;
   // The checkpoint is copied to the store only when the command changes it.
   bool checkpoint_copied_once = false;
+  // A rollout's host goes on with its saved run without asking the store.
+  bool resumes_unconfirmed = false;
+  // It reports a success although it has not rebooted yet.
+  bool done_before_reboot = false;
   // A demotion that has failed counts as done.
   bool failed_demotion_counts = false;
   // A candidate whose demotion still fails exits as if it had succeeded.

@@ -10,8 +10,8 @@
 #include "conclave/bench/load/recipe_client.h"
 #include "conclave/bench/workload.h"
 #include "conclave/client/client.h"
-#include "conclave/rollout/ask_machine.h"
-#include "conclave/rollout/keep_machine.h"
+#include "conclave/rollout/acquire_machine.h"
+#include "conclave/rollout/rollout_keeper.h"
 
 namespace conclave::bench {
 namespace {
@@ -53,7 +53,7 @@ class RolloutFleet {
   struct Host {
     std::unique_ptr<RecipeClient> client;
     std::shared_ptr<void> machine{};
-    rollout::Pin pin{};
+    rollout::SavedPermit permit{};
   };
 
   Result<void> wait_for_keys(const std::string& prefix) {
@@ -66,15 +66,12 @@ class RolloutFleet {
     return failure("W27: not all hosts begin to wait");
   }
 
-  template <class Machine>
-  void drive(Host& host, Machine machine, std::function<void(const RolloutAdmission&)> then) {
-    const auto driver = std::make_shared<rollout::MachineHost<Machine>>(
-        host.client->store(), std::move(machine),
-        [this, then = std::move(then)](const rollout::Fact& fact) {
-          const auto* ended = std::get_if<rollout::Ended>(&fact);
-          if (ended == nullptr) return;
-          if (ended->answer) return then(*ended->answer);
-          error_ = ended->answer.error().message;
+  template <class Operation, class Then>
+  void drive(Host& host, std::shared_ptr<Operation> operation, Then then) {
+    const auto driver = std::make_shared<machine::OperationDriver<Operation>>(
+        host.client->store(), std::move(operation), [this, then](const auto& result) {
+          if (result) return then(result);
+          error_ = result.error().message;
         });
     host.machine = driver;
     driver->start();
@@ -83,26 +80,28 @@ class RolloutFleet {
   void ask(Host& host) {
     const std::string id = "host-" + std::to_string(hosts_.size());
     const RolloutRequest request{.id = id, .machine = id, .ttl = std::chrono::minutes(1)};
-    drive(host, rollout::AskMachine(keys_.name, request, true, ++seed_),
-          [this, &host](const RolloutAdmission& admission) { take(host, admission); });
+    drive(host, std::make_shared<rollout::AcquireMachine>(keys_.name, request, true, ++seed_),
+          [this, &host](const Result<RolloutAdmission>& admission) { take(host, *admission); });
   }
 
   void take(Host& host, const RolloutAdmission& admission) {
-    const Result<rollout::Pin> pin = admission.permit
-                                         ? rollout::Pin::decode(admission.permit->saved)
-                                         : failure("a host is refused: " + admission.refusal.text);
-    if (!pin) {
-      error_ = pin.error().message;
+    const Result<rollout::SavedPermit> permit =
+        admission.permit ? rollout::SavedPermit::decode(admission.permit->saved)
+                         : failure("a host is refused: " + admission.refusal.text);
+    if (!permit) {
+      error_ = permit.error().message;
       return;
     }
-    host.pin = *pin;
+    host.permit = *permit;
     at_work_.push_back(&host);
     ++admitted_;
     while (!at_work_.empty() && (std::ssize(at_work_) >= at_once_ || admitted_ == size_)) {
       Host& oldest = *at_work_.front();
       at_work_.pop_front();
-      drive(oldest, rollout::KeepMachine(keys_.name, oldest.pin, RolloutResult{}, false),
-            [this](const RolloutAdmission&) { ++done_; });
+      drive(oldest,
+            std::make_shared<rollout::RolloutKeeper>(keys_.name, oldest.permit,
+                                                     rollout::RolloutKeeper::Goal::record),
+            [this](const Result<void>&) { ++done_; });
     }
   }
 

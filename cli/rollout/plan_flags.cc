@@ -1,6 +1,7 @@
 #include "conclave/cli/rollout/plan_flags.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -58,70 +59,71 @@ Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std
   return items;
 }
 
-Result<void> take_plan_lists(const Arguments& arguments, RolloutPlan& plan) {
+Result<void> take_plan_lists(const Arguments& arguments, rollout::PlanChange& terms) {
   for (const auto& [flag, list] :
-       {std::pair("window", &plan.windows), std::pair("blackout", &plan.blackouts),
-        std::pair("canary", &plan.canaries)}) {
+       {std::pair("window", &RolloutPlan::windows), std::pair("blackout", &RolloutPlan::blackouts),
+        std::pair("canary", &RolloutPlan::canaries)}) {
     if (!arguments.has(flag)) continue;
     Result<std::vector<std::string>> items = plan_list(arguments, flag);
     if (!items) return items.error();
-    *list = *std::move(items);
+    terms.set(list, *std::move(items));
   }
   if (!arguments.has("waves")) return {};
   const Result<std::vector<std::string>> waves = plan_list(arguments, "waves");
   if (!waves) return waves.error();
-  plan.waves.clear();
-  plan.waves.reserve(waves->size());
+  std::vector<Share> sizes;
+  sizes.reserve(waves->size());
   for (const std::string& text : *waves) {
     const Result<Share> wave = Share::parse("the wave " + go_quoted(text), text);
     if (!wave) return wave.error();
-    plan.waves.push_back(*wave);
+    sizes.push_back(*wave);
   }
+  terms.set(&RolloutPlan::waves, std::move(sizes));
   return {};
 }
 
-Result<void> take_plan_limits(const Arguments& arguments, RolloutPlan& plan) {
-  if (arguments.has("fleet")) plan.fleet = arguments.number("fleet");
-  if (arguments.has("failure-budget")) plan.failure_budget = arguments.number("failure-budget");
+Result<void> take_plan_limits(const Arguments& arguments, rollout::PlanChange& terms) {
+  if (arguments.has("fleet")) terms.set(&RolloutPlan::fleet, arguments.number("fleet"));
+  if (arguments.has("failure-budget"))
+    terms.set(&RolloutPlan::failure_budget, arguments.number("failure-budget"));
   if (arguments.has("limit")) {
     const Result<Share> limit = Share::parse("limit", arguments.text("limit"));
     if (!limit) return limit.error();
-    plan.limit = *limit;
+    terms.set(&RolloutPlan::limit, *limit);
   }
   if (arguments.text("zone-limit") == "none") {
-    plan.zone_limit.reset();
+    terms.set(&RolloutPlan::zone_limit, std::nullopt);
   } else if (arguments.has("zone-limit")) {
     const Result<Share> limit = Share::parse("zone-limit", arguments.text("zone-limit"));
     if (!limit) return limit.error();
-    plan.zone_limit = *limit;
+    terms.set(&RolloutPlan::zone_limit, *limit);
   }
   return {};
 }
 
 }  // namespace
 
-Result<RolloutPlan> with_plan_flags(const Arguments& arguments, RolloutPlan plan) {
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments) {
+  rollout::PlanChange terms;
   if (arguments.has("version")) {
-    Result<std::string> version = as_meant(InputKind::name, arguments.text("version"), "--version");
-    if (!version) return version.error();
-    if (version->empty()) {
+    if (arguments.text("version").empty()) {
       return Error{Errc::invalid_argument, "--version is empty; leave it out for a standing plan"};
     }
-    plan.version = *std::move(version);
+    terms.set(&RolloutPlan::version, arguments.text("version"));
   }
-  if (arguments.has("soak")) plan.soak = arguments.duration("soak");
-  if (arguments.has("deadline")) plan.deadline = arguments.duration("deadline");
+  if (arguments.has("soak")) terms.set(&RolloutPlan::soak, arguments.duration("soak"));
+  if (arguments.has("deadline")) terms.set(&RolloutPlan::deadline, arguments.duration("deadline"));
   if (arguments.has("on-overdue")) {
     const std::string choice(trimmed(arguments.text("on-overdue")));
     if (choice != "hold" && choice != "release") {
       return Error{Errc::invalid_argument,
                    "--on-overdue is hold or release, not " + go_quoted(choice)};
     }
-    plan.release_overdue = choice == "release";
+    terms.set(&RolloutPlan::release_overdue, choice == "release");
   }
-  if (Result<void> taken = take_plan_limits(arguments, plan); !taken) return taken.error();
-  if (Result<void> taken = take_plan_lists(arguments, plan); !taken) return taken.error();
-  return plan;
+  if (Result<void> taken = take_plan_limits(arguments, terms); !taken) return taken.error();
+  if (Result<void> taken = take_plan_lists(arguments, terms); !taken) return taken.error();
+  return terms;
 }
 
 }  // namespace conclave::cli

@@ -12,11 +12,9 @@
 namespace conclave::cli {
 namespace {
 
-std::string used_text(const SemaphoreState& state, std::int64_t limit) {
-  return std::to_string(state.used()) + " of " + std::to_string(limit) + " held";
-}
 std::string used_text(const SemaphoreState& state) {
-  return used_text(state, state.limit.total_weight());
+  return std::to_string(state.used()) + " of " + std::to_string(state.limit.total_weight()) +
+         " held";
 }
 
 // The id that the holder was given or, if it has only a generated one, its process.
@@ -112,37 +110,6 @@ Json limit_json(const SemaphoreLimit& limit) {
 }
 
 }  // namespace
-
-std::string obstacle_text(const SemaphoreState& state, const PermitOptions& asked) {
-  if (state.frozen) return "frozen: " + printable(state.frozen_reason);
-  const auto namesake = std::ranges::find(state.holders, asked.id, &PermitHolder::id);
-  if (namesake != state.holders.end()) {
-    return name_text(asked.id) + " is in already, as " + process_text(namesake->info) + ", " +
-           age_text(namesake->age);
-  }
-  SemaphoreState zone = state;
-  std::erase_if(zone.holders, [&](const PermitHolder& each) { return each.zone != asked.zone; });
-  const std::optional<std::int64_t> zone_limit = state.limit.zone_weight();
-  const bool zone_full =
-      zone_limit && !asked.zone.empty() && zone.used() + asked.weight > *zone_limit;
-  const std::vector<PermitHolder>& holders = zone_full ? zone.holders : state.holders;
-  std::string text = zone_full ? used_text(zone, *zone_limit) + " in zone " + name_text(asked.zone)
-                               : used_text(state);
-  if (asked.weight > 1) text += ", and " + std::to_string(asked.weight) + " needed";
-  const auto oldest = std::ranges::max_element(holders, {}, &PermitHolder::age);
-  if (oldest == holders.end()) return text;
-  return text + ", the oldest by " + process_text(oldest->info) + ", " + age_text(oldest->age);
-}
-
-std::string waiting_text(const std::string& name, const PermitWait& wait,
-                         const PermitOptions& asked) {
-  const std::string text =
-      "waiting for " + name_text(name) + ": " +
-      (wait.store_full ? "the store is full (NOSPACE)" : obstacle_text(wait.state, asked));
-  if (wait.position <= 0) return text + "; joining the queue";
-  return text + "; you are " + ordinal(wait.position) +
-         (wait.within_zone ? " in zone " + name_text(asked.zone) : "");
-}
 
 std::string semaphore_line(const std::string& name, const SemaphoreState& state,
                            std::optional<std::chrono::milliseconds> last_wait) {

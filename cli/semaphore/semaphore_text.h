@@ -10,12 +10,6 @@ namespace conclave::cli {
 
 // Texts about a semaphore, for people and, as JSON, for programs.
 
-// Why a contender has to wait for its permit: "3 of 3 held, the oldest by web-1:4711 (apt), 12
-// min", "1 of 1 held in zone a, …", or "frozen: 2 have failed".
-std::string obstacle_text(const SemaphoreState& state, const PermitOptions& asked);
-// "waiting for upgrades: 3 of 3 held, the oldest by web-1:4711 (apt), 12 min; you are 2nd"
-std::string waiting_text(const std::string& name, const PermitWait& wait,
-                         const PermitOptions& asked);
 // One line: "upgrades: 3 of 3 held by web-1, web-4, web-7; 2 waiting, 1 failed". `last_wait`: an
 // estimate for the last one in the queue.
 std::string semaphore_line(const std::string& name, const SemaphoreState& state,

@@ -1,22 +1,21 @@
+#include "conclave/cli/semaphore/semaphore_watch.h"
+
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
+#include <optional>
 #include <set>
-#include <string>
-#include <thread>
 #include <utility>
 
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "conclave/cli/semaphore/semaphore_operator.h"
 #include "conclave/cli/semaphore/semaphore_text.h"
 #include "conclave/cli/turns/queue_pace.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/runner/poll_store.h"
 
 namespace conclave::cli {
 namespace {
-
-constexpr auto kPauseBetweenLooks = std::chrono::seconds(1);
 
 // As many of the text's lines as the terminal has room for.
 std::string cut_to_terminal(const std::string& text) {
@@ -77,31 +76,18 @@ class Display {
 
 }  // namespace
 
-int watch_semaphore(const Arguments& arguments, const std::string& name) {
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  Display display(name, arguments.text("write-out") == "json");
-  bool seen = false;
-  for (std::string told;;) {
-    const auto state = Semaphore::status(*client, name);
-    if (state) {
-      if (const int status = display.show(*state); status != 0) return status;
-      seen = true;
-      told.clear();
-    } else {
-      // Once the store has answered, waits for it if it becomes unreachable. If it was wiped or
-      // restored, pinned holders and waiters bring the semaphore back.
-      const Errc code = state.error().code;
-      const bool is_gone = code == Errc::not_found;
-      const bool passes = is_gone || code == Errc::unavailable || code == Errc::timed_out;
-      if (!seen || !passes) return fail(of_store(state.error()));
-      const char* const awaited = is_gone ? "the semaphore" : "the store";
-      if (std::exchange(told, awaited) != awaited) {
-        std::fprintf(stderr, "waiting for %s: %s\n", awaited, state.error().message.c_str());
-      }
-    }
-    std::this_thread::sleep_for(kPauseBetweenLooks);
-  }
+int watch_semaphore(Store& store, const std::string& name, bool json) {
+  Display display(name, json);
+  const auto ended = runner::poll_store(
+      {.subject = "the semaphore",
+       .say = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); }},
+      [&]() -> Result<std::optional<int>> {
+        const auto state = Semaphore::status(store, name);
+        if (!state) return state.error();
+        const int status = display.show(*state);
+        return status == 0 ? std::nullopt : std::optional(status);
+      });
+  return ended ? ended->value_or(0) : fail(of_store(ended.error()));
 }
 
 }  // namespace conclave::cli

@@ -14,20 +14,20 @@ constexpr const char* kOverdueReason = "it has passed its deadline";
 
 }  // namespace
 
-Change::Change(const Keys& keys, const View& view, std::int64_t now_ms)
+Change::Change(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms)
     : keys_(keys),
-      view_(view),
+      snapshot_(snapshot),
       now_ms_(now_ms),
-      round_(view.round()),
-      tally_(view.tally),
-      failures_(view.failures) {}
+      round_(snapshot.round()),
+      tally_(snapshot.tally),
+      failures_(snapshot.failures) {}
 
 bool Change::is_current(const Holder& holder) const {
   return holder.round == round_;
 }
 
 bool Change::is_canary(const std::string& id) const {
-  return view_.plan && std::ranges::count(view_.plan->terms.canaries, id) > 0;
+  return snapshot_.plan && std::ranges::count(snapshot_.plan->terms.canaries, id) > 0;
 }
 
 void Change::put(std::string key, std::string value) {
@@ -60,13 +60,13 @@ void Change::pass_canary(const std::string& id) {
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
   if (!is_current(holder)) return;
-  holder.fresh = !view_.record.begun;
+  holder.fresh = !snapshot_.record.begun;
   if (holder.fresh) ++tally_.begun;
   if (holder.first_wave && !tally_.past_first) ++tally_.first;
 }
 
 Holder Change::admit(const RolloutRequest& request, const std::string& token) {
-  const RolloutPlan& plan = view_.plan.value().terms;
+  const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   if (sizes.empty() || tally_.first >= sizes.front()) tally_.past_first = true;
   Holder holder{.id = request.id,
@@ -75,7 +75,7 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token) {
                 .machine = request.machine,
                 .token = token,
                 .round = round_,
-                .attempt = view_.record.attempts + 1,
+                .attempt = snapshot_.record.attempts + 1,
                 .since_ms = now_ms_,
                 .deadline_ms = plan.deadline.count() == 0 ? 0 : now_ms_ + plan.deadline.count(),
                 .first_wave = !tally_.past_first};
@@ -83,7 +83,7 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token) {
   count_begun(holder);
   write(holder);
   if (!holder.machine.empty()) put(keys_.receipt(holder.id, token), "");
-  if (view_.noted_until_ms != 0) erase(Keys::of(keys_.notes, holder.id));
+  if (snapshot_.noted_until_ms != 0) erase(Keys::of(keys_.notes, holder.id));
   return holder;
 }
 
@@ -95,7 +95,7 @@ void Change::apply_budget(std::int64_t budget, const std::string& latest) {
 
 void Change::count_failure(const Holder& holder, const std::string& why) {
   if (holder.is_counted()) return;
-  tell({"failure", holder.id, holder.version, why});
+  announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
   const bool vital =
@@ -105,7 +105,8 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
                          ? "the canary " + holder.id + " has failed (" + why + ")"
                          : holder.id + " has failed in the first wave (" + why + ")";
   }
-  apply_budget(view_.plan.value().terms.failure_budget, ", last " + holder.id + " (" + why + ")");
+  apply_budget(snapshot_.plan.value().terms.failure_budget,
+               ", last " + holder.id + " (" + why + ")");
 }
 
 void Change::record(const Holder& holder, HostState state, const std::string& reason) {
@@ -140,9 +141,9 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
   const std::string reason = result.reason.empty() ? "no reason was given" : result.reason;
   if (result.kind == ResultKind::failure || result.kind == ResultKind::broken) {
     count_failure(holder, reason);
-    tell({"failure", holder.id, holder.version, reason});
+    announce({"failure", holder.id, holder.version, reason});
   } else if (result.kind == ResultKind::postponed) {
-    tell({"postponed", holder.id, holder.version, result.reason});
+    announce({"postponed", holder.id, holder.version, result.reason});
   }
   if (result.kind == ResultKind::broken) {
     Holder broken = holder;
@@ -157,8 +158,8 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
 
 void Change::settle_overdue(const Holder& holder) {
   count_failure(holder, kOverdueReason);
-  if (view_.plan.value().terms.release_overdue && holder.is_counted()) {
-    tell({"release", holder.id, holder.version, kOverdueReason});
+  if (snapshot_.plan.value().terms.release_overdue && holder.is_counted()) {
+    announce({"release", holder.id, holder.version, kOverdueReason});
     return free_permit(holder, HostState::failed,
                        holder.failure.empty() ? kOverdueReason : holder.failure);
   }
@@ -168,17 +169,17 @@ void Change::settle_overdue(const Holder& holder) {
 }
 
 // The store may have forgotten a stop as well, so a plan that is missing or older is paused.
-void Change::reinstate(const Pin& pin) {
-  if (!view_.plan || round_ < pin.holder.round) {
-    StoredPlan plan = view_.plan.value_or(pin.plan);
+void Change::reinstate(const SavedPermit& permit) {
+  if (!snapshot_.plan || round_ < permit.holder.round) {
+    StoredPlan plan = snapshot_.plan.value_or(permit.plan);
     round_ = plan.round;
     if (!std::exchange(plan.paused, true)) {
-      plan.pause_reason = "the store had lost what " + pin.holder.id + " was admitted for";
+      plan.pause_reason = "the store had lost what " + permit.holder.id + " was admitted for";
     }
     write(plan);
-    tell({"pause", "", plan.terms.version, plan.pause_reason});
+    announce({"pause", "", plan.terms.version, plan.pause_reason});
   }
-  Holder holder = pin.holder;
+  Holder holder = permit.holder;
   holder.mod_revision = 0;
   count_begun(holder);
   write(holder);
@@ -193,7 +194,7 @@ void Change::record_late(const Holder& holder, const RolloutResult& result) {
   late.first_wave = late.first_wave && good;
   count_begun(late);
   record(late, good ? HostState::done : HostState::failed, result.reason);
-  if (good) tell({"success", holder.id, holder.version, ""});
+  if (good) announce({"success", holder.id, holder.version, ""});
 }
 
 Txn Change::txn() {
@@ -203,20 +204,22 @@ Txn Change::txn() {
     txn_.compares.push_back(modified_at(key, revision));
     if (admits_ && revision != 0) txn_.compares.push_back(value_is(key, value));
   };
-  compare(keys_.plan, view_.plan_revision, view_.plan_value, CONCLAVE_PLANTED(plan_not_compared));
-  if (!view_.id.empty()) {
-    txn_.compares.push_back(modified_at(Keys::of(keys_.records, view_.id), view_.record_revision));
+  compare(keys_.plan, snapshot_.plan_revision, snapshot_.plan_value,
+          CONCLAVE_PLANTED(plan_not_compared));
+  if (!snapshot_.id.empty()) {
+    txn_.compares.push_back(
+        modified_at(Keys::of(keys_.records, snapshot_.id), snapshot_.record_revision));
   }
-  if (rewrites_tally_ || tally_ != view_.tally) {
-    compare(keys_.tally, view_.tally_revision, view_.tally_value,
+  if (rewrites_tally_ || tally_ != snapshot_.tally) {
+    compare(keys_.tally, snapshot_.tally_revision, snapshot_.tally_value,
             CONCLAVE_PLANTED(tally_not_compared));
     put(keys_.tally, tally_.encode(round_));
   }
-  if (admits_ || failures_ != view_.failures) {
-    compare(keys_.failures, view_.failures_revision, view_.failures_value,
+  if (admits_ || failures_ != snapshot_.failures) {
+    compare(keys_.failures, snapshot_.failures_revision, snapshot_.failures_value,
             CONCLAVE_PLANTED(failures_not_compared));
   }
-  if (failures_ != view_.failures) put(keys_.failures, failures_.encode(round_));
+  if (failures_ != snapshot_.failures) put(keys_.failures, failures_.encode(round_));
   if (news_) put(keys_.news, encode_news(*news_));
   return std::move(txn_);
 }

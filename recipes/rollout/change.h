@@ -9,24 +9,25 @@
 
 namespace conclave::rollout {
 
-// Makes one transaction from a view. It compares whatever it was made from, so it may arrive late:
-// then it changes nothing. Pure. Keys and view must outlive it; all but reinstate() need a plan.
+// Makes one transaction from a snapshot. It compares whatever it was made from, so it may arrive
+// late: then it changes nothing. Pure. Keys and snapshot must outlive it; all but reinstate() need
+// a plan.
 class Change {
  public:
-  Change(const Keys& keys, const View& view, std::int64_t now_ms);
+  Change(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
 
   // The caller has found no obstacle. Returns the new holder.
   Holder admit(const RolloutRequest& request, const std::string& token);
-  // Makes sure that no admission which was made from this view takes effect any more.
+  // Makes sure that no admission which was made from this snapshot takes effect any more.
   void fence() { rewrites_tally_ = true; }
-  // The holder's own word.
+  // The result that the holder reports.
   void finish(const Holder& holder, const RolloutResult& result);
   // Counts a holder that is past its deadline, and frees its permit if the plan says so.
   void settle_overdue(const Holder& holder);
   // Leaves the receipt, by which the holder learns that its permit was taken away.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
   // Puts a permit back that the store has lost, even above the limits, since the host is at work.
-  void reinstate(const Pin& pin);
+  void reinstate(const SavedPermit& permit);
   // Records the result of a permit that the store does not show.
   void record_late(const Holder& holder, const RolloutResult& result);
 
@@ -34,7 +35,7 @@ class Change {
   void write(const std::string& id, const Record& record);
   void write(const StoredPlan& plan) { put(keys_.plan, plan.encode()); }
   void pass_canary(const std::string& id);
-  void tell(RolloutEvent event) { news_ = std::move(event); }
+  void announce(RolloutEvent event) { news_ = std::move(event); }
   void put(std::string key, std::string value);
   void erase(std::string key, std::string range_end = "");
   Failures& failures() { return failures_; }
@@ -51,7 +52,7 @@ class Change {
   void record(const Holder& holder, RolloutHost::State state, const std::string& reason);
 
   const Keys& keys_;
-  const View& view_;
+  const Snapshot& snapshot_;
   std::int64_t now_ms_;
   std::int64_t round_;
   Tally tally_;

@@ -54,31 +54,31 @@ Tally tally_in(std::string_view value, std::int64_t round) {
 }
 
 // The plan must have been taken.
-void take_entry(View& view, const Keys& keys, const KeyValue& kv) {
+void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   if (kv.key.starts_with(keys.holders)) {
-    view.holders.push_back(
+    snapshot.holders.push_back(
         Holder::decode(Keys::id_in(keys.holders, kv.key), kv.value, kv.mod_revision));
   } else if (kv.key == keys.tally) {
-    view.tally = tally_in(kv.value, view.round());
-    view.tally_revision = kv.mod_revision;
-    view.tally_value = kv.value;
+    snapshot.tally = tally_in(kv.value, snapshot.round());
+    snapshot.tally_revision = kv.mod_revision;
+    snapshot.tally_value = kv.value;
   } else if (kv.key == keys.failures) {
-    view.failures = Failures::decode(kv.value, view.round());
-    view.failures_revision = kv.mod_revision;
-    view.failures_value = kv.value;
+    snapshot.failures = Failures::decode(kv.value, snapshot.round());
+    snapshot.failures_revision = kv.mod_revision;
+    snapshot.failures_value = kv.value;
   } else if (kv.key == keys.ended) {
-    view.ended_ms = number_in(fields_in(kv.value), "ended_ms");
-  } else if (view.id.empty()) {
+    snapshot.ended_ms = number_in(fields_in(kv.value), "ended_ms");
+  } else if (snapshot.id.empty()) {
     return;
   } else if (kv.key.starts_with(keys.records)) {
-    view.record = Record::decode(kv.value, view.round());
-    view.record_revision = kv.mod_revision;
+    snapshot.record = Record::decode(kv.value, snapshot.round());
+    snapshot.record_revision = kv.mod_revision;
   } else if (kv.key.starts_with(keys.holds)) {
-    view.hold = kv.value;
+    snapshot.hold = kv.value;
   } else if (kv.key.starts_with(keys.notes)) {
-    view.noted_until_ms = Waiter::decode(kv.value).until_ms;
+    snapshot.noted_until_ms = Waiter::decode(kv.value).until_ms;
   } else if (kv.key.starts_with(keys.receipts)) {
-    view.receipt = true;
+    snapshot.receipt = true;
   }
 }
 
@@ -291,7 +291,7 @@ RolloutEvent decode_news(std::string_view value) {
   return {fields.text("kind"), fields.text("host"), fields.text("version"), fields.text("reason")};
 }
 
-RolloutPermit Pin::permit(bool resumed) const {
+RolloutPermit SavedPermit::permit(bool resumed) const {
   Fields fields;
   fields.set("id", holder.id);
   fields.set("holder", holder.encode());
@@ -299,22 +299,22 @@ RolloutPermit Pin::permit(bool resumed) const {
   return {holder.id, holder.version, holder.deadline_ms, resumed, fields.encode()};
 }
 
-Result<Pin> Pin::decode(std::string_view saved) {
+Result<SavedPermit> SavedPermit::decode(std::string_view saved) {
   const Fields fields = fields_in(saved);
   Holder holder = Holder::decode(fields.text("id"), fields.text("holder"), 0);
   std::optional<StoredPlan> plan = StoredPlan::decode(fields.text("plan"));
   if (!plan || holder.id.empty() || holder.token.empty()) {
     return Error{Errc::corrupt, "this is no saved permit of a rollout"};
   }
-  return Pin{std::move(holder), *std::move(plan)};
+  return SavedPermit{std::move(holder), *std::move(plan)};
 }
 
-const Holder* View::own() const {
+const Holder* Snapshot::own() const {
   const auto found = std::ranges::find(holders, id, &Holder::id);
   return found == holders.end() ? nullptr : &*found;
 }
 
-Txn View::request(const Keys& keys, const std::string& id, const std::string& token) {
+Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string& token) {
   Txn txn;
   const auto read = [&txn](std::string key, std::string end = "") {
     txn.success.emplace_back(Get{.key = std::move(key), .range_end = std::move(end)});
@@ -334,27 +334,27 @@ Txn View::request(const Keys& keys, const std::string& id, const std::string& to
   return txn;
 }
 
-Result<View> View::read(const Keys& keys, const std::string& id, const TxnResult& answer) {
+Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer) {
   std::vector<const KeyValue*> entries;
   for (const OpResult& result : answer.results) {
     const auto* got = std::get_if<GetResult>(&result);
     if (got == nullptr) return Error{Errc::corrupt, "the store's answer does not fit"};
     for (const KeyValue& kv : got->kvs) entries.push_back(&kv);
   }
-  View view{.revision = answer.revision, .id = id};
+  Snapshot snapshot{.revision = answer.revision, .id = id};
   for (const KeyValue* kv : entries) {
     if (kv->key != keys.plan) continue;
-    view.plan = StoredPlan::decode(kv->value);
-    view.plan_revision = kv->mod_revision;
-    view.plan_value = kv->value;
-    if (!view.plan) {
+    snapshot.plan = StoredPlan::decode(kv->value);
+    snapshot.plan_revision = kv->mod_revision;
+    snapshot.plan_value = kv->value;
+    if (!snapshot.plan) {
       return Error{Errc::corrupt, "the plan in " + keys.plan +
                                       " cannot be read: it is of a later release, or it is "
                                       "damaged and has to be deleted by force"};
     }
   }
-  for (const KeyValue* kv : entries) take_entry(view, keys, *kv);
-  return view;
+  for (const KeyValue* kv : entries) take_entry(snapshot, keys, *kv);
+  return snapshot;
 }
 
 Error no_such_rollout(const Keys& keys) {
@@ -366,22 +366,23 @@ Error no_such_rollout(const Keys& keys) {
 namespace conclave {
 
 Result<RolloutPermit> RolloutPermit::restore(const std::string& saved) {
-  const Result<rollout::Pin> pin = rollout::Pin::decode(saved);
-  if (!pin) return pin.error();
-  return pin->permit(true);
+  const Result<rollout::SavedPermit> permit = rollout::SavedPermit::decode(saved);
+  if (!permit) return permit.error();
+  return permit->permit(true);
 }
 
 bool RolloutPermit::repeats(const RolloutPermit& earlier) const {
-  const Result<rollout::Pin> pin = rollout::Pin::decode(saved);
-  const Result<rollout::Pin> before = rollout::Pin::decode(earlier.saved);
-  return pin && before && !version.empty() && version == earlier.version &&
-         pin->holder.round == before->holder.round;
+  const Result<rollout::SavedPermit> permit = rollout::SavedPermit::decode(saved);
+  const Result<rollout::SavedPermit> before = rollout::SavedPermit::decode(earlier.saved);
+  return permit && before && !version.empty() && version == earlier.version &&
+         permit->holder.round == before->holder.round;
 }
 
 bool RolloutPermit::is_in_window(std::int64_t time_ms) const {
-  const Result<rollout::Pin> pin = rollout::Pin::decode(saved);
-  if (!pin) return false;
-  const auto windows = rollout::Windows::parse(pin->plan.terms.windows, pin->plan.terms.blackouts);
+  const Result<rollout::SavedPermit> permit = rollout::SavedPermit::decode(saved);
+  if (!permit) return false;
+  const auto windows =
+      rollout::Windows::parse(permit->plan.terms.windows, permit->plan.terms.blackouts);
   return windows && windows->at(time_ms).open;
 }
 

@@ -127,16 +127,16 @@ std::string encode_news(const RolloutEvent& event);
 RolloutEvent decode_news(std::string_view value);
 
 // What RolloutPermit::saved has: enough to put the permit back into a store that has lost it.
-struct Pin {
+struct SavedPermit {
   Holder holder{};
   StoredPlan plan{};
 
   RolloutPermit permit(bool resumed) const;
-  static Result<Pin> decode(std::string_view saved);
+  static Result<SavedPermit> decode(std::string_view saved);
 };
 
 // A rollout at one revision, as far as it concerns one host.
-struct View {
+struct Snapshot {
   std::int64_t revision = 0;
   std::optional<StoredPlan> plan{};
   Tally tally{};
@@ -158,11 +158,11 @@ struct View {
   // What an order may be made to depend on: the last change of the plan or the failures.
   std::int64_t order_revision() const { return std::max(plan_revision, failures_revision); }
 
-  // The reads for a view; the answers to further ones may follow theirs. With a `token` it has the
-  // receipt, and no holder but the host itself.
+  // The reads for a snapshot; the answers to further ones may follow theirs. With a `token` it has
+  // the receipt, and no holder but the host itself.
   static Txn request(const Keys& keys, const std::string& id, const std::string& token = "");
   // Errors: corrupt.
-  static Result<View> read(const Keys& keys, const std::string& id, const TxnResult& answer);
+  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer);
 };
 
 Error no_such_rollout(const Keys& keys);

@@ -23,14 +23,14 @@ Error does_not_fit(std::string why) {
   return {Errc::refused, std::move(why)};
 }
 
-Result<Txn> erase_txn(const Keys& keys, const View& view, bool force) {
-  if (!view.holders.empty() && !force) {
-    return does_not_fit(view.holders.front().id + " still holds a permit of " + keys.name +
+Result<Txn> erase_txn(const Keys& keys, const Snapshot& snapshot, bool force) {
+  if (!snapshot.holders.empty() && !force) {
+    return does_not_fit(snapshot.holders.front().id + " still holds a permit of " + keys.name +
                         ": wait for it, release it, or force the deletion");
   }
   Txn txn = forced_erase_txn(keys);
-  txn.compares = {modified_at(keys.plan, view.plan_revision),
-                  modified_at(keys.tally, view.tally_revision)};
+  txn.compares = {modified_at(keys.plan, snapshot.plan_revision),
+                  modified_at(keys.tally, snapshot.tally_revision)};
   return txn;
 }
 
@@ -45,30 +45,31 @@ Result<void> replace_terms(StoredPlan& plan, const RolloutPlan& terms, Change& c
   return {};
 }
 
-Result<void> skip_host(const View& view, const RolloutOrder& order, Change& change) {
-  const Holder* own = view.own();
-  if (view.plan.value().terms.is_standing()) {
-    return does_not_fit("a standing plan has no version to skip: hold " + view.id +
+Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Change& change) {
+  const Holder* own = snapshot.own();
+  if (snapshot.plan.value().terms.is_standing()) {
+    return does_not_fit("a standing plan has no version to skip: hold " + snapshot.id +
                         ", or release its permit");
   }
-  if (view.record.state == RolloutHost::State::done) return does_not_fit(view.id + " is done");
+  if (snapshot.record.state == RolloutHost::State::done)
+    return does_not_fit(snapshot.id + " is done");
   if (own != nullptr) change.free_permit(*own, RolloutHost::State::skipped, order.reason);
-  if (own != nullptr && own->round == view.round()) return {};
-  Record record = view.record;
+  if (own != nullptr && own->round == snapshot.round()) return {};
+  Record record = snapshot.record;
   record.state = RolloutHost::State::skipped;
   record.reason = order.reason;
-  change.write(view.id, record);
-  change.pass_canary(view.id);
+  change.write(snapshot.id, record);
+  change.pass_canary(snapshot.id);
   // The host may be admitted just now.
   change.fence();
   return {};
 }
 
-Result<void> retry_host(const View& view, std::int64_t now_ms, Change& change) {
+Result<void> retry_host(const Snapshot& snapshot, std::int64_t now_ms, Change& change) {
   using State = RolloutHost::State;
-  if (const Holder* own = view.own()) {
-    if (!own->is_counted()) return does_not_fit(view.id + " is at work");
-    const std::int64_t time_ms = view.plan.value().terms.deadline.count();
+  if (const Holder* own = snapshot.own()) {
+    if (!own->is_counted()) return does_not_fit(snapshot.id + " is at work");
+    const std::int64_t time_ms = snapshot.plan.value().terms.deadline.count();
     Holder holder = *own;
     holder.overdue = false;
     holder.failure.clear();
@@ -76,18 +77,18 @@ Result<void> retry_host(const View& view, std::int64_t now_ms, Change& change) {
     change.write(holder);
     return {};
   }
-  Record record = view.record;
-  if (record.state == State::done) return does_not_fit(view.id + " is done");
+  Record record = snapshot.record;
+  if (record.state == State::done) return does_not_fit(snapshot.id + " is done");
   if (record.state == State::due) {
-    return Error{Errc::not_found, view.id + " has neither failed nor been skipped"};
+    return Error{Errc::not_found, snapshot.id + " has neither failed nor been skipped"};
   }
   record.state = State::due;
   record.reason = "to be tried again";
-  change.write(view.id, record);
+  change.write(snapshot.id, record);
   return {};
 }
 
-Result<void> apply_order(const Keys& keys, const View& view, const RolloutOrder& order,
+Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                          std::int64_t now_ms, StoredPlan& plan, Change& change) {
   switch (order.kind) {
     case OrderKind::start:
@@ -110,19 +111,20 @@ Result<void> apply_order(const Keys& keys, const View& view, const RolloutOrder&
       change.failures() = {};
       break;
     case OrderKind::hold:
-      change.put(Keys::of(keys.holds, view.id), order.reason);
+      change.put(Keys::of(keys.holds, snapshot.id), order.reason);
       break;
     case OrderKind::unhold:
-      if (!view.hold) return Error{Errc::not_found, view.id + " is not held"};
-      change.erase(Keys::of(keys.holds, view.id));
+      if (!snapshot.hold) return Error{Errc::not_found, snapshot.id + " is not held"};
+      change.erase(Keys::of(keys.holds, snapshot.id));
       break;
     case OrderKind::skip:
-      return skip_host(view, order, change);
+      return skip_host(snapshot, order, change);
     case OrderKind::retry:
-      return retry_host(view, now_ms, change);
+      return retry_host(snapshot, now_ms, change);
     case OrderKind::release:
-      if (view.own() == nullptr) return Error{Errc::not_found, view.id + " holds no permit"};
-      change.free_permit(*view.own(), RolloutHost::State::failed,
+      if (snapshot.own() == nullptr)
+        return Error{Errc::not_found, snapshot.id + " holds no permit"};
+      change.free_permit(*snapshot.own(), RolloutHost::State::failed,
                          order.reason.empty() ? "released by an operator" : order.reason);
       break;
     case OrderKind::abort:
@@ -157,38 +159,38 @@ Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
   return order.kind <= OrderKind::set ? order.plan.check(now_ms) : Result<void>();
 }
 
-Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& order,
+Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                       std::int64_t now_ms) {
   const bool starts = order.kind == OrderKind::start;
-  if (!view.plan && !starts) return no_such_rollout(keys);
-  if (order.kind == OrderKind::erase) return erase_txn(keys, view, order.force);
-  StoredPlan plan = view.plan.value_or(StoredPlan{});
-  if (starts && view.plan && !plan.aborted && plan.terms == order.plan) return Txn{};
+  if (!snapshot.plan && !starts) return no_such_rollout(keys);
+  if (order.kind == OrderKind::erase) return erase_txn(keys, snapshot, order.force);
+  StoredPlan plan = snapshot.plan.value_or(StoredPlan{});
+  if (starts && snapshot.plan && !plan.aborted && plan.terms == order.plan) return Txn{};
   // A forgotten version would make every host run again at each of its timers, without a wave.
   if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
     return does_not_fit(keys.name + " has the version " + plan.terms.version +
                         ": name the next one, change terms with set, or abort it before a "
                         "standing plan");
   }
-  Change change(keys, view, now_ms);
-  if (starts && (!view.plan || plan.terms.version != order.plan.version)) {
+  Change change(keys, snapshot, now_ms);
+  if (starts && (!snapshot.plan || plan.terms.version != order.plan.version)) {
     plan.terms = order.plan;
     plan.round = std::max(now_ms, plan.round + 1);
     plan.aborted = false;
     change.erase(keys.records, prefix_end(keys.records));
     change.erase(keys.notes, prefix_end(keys.notes));
     change.erase(keys.failures);
-  } else if (auto applied = apply_order(keys, view, order, now_ms, plan, change); !applied) {
+  } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();
   }
   // Admissions compare the plan, and waiting hosts watch it.
   change.write(plan);
-  change.tell({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
-               plan.terms.version, order.reason});
+  change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
+                   plan.terms.version, order.reason});
   Txn txn = change.txn();
-  // A new budget was held against the failures of the view.
+  // A new budget was held against the failures of the snapshot.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
-    txn.compares.push_back(modified_at(keys.failures, view.failures_revision));
+    txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }
   return txn;
 }

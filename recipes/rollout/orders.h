@@ -11,9 +11,9 @@ namespace conclave::rollout {
 // Errors: invalid_argument.
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
 
-// The transaction for an order, from a view of its host in which no holder is unsettled. It has no
-// operations if there is nothing to do. Errors: not_found, refused.
-Result<Txn> order_txn(const Keys& keys, const View& view, const RolloutOrder& order,
+// The transaction for an order, from a snapshot of its host in which no holder is unsettled. It has
+// no operations if there is nothing to do. Errors: not_found, refused.
+Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                       std::int64_t now_ms);
 
 // Removes the rollout whatever it has, also a plan that cannot be read.

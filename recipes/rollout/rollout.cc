@@ -5,12 +5,11 @@
 #include <random>
 
 #include "conclave/base/bytes.h"
-#include "conclave/machine/inbox.h"
-#include "conclave/rollout/ask_machine.h"
+#include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/change.h"
-#include "conclave/rollout/keep_machine.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
+#include "conclave/rollout/rollout_keeper.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
 
@@ -19,31 +18,11 @@ namespace {
 
 constexpr std::chrono::seconds kTryTimeout(5);
 constexpr int kMostConflicts = 100;
-constexpr std::size_t kLongestResultReason = 1024;
 
-// Blocks until the machine has ended.
-template <class Machine>
-Result<RolloutAdmission> drive(Store& store, Machine machine, const RolloutWait& wait) {
-  Executor& executor = store.executor();
-  if (!executor.runs_here()) return forked_child_error();
-  const auto inbox = std::make_shared<machine::Inbox<rollout::Fact>>();
-  const auto host = std::make_shared<rollout::MachineHost<Machine>>(
-      store, std::move(machine), [inbox](rollout::Fact fact) { inbox->push(std::move(fact)); });
-  executor.post([host] { host->start(); });
-  for (bool ending = false;;) {
-    std::optional<rollout::Fact> fact =
-        ending ? inbox->pop(executor, {}, {}) : inbox->pop(executor, wait.stop, wait.deadline);
-    if (!fact) {
-      ending = true;
-      executor.post([host, cancelled = wait.stop.stop_requested()] { host->give_up(cancelled); });
-    } else if (auto* ended = std::get_if<rollout::Ended>(&*fact)) {
-      return std::move(ended->answer);
-    } else if (const auto* waiting = std::get_if<rollout::Waiting>(&*fact)) {
-      if (wait.on_refusal) wait.on_refusal(waiting->refusal);
-    } else if (wait.on_note) {
-      wait.on_note(std::get<rollout::Note>(*fact).text);
-    }
-  }
+using KeeperGoal = rollout::RolloutKeeper::Goal;
+
+void pass_note(const RolloutWait& wait, const std::string& note) {
+  if (wait.on_note && !note.empty()) wait.on_note(note);
 }
 
 Result<RolloutAdmission> ask(Store& store, const std::string& name, const RolloutRequest& request,
@@ -58,45 +37,54 @@ Result<RolloutAdmission> ask(Store& store, const std::string& name, const Rollou
   }
   std::random_device device;
   const std::uint64_t seed = (static_cast<std::uint64_t>(device()) << 32) | device();
-  return drive(store, rollout::AskMachine(name, request, waits, seed), wait);
+  using rollout::AcquireMachine;
+  return machine::run_operation(store, std::make_shared<AcquireMachine>(name, request, waits, seed),
+                                wait.stop, wait.deadline,
+                                [&wait](const AcquireMachine::Fact& fact) {
+                                  const auto* waiting = std::get_if<AcquireMachine::Waiting>(&fact);
+                                  if (waiting != nullptr && wait.on_refusal)
+                                    wait.on_refusal(waiting->refusal);
+                                  pass_note(wait, rollout::note_of(fact));
+                                });
 }
 
-Result<void> tend(Store& store, const std::string& name, const RolloutPermit& permit,
-                  std::optional<RolloutResult> result, bool lasts, const RolloutWait& wait) {
-  Result<rollout::Pin> pin = rollout::Pin::decode(permit.saved);
-  if (!pin) return pin.error();
-  const Result<RolloutAdmission> ended =
-      drive(store, rollout::KeepMachine(name, *std::move(pin), std::move(result), lasts), wait);
-  return ended ? Result<void>() : ended.error();
+Result<void> run_keeper(Store& store, const std::string& name, const RolloutPermit& permit,
+                        KeeperGoal goal, const RolloutResult& result, const RolloutWait& wait) {
+  Result<rollout::SavedPermit> saved = rollout::SavedPermit::decode(permit.saved);
+  if (!saved) return saved.error();
+  return machine::run_operation<semaphore::PermitKeeper>(
+      store, std::make_shared<rollout::RolloutKeeper>(name, *std::move(saved), goal, result),
+      wait.stop, wait.deadline,
+      [&wait](const auto& fact) { pass_note(wait, rollout::note_of(fact)); });
 }
 
-// A transaction that was made from a view. Without operations there is nothing to do.
+// A transaction that was made from a snapshot. Without operations there is nothing to do.
 struct Edit {
   Txn txn{};
   bool is_last = true;  // otherwise another is made after it
 };
 
-Edit settling(const rollout::Keys& keys, const rollout::View& view, const rollout::Holder& holder,
-              std::int64_t now_ms) {
-  rollout::Change change(keys, view, now_ms);
+Edit settling(const rollout::Keys& keys, const rollout::Snapshot& snapshot,
+              const rollout::Holder& holder, std::int64_t now_ms) {
+  rollout::Change change(keys, snapshot, now_ms);
   change.settle_overdue(holder);
   return {change.txn(), false};
 }
 
-// Reads, and commits what `make(keys, view, now_ms)` makes of it, until nothing has come between.
-// `counted` gets the revision of each edit but the last.
+// Reads, and commits what `make(keys, snapshot, now_ms)` makes of it, until nothing has come
+// between. `counted` gets the revision of each edit but the last.
 Result<void> edit(Store& store, const std::string& name, const std::string& id,
-                  const std::function<Result<Edit>(const rollout::Keys&, const rollout::View&,
+                  const std::function<Result<Edit>(const rollout::Keys&, const rollout::Snapshot&,
                                                    std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
   if (Result<void> good = session::check_part("the rollout's name", name); !good) return good;
   const rollout::Keys keys(name);
   for (int conflicts = 0; conflicts < kMostConflicts;) {
-    const Result<TxnResult> read = session::commit(store, rollout::View::request(keys, id));
+    const Result<TxnResult> read = session::commit(store, rollout::Snapshot::request(keys, id));
     if (!read) return read.error();
-    const Result<rollout::View> view = rollout::View::read(keys, id, *read);
-    if (!view) return view.error();
-    Result<Edit> made = make(keys, *view, store.executor().wall_clock_ms());
+    const Result<rollout::Snapshot> snapshot = rollout::Snapshot::read(keys, id, *read);
+    if (!snapshot) return snapshot.error();
+    Result<Edit> made = make(keys, *snapshot, store.executor().wall_clock_ms());
     if (!made) return made.error();
     if (made->txn.success.empty()) return {};
     const Result<TxnResult> written = session::commit(store, std::move(made->txn));
@@ -120,49 +108,49 @@ Result<RolloutAdmission> Rollout::acquire(const RolloutRequest& request,
 }
 
 Result<void> Rollout::confirm(const RolloutPermit& permit, const RolloutWait& wait) const {
-  return tend(*store_, name_, permit, std::nullopt, false, wait);
+  return run_keeper(*store_, name_, permit, KeeperGoal::confirm, {}, wait);
 }
 
 Result<void> Rollout::keep(const RolloutPermit& permit, const RolloutWait& wait) const {
-  return tend(*store_, name_, permit, std::nullopt, true, wait);
+  return run_keeper(*store_, name_, permit, KeeperGoal::keep, {}, wait);
 }
 
 Result<void> Rollout::finish(const RolloutPermit& permit, const RolloutResult& result,
                              const RolloutWait& wait) const {
-  return tend(*store_, name_, permit,
-              RolloutResult{result.kind, result.reason.substr(0, kLongestResultReason)}, false,
-              wait);
+  return run_keeper(*store_, name_, permit, KeeperGoal::record, result, wait);
 }
 
 Result<bool> Rollout::release(const std::string& id) const {
   if (Result<void> good = session::check_part("the id", id); !good) return good.error();
   bool freed = false;
-  const Result<void> done = edit(*store_, name_, id,
-                                 [&freed](const rollout::Keys& keys, const rollout::View& view,
-                                          std::int64_t now_ms) -> Result<Edit> {
-                                   if (!view.plan) return rollout::no_such_rollout(keys);
-                                   const rollout::Holder* own = view.own();
-                                   freed = own != nullptr && own->machine.empty();
-                                   if (!freed) return Edit{};
-                                   if (own->is_late(now_ms) && !own->is_counted())
-                                     return settling(keys, view, *own, now_ms);
-                                   rollout::Change change(keys, view, now_ms);
-                                   change.finish(*own, {});
-                                   return Edit{change.txn()};
-                                 });
+  const Result<void> done =
+      edit(*store_, name_, id,
+           [&freed](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
+                    std::int64_t now_ms) -> Result<Edit> {
+             if (!snapshot.plan) return rollout::no_such_rollout(keys);
+             const rollout::Holder* own = snapshot.own();
+             freed = own != nullptr && own->machine.empty();
+             if (!freed) return Edit{};
+             if (own->is_late(now_ms) && !own->is_counted())
+               return settling(keys, snapshot, *own, now_ms);
+             rollout::Change change(keys, snapshot, now_ms);
+             change.finish(*own, {});
+             return Edit{change.txn()};
+           });
   if (!done) return done.error();
   return freed;
 }
 
 Result<RolloutTerms> Rollout::terms() const {
   RolloutTerms terms;
-  const Result<void> read = edit(
-      *store_, name_, "",
-      [&terms](const rollout::Keys& keys, const rollout::View& view, std::int64_t) -> Result<Edit> {
-        if (!view.plan) return rollout::no_such_rollout(keys);
-        terms = {view.plan->terms, view.order_revision()};
-        return Edit{};
-      });
+  const Result<void> read =
+      edit(*store_, name_, "",
+           [&terms](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
+                    std::int64_t) -> Result<Edit> {
+             if (!snapshot.plan) return rollout::no_such_rollout(keys);
+             terms = {snapshot.plan->terms, snapshot.order_revision()};
+             return Edit{};
+           });
   if (!read) return read.error();
   return terms;
 }
@@ -175,18 +163,18 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   std::int64_t counted = 0;
   Result<void> done = edit(
       *store_, name_, order.host,
-      [&](const rollout::Keys& keys, const rollout::View& view,
+      [&](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
           std::int64_t now_ms) -> Result<Edit> {
-        const std::int64_t revision = view.order_revision();
-        if (view.plan && order.if_revision != 0 && revision != order.if_revision &&
-            (revision > counted || view.plan_revision > order.if_revision)) {
+        const std::int64_t revision = snapshot.order_revision();
+        if (snapshot.plan && order.if_revision != 0 && revision != order.if_revision &&
+            (revision > counted || snapshot.plan_revision > order.if_revision)) {
           return Error{Errc::mismatch, name_ + " has changed meanwhile: look at it again"};
         }
-        const rollout::Holder* overdue = rollout::unsettled_holder(view, now_ms);
+        const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
         if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
-          return settling(keys, view, *overdue, now_ms);
+          return settling(keys, snapshot, *overdue, now_ms);
         }
-        Result<Txn> txn = rollout::order_txn(keys, view, order, now_ms);
+        Result<Txn> txn = rollout::order_txn(keys, snapshot, order, now_ms);
         if (!txn) return txn.error();
         return Edit{*std::move(txn)};
       },
@@ -201,10 +189,10 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
 
 Result<void> Rollout::count_overdue() const {
   return edit(*store_, name_, "",
-              [](const rollout::Keys& keys, const rollout::View& view,
+              [](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
                  std::int64_t now_ms) -> Result<Edit> {
-                const rollout::Holder* overdue = rollout::unsettled_holder(view, now_ms);
-                return overdue == nullptr ? Edit{} : settling(keys, view, *overdue, now_ms);
+                const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
+                return overdue == nullptr ? Edit{} : settling(keys, snapshot, *overdue, now_ms);
               });
 }
 

@@ -32,11 +32,11 @@ struct Census {
   }
 };
 
-void take_records(Census& census, const rollout::Keys& keys, const rollout::View& view,
+void take_records(Census& census, const rollout::Keys& keys, const rollout::Snapshot& snapshot,
                   const std::vector<KeyValue>& kvs) {
   for (const KeyValue& kv : kvs) {
     if (!kv.key.starts_with(keys.records)) continue;
-    rollout::Record record = rollout::Record::decode(kv.value, view.round());
+    rollout::Record record = rollout::Record::decode(kv.value, snapshot.round());
     RolloutHost& host = census.of(rollout::Keys::id_in(keys.records, kv.key));
     host.state = record.state;
     host.zone = std::move(record.zone);
@@ -47,7 +47,7 @@ void take_records(Census& census, const rollout::Keys& keys, const rollout::View
 }
 
 // A note has no lease, so it counts only until the window for which it was written. If that goes by
-// local time, or by a zone that this machine lacks, only the host knows when it opens.
+// local time, or by a zone that this computer lacks, only the host knows when it opens.
 void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<KeyValue>& kvs,
                   const Result<rollout::Windows>& windows, std::int64_t now_ms, bool aborted) {
   const bool hosts_know = !windows || windows->is_local();
@@ -75,8 +75,8 @@ void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<K
   }
 }
 
-void take_holders(Census& census, const rollout::View& view, std::int64_t now_ms) {
-  for (const rollout::Holder& holder : view.holders) {
+void take_holders(Census& census, const rollout::Snapshot& snapshot, std::int64_t now_ms) {
+  for (const rollout::Holder& holder : snapshot.holders) {
     RolloutHost& host = census.of(holder.id);
     host.state =
         holder.overdue || holder.is_late(now_ms) ? ShownState::overdue : ShownState::running;
@@ -91,11 +91,11 @@ void take_holders(Census& census, const rollout::View& view, std::int64_t now_ms
 }
 
 // A full zone is an obstacle of the rollout only if it keeps out every host that waits.
-void explain_full_zones(RolloutState& state, const rollout::View& view) {
+void explain_full_zones(RolloutState& state, const rollout::Snapshot& snapshot) {
   if (!state.plan.zone_limit) return;
   const std::int64_t cap = state.plan.zone_limit->of(state.plan.fleet);
   std::map<std::string_view, std::int64_t> permits;
-  for (const rollout::Holder& holder : view.holders) ++permits[holder.zone];
+  for (const rollout::Holder& holder : snapshot.holders) ++permits[holder.zone];
   std::int64_t kept_out = 0;
   for (RolloutHost& host : state.hosts) {
     if (host.state != ShownState::waiting || host.zone.empty() || permits[host.zone] < cap)
@@ -129,7 +129,7 @@ std::int64_t after_runs(const rollout::Windows& windows, std::int64_t time_ms, s
   return time_ms;
 }
 
-std::int64_t estimate_end(const RolloutState& state, const rollout::View& view,
+std::int64_t estimate_end(const RolloutState& state, const rollout::Snapshot& snapshot,
                           const rollout::Windows& windows, std::int64_t took_ms,
                           std::int64_t now_ms) {
   const RolloutPlan& plan = state.plan;
@@ -144,11 +144,11 @@ std::int64_t estimate_end(const RolloutState& state, const rollout::View& view,
     at_once = std::min(at_once, plan.zone_limit->of(plan.fleet) * std::ssize(zones));
   }
   std::int64_t left = plan.fleet - state.done - state.failed - state.skipped - state.running;
-  std::int64_t begun = view.tally.begun;
-  std::int64_t ended_ms = state.running > 0 ? time_ms : view.ended_ms;
+  std::int64_t begun = snapshot.tally.begun;
+  std::int64_t ended_ms = state.running > 0 ? time_ms : snapshot.ended_ms;
   std::vector<std::int64_t> sizes = plan.wave_sizes();
   if (sizes.empty()) sizes.push_back(RolloutPlan::kEverybody);
-  const std::size_t present = rollout::present_wave(sizes, view.tally);
+  const std::size_t present = rollout::present_wave(sizes, snapshot.tally);
   for (std::size_t wave = present; wave < sizes.size() && left > 0 && time_ms != 0; ++wave) {
     const std::int64_t hosts = std::min(left, sizes[wave] - begun);
     if (hosts <= 0) continue;
@@ -160,55 +160,55 @@ std::int64_t estimate_end(const RolloutState& state, const rollout::View& view,
   return left > 0 ? 0 : time_ms;
 }
 
-RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::View& view) {
+RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::Snapshot& snapshot) {
   using Outcome = RolloutState::Outcome;
   const bool all_ended = !state.plan.is_standing() && state.plan.fleet > 0 && state.running == 0 &&
                          state.waiting == 0 &&
                          state.done + state.skipped + state.failed >= state.plan.fleet;
   if (all_ended && state.failed == 0) return Outcome::succeeded;
-  if (view.plan.value().aborted) return Outcome::aborted;
-  if (!view.failures.stop.empty()) return Outcome::stopped;
+  if (snapshot.plan.value().aborted) return Outcome::aborted;
+  if (!snapshot.failures.stop.empty()) return Outcome::stopped;
   return all_ended ? Outcome::some_failed : Outcome::under_way;
 }
 
 // A pipeline's container may lack tzdata, and an upgrade may take a zone's name away. The operator
 // still has to see the hosts, and to be able to set other windows.
-std::vector<RolloutRefusal> shown_obstacles(const rollout::View& view,
+std::vector<RolloutRefusal> shown_obstacles(const rollout::Snapshot& snapshot,
                                             const Result<rollout::Windows>& windows,
                                             std::int64_t now_ms) {
-  if (windows) return rollout::obstacles(view, *windows, "", now_ms);
+  if (windows) return rollout::obstacles(snapshot, *windows, "", now_ms);
   std::vector<RolloutRefusal> found =
-      rollout::obstacles(view, rollout::Windows::parse({}, {}).value(), "", now_ms);
+      rollout::obstacles(snapshot, rollout::Windows::parse({}, {}).value(), "", now_ms);
   found.push_back({RolloutReason::window_closed,
                    "outside the windows, which cannot be read here: " + windows.error().message});
   return found;
 }
 
-RolloutState state_in(const rollout::Keys& keys, rollout::View view,
+RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
                       const std::vector<KeyValue>& kvs, std::int64_t now_ms) {
-  const rollout::StoredPlan& plan = view.plan.value();
+  const rollout::StoredPlan& plan = snapshot.plan.value();
   const auto windows = rollout::Windows::parse(plan.terms.windows, plan.terms.blackouts);
   // Whoever writes next counts these, too.
-  rollout::Change counting(keys, view, now_ms);
-  for (const rollout::Holder& holder : view.holders) {
+  rollout::Change counting(keys, snapshot, now_ms);
+  for (const rollout::Holder& holder : snapshot.holders) {
     if (holder.is_late(now_ms) && !holder.is_counted()) counting.settle_overdue(holder);
   }
-  view.failures = counting.failures();
+  snapshot.failures = counting.failures();
   RolloutState state{.name = keys.name,
                      .plan = plan.terms,
-                     .revision = view.order_revision(),
+                     .revision = snapshot.order_revision(),
                      .started_ms = plan.round,
                      .paused = plan.paused,
-                     .failures = view.failures.count,
-                     .obstacles = shown_obstacles(view, windows, now_ms)};
-  if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, view, {}).value()};
+                     .failures = snapshot.failures.count,
+                     .obstacles = shown_obstacles(snapshot, windows, now_ms)};
+  if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, snapshot, {}).value()};
   if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
-    state.wave = static_cast<int>(rollout::present_wave(sizes, view.tally)) + 1;
+    state.wave = static_cast<int>(rollout::present_wave(sizes, snapshot.tally)) + 1;
   }
   Census census;
-  take_records(census, keys, view, kvs);
+  take_records(census, keys, snapshot, kvs);
   take_waiters(census, keys, kvs, windows, now_ms, plan.aborted);
-  take_holders(census, view, now_ms);
+  take_holders(census, snapshot, now_ms);
   state.hosts.reserve(census.hosts.size());
   for (auto& [id, host] : census.hosts) {
     state.running += host.state <= ShownState::overdue ? 1 : 0;
@@ -222,12 +222,12 @@ RolloutState state_in(const rollout::Keys& keys, rollout::View view,
     return std::tie(one.state, one.since_ms, one.id) <
            std::tie(other.state, other.since_ms, other.id);
   });
-  explain_full_zones(state, view);
-  state.outcome = outcome_in(state, view);
+  explain_full_zones(state, snapshot);
+  state.outcome = outcome_in(state, snapshot);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
       state.plan.fleet > 0 && windows) {
     const std::int64_t took_ms = std::max<std::int64_t>(census.took_ms / state.done, 1);
-    state.estimated_end_ms = estimate_end(state, view, *windows, took_ms, now_ms);
+    state.estimated_end_ms = estimate_end(state, snapshot, *windows, took_ms, now_ms);
   }
   return state;
 }
@@ -247,10 +247,10 @@ Result<RolloutState> Rollout::status() const {
   txn.success.emplace_back(Get{.key = keys.root, .range_end = prefix_end(keys.root)});
   const Result<TxnResult> read = session::commit(*store_, std::move(txn));
   if (!read) return read.error();
-  Result<rollout::View> view = rollout::View::read(keys, "", *read);
-  if (!view) return view.error();
-  if (!view->plan) return rollout::no_such_rollout(keys);
-  return state_in(keys, *std::move(view), std::get<GetResult>(read->results.front()).kvs,
+  Result<rollout::Snapshot> snapshot = rollout::Snapshot::read(keys, "", *read);
+  if (!snapshot) return snapshot.error();
+  if (!snapshot->plan) return rollout::no_such_rollout(keys);
+  return state_in(keys, *std::move(snapshot), std::get<GetResult>(read->results.front()).kvs,
                   store_->executor().wall_clock_ms());
 }
 

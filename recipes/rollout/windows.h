@@ -30,7 +30,7 @@ class Windows {
     std::int64_t until_ms = 0;
   };
   Span at(std::int64_t time_ms) const;
-  // Whether at() may differ from one machine to another, since a zone is "local".
+  // Whether at() may differ from one host to another, since a zone is "local".
   bool is_local() const;
   // "Tue 2026-12-29 02:00 CET", in the zone of the first window.
   std::string text(std::int64_t time_ms) const;

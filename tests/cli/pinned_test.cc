@@ -92,6 +92,25 @@ TEST_F(PinnedTest, AWipedStoreGetsPermitAndCheckpointBack) {
   EXPECT_EQ(contents("got"), "") << "the next run begins anew";
 }
 
+TEST_F(PinnedTest, AWatchOfTheStatusWaitsForWhatAWipedStoreHasLost) {
+  const auto start_version = [&](const std::string& version) {
+    ASSERT_EQ(run({"semaphore", name_, "--set-limit", version}).status, 0);
+    ASSERT_EQ(run({"rollout", "start", name_, "--version", "v" + version}).status, 0);
+  };
+  start_version("1");
+  Process& semaphore = conclave({"semaphore", name_, "--status", "--watch"});
+  Process& rollout = conclave({"rollout", "status", name_, "--watch"});
+  ASSERT_TRUE(says(semaphore, "0 of 1 held") && says(rollout, " v1: ")) << rollout.output();
+  wipe();
+  ASSERT_EQ(run({"del", "--prefix", "+rollout/" + name_ + "/"}).status, 0);
+  ASSERT_TRUE(says(semaphore, "waiting for the semaphore")) << semaphore.output();
+  ASSERT_TRUE(says(rollout, "waiting for the rollout")) << rollout.output();
+  EXPECT_EQ(run({"rollout", "status", name_, "--watch"}).status, 1) << "it has never seen one";
+  start_version("2");
+  EXPECT_TRUE(says(semaphore, "0 of 2 held")) << semaphore.output();
+  EXPECT_TRUE(says(rollout, " v2: ")) << rollout.output();
+}
+
 TEST_F(PinnedTest, AnotherMachineGetsItOnlyByTakingItOver) {
   Process& host = on("a", "checkpoint put half; touch began; sleep 1000");
   ASSERT_TRUE(appears("began")) << host.output();

@@ -42,7 +42,8 @@ set(runner ${CMAKE_SOURCE_DIR}/runner)
 conclave_test(runner_sim_test
   SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc wiped_lock_test.cc
           ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc
-          ${runner}/pin_machine.cc ${runner}/pinned_run.cc ${runner}/run_end.cc ${runner}/supervisor/wait_machine.cc
+          ${runner}/permit/pin_keeper.cc ${runner}/permit/pinned_host.cc ${runner}/permit/pinned_run.cc
+          ${runner}/run_end.cc ${runner}/supervisor/wait_machine.cc
   LINKS recipe_process conclave_semaphore
   LABELS sim core
   TIMEOUT 300)

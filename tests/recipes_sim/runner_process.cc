@@ -19,19 +19,21 @@ std::string lineage_of(const semaphore::Holder& holder) {
 }
 
 RunnerProcess::RunnerProcess(RunnerSetting& setting, RunnerHost& host, Weather weather)
-    : RecipeProcess(setting.server, weather, false, setting.tally.sessions_lost),
+    : RecipeProcess(setting.simulation.server, weather, false, setting.sessions_lost),
       setting_(setting),
+      simulation_(setting.simulation),
       host_(host) {
   config_.demand = {.name = "s",
                     .zone = host.zone,
                     .id = host.id,
                     .durable = true,
                     .info = {.label = {},
-                             .host = host.machine,
+                             .host = host.machine_id,
                              .pid = static_cast<std::int64_t>(world_.random().below(1 << 30))},
                     .limit = SemaphoreLimit{{2}, Share{1}, 0, 1'000'000}};
   if (!host.pinned) return;
-  config_.demand.pin = {.machine = host.machine, .token = std::to_string(world_.random().next())};
+  config_.demand.pin = {.machine = host.machine_id,
+                        .token = std::to_string(world_.random().next())};
   config_.hold_for = 6s;
 }
 
@@ -45,7 +47,7 @@ void RunnerProcess::start() {
   lock_->start(
       [this](const Result<void>& granted) {
         if (!granted) return exit();
-        if (host_.run) return keep(*host_.run);
+        if (auto saved = host_.saved_run()) return resume(*std::move(saved));
         ask_for_permit();
       },
       nullptr);
@@ -56,83 +58,85 @@ void RunnerProcess::ask_for_permit() {
   permit_->start([this](const Result<void>& granted) { on_permit(granted); },
                  [this] {
                    queued_ = true;
-                   if (config_.terms->store_full) ++setting_.tally.waits_for_room;
+                   if (config_.terms->store_full) simulation_.count("waits for room");
                  });
 }
 
 void RunnerProcess::on_permit(const Result<void>& granted) {
   if (!granted) {
     if (queued_ && machine::is_store_full(granted.error())) {
-      setting_.fail("a full store has ended the wait of " + host_.id);
+      simulation_.fail("a full store has ended the wait of " + host_.id);
     }
-    if (granted.error().code == Errc::refused) ++setting_.tally.refused;
+    if (granted.error().code == Errc::refused) simulation_.count("refused");
     return exit();
   }
   if (host_.pinned) {
     permit_.reset();
-    return keep({.name = "s", .holder = {.id = host_.id, .pin = config_.demand.pin}});
+    return resume(host_.new_run(config_.demand.pin.token));
   }
-  if (const KeyValue* own = setting_.server.store().find(permit_->key())) {
+  if (const KeyValue* own = simulation_.server.store().find(permit_->key())) {
     lineage_ = lineage_of(semaphore::Holder::decode(semaphore::Keys("s"), *own).value());
   }
   start_command();
 }
 
-void RunnerProcess::keep(runner::PinnedRun run) {
-  keeper_ = std::make_shared<runner::PinKeeper>(
-      client_, runner::PinMachine(std::move(run), config_.demand.info, host_.checkpoint),
-      [this](const runner::PinFact& fact) { on_fact(fact); });
-  keeper_->start();
+void RunnerProcess::resume(runner::PinnedRun run) {
+  const auto ignore = [](const std::string&) {};
+  pinned_.emplace(runner::Host{host_.disk, executor_, ignore, ignore}, std::move(run),
+                  config_.demand.info, "the permit");
+  run_keeper(pinned_->resume().value(), [this](const Result<void>& ended) { on_ended(ended); });
 }
 
-void RunnerProcess::on_fact(const runner::PinFact& fact) {
-  if (const auto* held = std::get_if<runner::PinHeld>(&fact)) {
-    // As on a real disk, the run passes through its text.
-    host_.run = runner::PinnedRun::decode(held->run.encode()).value();
-    if (held->checkpoint) host_.checkpoint = held->checkpoint;
-    lineage_ = lineage_of(held->run.holder);
-    if (!began_ && !held->run.result) start_command();
-  } else if (std::holds_alternative<runner::PinReinstated>(fact)) {
-    ++setting_.tally.reinstated;
-  } else if (std::holds_alternative<runner::PinRecorded>(fact)) {
-    ++setting_.tally.recorded;
-    if (host_.run.value().result.value().frees) {
-      host_.run.reset();
-      host_.checkpoint.reset();
-    } else {
-      host_.run.value().result.reset();
-    }
-    exit();
-  } else if (std::holds_alternative<runner::PinTaken>(fact)) {
-    ++setting_.tally.taken;
-    if (runs_command() && !setting_.released.contains(lineage_)) {
-      setting_.fail("the pinned command of " + lineage_ + " is ended, and nobody has released it");
-    }
-    taken_ = true;
-    host_.run.reset();
-    host_.checkpoint.reset();
-    if (!runs_command()) exit();
+void RunnerProcess::run_keeper(runner::PinnedHost::Keeper keeper,
+                               std::function<void(Result<void>)> on_end) {
+  using Keeper = semaphore::PermitKeeper;
+  const auto driver = std::make_shared<machine::OperationDriver<Keeper>>(
+      client_, std::move(keeper), std::move(on_end), [this](const Keeper::Fact& fact) {
+        if (std::holds_alternative<Keeper::Reinstated>(fact)) simulation_.count("reinstated");
+        pinned_.value().on_fact(fact);
+      });
+  keeper_ = driver;
+  driver->start();
+}
+
+void RunnerProcess::on_ended(const Result<void>& ended) {
+  runner::PinnedHost& pinned = pinned_.value();
+  const Result<bool> held = pinned.on_ended(ended);
+  if (!held && held.error().code != Errc::not_held) simulation_.fail(held.error().message);
+  if (!held) client_.txn(pinned.receipt_removal(), executor_.now() + 5s, [](const auto&) {});
+  if (!held || !*held) {
+    simulation_.count(held ? "recorded" : "taken");
+    return exit();
   }
+  lineage_ = lineage_of(pinned.holder());
+  if (pinned.holder().create_revision == 0) simulation_.fail(lineage_ + " has no fence");
+  run_keeper(pinned.keep(), [this](const Result<void>& kept) {
+    kept_ = kept;
+    if (runs_command() && !setting_.released.contains(lineage_)) {
+      simulation_.fail("the pinned command of " + lineage_ +
+                       " is ended, and nobody has released it");
+    }
+  });
+  start_command();
 }
 
 void RunnerProcess::start_command() {
-  began_ = true;
   const Instant now = executor_.now();
-  const bool limited = !setting_.healed && world_.chance(1, 6);
+  const bool limited = !simulation_.ending && world_.chance(1, 6);
   KillSchedule schedule(2s, host_.pinned ? Instant::max() : lock_->valid_until(),
                         limited ? now + world_.between(1s, 4s) : Instant::max());
   if (schedule.decide(now).action != KillSchedule::Action::wait) return exit();
   setting_.ended_overdue.erase(lineage_);
   if (!lineage_.empty()) setting_.in_mid_work.insert(lineage_);
   schedule_ = schedule;
-  ++setting_.tally.commands;
-  if (!setting_.healed && world_.chance(1, 12)) {
+  simulation_.count("commands");
+  if (!simulation_.ending && world_.chance(1, 12)) {
     end_.error_number = ENOENT;
     world_.after(0ms, [this] { end_command(0, false); });
     return;
   }
   end_.started = true;
-  work_ends_at_ = world_.now() + world_.between(100ms, setting_.healed ? 1s : 10s);
+  work_ends_at_ = world_.now() + world_.between(100ms, simulation_.ending ? 1s : 10s);
   world_.after(0ms, [this] { guard(); });
 }
 
@@ -142,7 +146,7 @@ void RunnerProcess::guard() {
   const Instant now = executor_.now();
   if (!executor_.paused()) {
     const bool lost =
-        host_.pinned ? taken_ : lock_->lost().stop_requested() || permit_->lost().stop_requested();
+        host_.pinned ? !kept_ : lock_->lost().stop_requested() || permit_->lost().stop_requested();
     if (lost) schedule_->end(EndCause::lost, now);
     if (!host_.pinned) schedule_->extend(lock_->valid_until());
   }
@@ -150,11 +154,11 @@ void RunnerProcess::guard() {
   if (action == KillSchedule::Action::kill) return end_command(W_EXITCODE(0, SIGKILL), false);
   if (action == KillSchedule::Action::terminate) return terminate_command();
   if (world_.now() >= std::max(work_ends_at_, setting_.commands_last_until)) {
-    return end_command(W_EXITCODE(!setting_.healed && world_.chance(1, 4) ? 3 : 0, 0), true);
+    return end_command(W_EXITCODE(!simulation_.ending && world_.chance(1, 4) ? 3 : 0, 0), true);
   }
-  if (host_.pinned && !taken_ && !setting_.healed && world_.chance(1, 40)) {
-    host_.checkpoint = std::to_string(world_.random().next());
-    executor_.post([this] { keeper_->set_checkpoint(host_.checkpoint.value_or("")); });
+  if (host_.pinned && kept_ && !simulation_.ending && world_.chance(1, 40)) {
+    const runner::PermitFiles files = host_.saved_run().value().files(host_.disk);
+    files.save_checkpoint(std::to_string(world_.random().next())).value();
   }
   world_.after(100ms, [this] { guard(); });
 }
@@ -183,17 +187,18 @@ void RunnerProcess::end_command(int wait_status, bool by_itself) {
 void RunnerProcess::conclude(bool by_itself) {
   if (ended_) return;
   const runner::RunResult result = runner::result_of({.end = end_, .durable = true});
-  if (by_itself && !result.frees) setting_.fail(lineage_ + " has ended by itself, and stays held");
-  if (!result.frees) ++setting_.tally.kept;
-  if (result.is_pause() || taken_) return exit();
-  if (host_.pinned) {
-    runner::PinnedRun& run = host_.run.value();
-    run.result = result;
-    if (result.is_success() && run.holder.is_overdue(executor_.wall_clock_ms())) {
-      setting_.ended_overdue.insert(lineage_of(run.holder));
-      ++setting_.tally.overdue;
+  if (by_itself && !result.frees)
+    simulation_.fail(lineage_ + " has ended by itself, and stays held");
+  if (!result.frees) simulation_.count("kept");
+  if (!kept_) return on_ended(kept_);
+  if (result.is_pause()) return exit();
+  if (pinned_) {
+    if (result.is_success() && pinned_->holder().is_overdue(executor_.wall_clock_ms())) {
+      setting_.ended_overdue.insert(lineage_);
+      simulation_.count("overdue");
     }
-    return keeper_->finish(result);
+    return run_keeper(pinned_->finish(result),
+                      [this](const Result<void>& ended) { on_ended(ended); });
   }
   if (!result.frees) return exit();
   if (!result.is_success()) config_.terms->run_end = semaphore::RunEnd::unfinished;
@@ -202,7 +207,7 @@ void RunnerProcess::conclude(bool by_itself) {
 
 void RunnerProcess::exit() {
   if (std::exchange(ended_, true)) return;
-  if (keeper_) keeper_->stop();
+  keeper_.reset();
   executor_.post([this] {
     session_->close({Errc::session_lost, "closed"}, [](const Result<void>&) {});
   });

@@ -1,7 +1,3 @@
-#include <cstdint>
-#include <map>
-#include <string>
-
 #include <gtest/gtest.h>
 
 #include "conclave/runner/planted_bugs.h"
@@ -13,47 +9,19 @@ namespace conclave::sim {
 namespace {
 
 TEST(RunnerSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(500);
-  std::map<std::string, int> sum;
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
-    const RunnerOutcome outcome = run_runner_simulation(seed);
-    for (const std::string& violation : outcome.violations) {
-      ADD_FAILURE() << "seed " << seed << ": " << violation
-                    << "\nreplay: CONCLAVE_SIM_SEED=" << seed << " build/tests/runner_sim_test";
-    }
-    if (HasFailure()) return;
-    sum["commands"] += outcome.tally.commands;
-    sum["kept"] += outcome.tally.kept;
-    sum["recorded"] += outcome.tally.recorded;
-    sum["reinstated"] += outcome.tally.reinstated;
-    sum["taken"] += outcome.tally.taken;
-    sum["refused"] += outcome.tally.refused;
-    sum["overdue"] += outcome.tally.overdue;
-    sum["waits for room"] += outcome.tally.waits_for_room;
-  }
-  if (last - first < 50) return;
-  // A run in which nothing happens proves nothing.
-  for (const auto& [what, count] : sum) EXPECT_GT(count, 0) << what;
+  expect_no_violation(500, run_runner_simulation,
+                      {"commands", "kept", "recorded", "reinstated", "taken", "refused", "overdue",
+                       "waits for room"});
 }
 
 TEST(RunnerSimulation, FindsEachPlantedBug) {
-  using runner::PlantedBugs;
-  const std::map<std::string, bool PlantedBugs::*> bugs{
-      {"free_after_outage", &PlantedBugs::free_after_outage},
-      {"free_after_signal", &PlantedBugs::free_after_signal},
-      {"forgotten_is_taken", &PlantedBugs::forgotten_is_taken},
-      {"taken_is_forgotten", &PlantedBugs::taken_is_forgotten},
-      {"finish_uncounted", &PlantedBugs::finish_uncounted},
-      {"checkpoint_copied_once", &PlantedBugs::checkpoint_copied_once}};
-  for (const auto& [name, bug] : bugs) {
-    runner::planted_bugs.*bug = true;
-    bool found = false;
-    for (std::uint64_t seed = 1; seed <= 2000 && !found; ++seed) {
-      found = !run_runner_simulation(seed).violations.empty();
-    }
-    runner::planted_bugs = {};
-    EXPECT_TRUE(found) << name;
-  }
+  expect_bugs_found(2000, run_runner_simulation,
+                    {{PLANTED_BUG(runner, free_after_outage)},
+                     {PLANTED_BUG(runner, free_after_signal)},
+                     {PLANTED_BUG(runner, forgotten_is_taken)},
+                     {PLANTED_BUG(runner, taken_is_forgotten)},
+                     {PLANTED_BUG(runner, finish_uncounted)},
+                     {PLANTED_BUG(runner, checkpoint_copied_once)}});
 }
 
 }  // namespace

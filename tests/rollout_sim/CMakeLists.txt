@@ -1,11 +1,14 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
 set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
+set(runner ${CMAKE_SOURCE_DIR}/runner)
 conclave_test(rollout_sim_test
   SOURCES rare_orders_test.cc rollout_checker.cc rollout_process.cc rollout_sim_test.cc
           rollout_simulation.cc
-          ${rollout}/ask_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
-          ${rollout}/keep_machine.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
+          ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
+          ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/windows.cc
+          ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
+          ${runner}/run_end.cc
   LINKS recipe_process conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)

@@ -4,13 +4,14 @@
 
 namespace conclave::sim {
 
-RolloutChecker::RolloutChecker(ModelServer& server, RolloutCalendar calendar)
-    : world_(server.world()), calendar_(std::move(calendar)) {
-  server.on_change = [this](const std::vector<Event>& events) { changed(events); };
+RolloutChecker::RolloutChecker(Simulation& simulation, RolloutCalendar calendar)
+    : simulation_(simulation), calendar_(std::move(calendar)) {
+  simulation.server.on_change = [this](const std::vector<Event>& events) { changed(events); };
 }
 
 std::int64_t RolloutChecker::now_ms() const {
-  return std::chrono::floor<std::chrono::milliseconds>(world_.now().time_since_epoch()).count();
+  return std::chrono::floor<std::chrono::milliseconds>(simulation_.world.now().time_since_epoch())
+      .count();
 }
 
 RolloutHost::State RolloutChecker::state_of(const std::string& id) const {
@@ -18,11 +19,7 @@ RolloutHost::State RolloutChecker::state_of(const std::string& id) const {
   return found == known_.round.records.end() ? RolloutHost::State::due : found->second.state;
 }
 
-void RolloutChecker::fail(const std::string& what) {
-  violations.push_back("at " + std::to_string(now_ms() - calendar_.start.count()) + " ms: " + what);
-}
-
-void RolloutChecker::restored(Knowledge backup) {
+void RolloutChecker::restored(State backup) {
   ++restores_;
   known_ = std::move(backup);
   known_.round.restored = true;
@@ -60,8 +57,8 @@ void RolloutChecker::take_plan(const Event& event, const RolloutEvent& news) {
 void RolloutChecker::take_news(const RolloutEvent& news) {
   if (!known_.plan || news.kind.empty()) return;
   const rollout::StoredPlan& plan = *known_.plan;
-  Knowledge::Round& round = known_.round;
-  ++counts[news.kind];
+  State::Round& round = known_.round;
+  simulation_.count(news.kind);
   if (news.kind == "forgive") {
     round.failures = 0;
     round.stopped = false;
@@ -96,7 +93,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
     known_.holders.erase(id);
     freed_.insert(gone.token);
     if (news.kind != "release" || news.reason == "order") return;
-    ++counts["released at the deadline"];
+    simulation_.count("released at the deadline");
     if (!gone.is_late(now_ms()) || !known_.plan || !known_.plan->terms.release_overdue) {
       fail(id + " has lost its permit without cause");
     }
@@ -107,7 +104,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
   if (tokens_.insert(holder.token).second) {
     check_admission(holder);
   } else if (event.kv.version == 1) {
-    ++counts["put back"];
+    simulation_.count("put back");
     if (restores_ == 0) fail("the permit of " + id + " has come back");
   }
   known_.holders[id] = holder;
@@ -116,7 +113,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
 void RolloutChecker::take_record(const Event& event) {
   const std::string id = rollout::Keys::id_in(keys_.records, event.kv.key);
   const bool was_done = state_of(id) == RolloutHost::State::done;
-  Knowledge::Round& round = known_.round;
+  State::Round& round = known_.round;
   if (event.type != Event::Type::put || !known_.plan) {
     round.records.erase(id);
   } else {
@@ -133,7 +130,7 @@ void RolloutChecker::take_record(const Event& event) {
 }
 
 void RolloutChecker::check_admission(const rollout::Holder& holder) {
-  ++counts["admitted"];
+  simulation_.count("admitted");
   const auto forbid = [&](bool broken, const char* when) {
     if (broken) fail(holder.id + " was admitted " + when);
   };
@@ -165,7 +162,7 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
 void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan& plan) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   if (sizes.empty()) return;
-  Knowledge::Round& round = known_.round;
+  State::Round& round = known_.round;
   std::set<std::string> begun;
   std::int64_t done = 0;
   for (const auto& [id, other] : known_.holders) {
@@ -184,7 +181,7 @@ void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan
   const bool opens_later =
       !begun.contains(holder.id) && std::ranges::count(sizes, std::ssize(begun)) > 0;
   if (!opens_second && !opens_later) return;
-  ++counts["waves opened"];
+  simulation_.count("waves opened");
   if (at_work > 0) fail(holder.id + " has opened a wave while the one before was at work");
   if (plan.soak.count() != 0 && holder.since_ms < round.last_end_ms + plan.soak.count()) {
     fail(holder.id + " has opened a wave before the soak had passed");

@@ -10,8 +10,8 @@
 
 #include "conclave/rollout/entries.h"
 
+#include "tests/recipes_sim/simulation.h"
 #include "tests/rollout_sim/calendars.h"
-#include "tests/support/simulated/model_client.h"
 
 namespace conclave::sim {
 
@@ -20,7 +20,7 @@ namespace conclave::sim {
 class RolloutChecker {
  public:
   // What the store has said so far. It goes back when the store does.
-  struct Knowledge {
+  struct State {
     std::optional<rollout::StoredPlan> plan{};
     std::map<std::string, rollout::Holder> holders{};
     std::set<std::string> held{};
@@ -36,25 +36,22 @@ class RolloutChecker {
     } round{};
   };
 
-  RolloutChecker(ModelServer& server, RolloutCalendar calendar);
+  RolloutChecker(Simulation& simulation, RolloutCalendar calendar);
 
   const rollout::Keys& keys() const { return keys_; }
   const RolloutCalendar& calendar() const { return calendar_; }
-  const Knowledge& known() const { return known_; }
+  const State& known() const { return known_; }
   std::int64_t now_ms() const;
   RolloutHost::State state_of(const std::string& id) const;
 
-  void restored(Knowledge backup);
+  void restored(State backup);
   int restores() const { return restores_; }
-  // A host's own word that its work has succeeded.
+  // The host has in fact installed the version.
   void worked(const rollout::Holder& holder) { worked_.emplace(holder.id, holder.round); }
   bool was_freed(const std::string& token) const { return freed_.contains(token); }
-  void fail(const std::string& what);
-
-  std::vector<std::string> violations;
-  std::map<std::string, int> counts;  // of what has happened
 
  private:
+  void fail(const std::string& what) { simulation_.fail(what); }
   void changed(const std::vector<Event>& events);
   void take_plan(const Event& event, const RolloutEvent& news);
   void take_news(const RolloutEvent& news);
@@ -64,10 +61,10 @@ class RolloutChecker {
   void check_wave(const rollout::Holder& holder, const RolloutPlan& plan);
   void check_stop();
 
-  World& world_;
+  Simulation& simulation_;
   const rollout::Keys keys_{"r"};
   const RolloutCalendar calendar_;
-  Knowledge known_;
+  State known_;
   int restores_ = 0;
   std::set<std::string> tokens_;
   std::set<std::string> freed_;

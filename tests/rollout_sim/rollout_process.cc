@@ -1,156 +1,197 @@
 #include "tests/rollout_sim/rollout_process.h"
 
+#include <csignal>
 #include <utility>
 
-#include "conclave/rollout/ask_machine.h"
-#include "conclave/rollout/keep_machine.h"
+#include <sys/wait.h>
+
+#include "conclave/rollout/acquire_machine.h"
 
 namespace conclave::sim {
 
 using namespace std::chrono_literals;
+using runner::RolloutRun;
 
 // The clock runs at the true rate: no promise of a rollout rests on a lease.
-RolloutProcess::RolloutProcess(RolloutSetting& setting, Weather weather, RolloutDisk& disk)
-    : RecipeProcess(setting.server, weather, true, setting.sessions_lost),
+RolloutProcess::RolloutProcess(RolloutSetting& setting, Weather weather, RolloutComputer& computer)
+    : RecipeProcess(setting.simulation.server, weather, true, setting.sessions_lost),
       setting_(setting),
+      simulation_(setting.simulation),
       checker_(setting.checker),
-      disk_(disk) {}
+      computer_(computer) {
+  ++computer.boot;
+}
 
-template <class Machine>
-std::shared_ptr<rollout::MachineHost<Machine>> RolloutProcess::drive(Machine machine, Then then) {
-  auto host = std::make_shared<rollout::MachineHost<Machine>>(
-      client_, std::move(machine), [then = std::move(then)](const rollout::Fact& fact) {
-        if (const auto* ended = std::get_if<rollout::Ended>(&fact)) then(ended->answer);
-      });
-  driven_ = host;
-  host->start();
-  return host;
+rollout::Holder RolloutProcess::holder() {
+  return rollout::SavedPermit::decode(host().run().permit).value().holder;
 }
 
 // Timers fire at the same moments on all hosts, so that they race.
 void RolloutProcess::run_later() {
   const std::chrono::milliseconds wait(8000 - checker_.now_ms() % 8000);
-  executor_.run_at(executor_.now() + wait, [this] {
-    if (!disk_.pin) return ask();
-    disk_.result ? finish(true) : confirm();
-  });
+  executor_.run_at(executor_.now() + wait, [this] { start(); });
 }
 
-void RolloutProcess::ask() {
+void RolloutProcess::start() {
+  const auto ignore = [](const std::string&) {};
+  host_.emplace(runner::Host{computer_.disk, executor_, ignore, ignore}, computer_.options,
+                std::to_string(computer_.boot));
+  const auto saved = runner::RolloutHostMachine::load(computer_.disk, computer_.options).value();
+  const Step first = host().start(saved);
+  freed_token_ = saved && checker_.was_freed(holder().token) ? holder().token : "";
+  take(first);
+}
+
+void RolloutProcess::take(Step step) {
+  operation_.reset();
+  setting_.kept.erase(computer_.options.request.id);
+  switch (step) {
+    case Step::acquire:
+      return acquire();
+    case Step::confirm:
+      return run_keeper(Goal::confirm,
+                        [this](const Result<void>& held) { take(host().on_confirmed(held, 0)); });
+    case Step::read_plan: {
+      const auto& plan = checker_.known().plan;
+      return take(plan ? host().on_plan(RolloutTerms{plan->terms})
+                       : host().on_plan(rollout::no_such_rollout(checker_.keys())));
+    }
+    case Step::run_command:
+      return run_command();
+    case Step::settle:
+      // After a boot, the host's check decides whether the command has done its work.
+      if (computer_.options.reboots && computer_.boot != computer_.command_boot) {
+        simulation_.count("settled after a reboot");
+        checker_.worked(holder());
+      }
+      return work_for(500ms, [this](bool lost) {
+        take(host().on_settled(lost ? runner::Settled::lost : runner::Settled::yes, 0, lost));
+      });
+    case Step::record:
+      return record();
+    case Step::exit:
+      return run_later();
+  }
+}
+
+void RolloutProcess::acquire() {
+  using rollout::AcquireMachine;
   const bool waits = setting_.calm || world_.chance(3, 4);
-  const std::weak_ptr host =
-      drive(rollout::AskMachine(checker_.keys().name, disk_.request, waits, world_.random().next()),
-            [this, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {
-              if (answer && answer->permit) {
-                if (!answer->permit->resumed) check_hold_back(asked_at);
-                return take(*answer->permit);
-              }
-              if (answer) {
-                ++checker_.counts["refused: " + std::string(name_of(answer->refusal.reason))];
-              } else if (!machine::is_transient(answer.error().code) &&
-                         !machine::is_store_full(answer.error())) {
-                checker_.fail("a request ended with " + answer.error().message);
-              }
-              run_later();
-            });
+  const auto signal = std::make_shared<int>(0);
+  const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
+      client_,
+      std::make_shared<AcquireMachine>(checker_.keys().name, computer_.options.request, waits,
+                                       world_.random().next()),
+      [this, signal, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {
+        if (answer && answer->permit) {
+          check_permit(answer->permit.value(), asked_at);
+        } else if (answer) {
+          simulation_.count("refused: " + std::string(name_of(answer->refusal.reason)));
+        } else if (!machine::is_transient(answer.error().code) &&
+                   !machine::is_store_full(answer.error())) {
+          simulation_.fail("a request ended with " + answer.error().message);
+        }
+        take(host().on_admission(answer, *signal));
+      });
+  operation_ = driver;
+  driver->start();
   if (setting_.calm || (waits && world_.chance(3, 4))) return;
   executor_.run_at(executor_.now() + world_.between(0ms, world_.chance(1, 3) ? 20ms : 5s),
-                   [host, waits] {
-                     if (const auto asking = host.lock()) asking->give_up(waits);
+                   [weak = std::weak_ptr(driver), waits, signal] {
+                     if (waits) *signal = SIGTERM;
+                     if (const auto asking = weak.lock()) asking->give_up(waits);
                    });
 }
 
-// A host that asks only after the outage cannot know of it.
-void RolloutProcess::check_hold_back(Instant asked_at) {
-  if (asked_at + 1s > setting_.outage_began) return;
+void RolloutProcess::check_permit(const RolloutPermit& permit, Instant asked_at) {
+  const rollout::Holder given = rollout::SavedPermit::decode(permit.saved).value().holder;
+  if (given.machine != computer_.options.request.machine) {
+    simulation_.fail(permit.id + " has got the permit of another computer");
+  }
+  const RolloutRun& last = host().run();
+  const bool is_done = last.phase == RolloutRun::Phase::ended && last.result == RolloutResult{} &&
+                       permit.repeats(RolloutPermit::restore(last.permit).value());
+  // A store that was told of the success, and not restored since, must know.
+  if (is_done && !computer_.shares_id && restores_when_told_ == checker_.restores()) {
+    simulation_.fail(permit.id + " is admitted for " + permit.version + " twice");
+  }
+  // A host that asks only after the outage cannot know of it.
+  if (permit.resumed || asked_at + 1s > setting_.outage_began) return;
   const auto& stored = checker_.known().holders;
   for (const auto& [id, token] : setting_.kept) {
     const auto found = stored.find(id);
     if (checker_.was_freed(token) || (found != stored.end() && found->second.token == token)) {
       continue;
     }
-    checker_.fail(disk_.request.id + " was admitted before " + id + " had its permit back");
+    simulation_.fail(permit.id + " was admitted before " + id + " had its permit back");
   }
 }
 
-void RolloutProcess::take(const RolloutPermit& permit) {
-  const Result<rollout::Pin> pin = rollout::Pin::decode(permit.saved);
-  if (!pin) return checker_.fail(pin.error().message);
-  if (pin->holder.machine != disk_.request.machine) {
-    checker_.fail(permit.id + " has got the permit of another machine");
-  }
-  const bool is_done =
-      disk_.pin && disk_.result == RolloutResult{} && permit.repeats(disk_.pin->permit(true));
-  // A store that was told of the success, and not restored since, must know.
-  if (is_done && !disk_.shares_id && restores_when_told_ == checker_.restores()) {
-    checker_.fail(permit.id + " is admitted for " + permit.version + " twice");
-  }
-  disk_.pin = *pin;
-  if (is_done) return finish(false);
-  disk_.result.reset();
-  confirm();
+void RolloutProcess::run_keeper(Goal goal, const std::function<void(const Result<void>&)>& then) {
+  const auto driver = std::make_shared<machine::OperationDriver<semaphore::PermitKeeper>>(
+      client_, host().keeper(goal), [this, goal, then](const Result<void>& ended) {
+        if (goal == Goal::keep && ended) simulation_.fail("a keeper has ended without an error");
+        if (goal != Goal::record && !ended && ended.error().code != Errc::refused) {
+          simulation_.count("taken away");
+          if (ended.error().code != Errc::not_held || !checker_.was_freed(holder().token)) {
+            simulation_.fail("nobody has freed a permit, but: " + ended.error().message);
+          }
+        }
+        then(ended);
+      });
+  operation_ = driver;
+  driver->start();
 }
 
-void RolloutProcess::confirm() {
-  drive(rollout::KeepMachine(checker_.keys().name, disk_.pin.value(), std::nullopt, false),
-        [this](const Result<RolloutAdmission>& answer) { answer ? work() : lose(answer.error()); });
+void RolloutProcess::run_command() {
+  if (holder().token == freed_token_ && checker_.restores() == 0) {
+    simulation_.fail(holder().id + " has started its command under a permit that was freed");
+  }
+  if (host().run().starts > 1) simulation_.count("command resumed");
+  computer_.command_boot = computer_.boot;
+  const bool reboots = computer_.options.reboots;
+  const bool is_long = setting_.restores || (!setting_.calm && world_.chance(1, 8));
+  const Duration usual = reboots ? 1s : 6s;
+  work_for(is_long ? 40s : usual, [this, reboots](bool lost) {
+    const CommandEnd end{.started = true,
+                         .wait_status = lost ? W_EXITCODE(0, SIGKILL) : draw_wait_status(),
+                         .cause = lost ? EndCause::lost : EndCause::none};
+    if (end.wait_status == 0 && !reboots) checker_.worked(holder());
+    take(host().on_command_end(end, {}, lost));
+    if (host().run().phase != RolloutRun::Phase::rebooting) return;
+    world_.after(world_.between(0ms, setting_.calm ? 1s : 12s), [this] { setting_.reboot(*this); });
+  });
 }
 
-void RolloutProcess::work() {
-  const Duration longest = setting_.restores || (!setting_.calm && world_.chance(1, 8)) ? 40s : 6s;
+int RolloutProcess::draw_wait_status() {
+  if (setting_.calm || world_.chance(2, 3)) return 0;
+  if (world_.chance(1, 4)) return W_EXITCODE(0, world_.chance(1, 3) ? SIGTERM : SIGKILL);
+  return W_EXITCODE(world_.chance(1, 3) ? runner::kNotNowStatus : 3, 0);
+}
+
+void RolloutProcess::work_for(Duration longest, const std::function<void(bool lost)>& then) {
   const Executor::TimerId end =
-      executor_.run_at(executor_.now() + world_.between(0ms, longest), [this] { end_work(); });
-  // Work that cannot be interrupted goes on when the permit is taken away.
+      executor_.run_at(executor_.now() + world_.between(0ms, longest), [then] { then(false); });
+  // A user of the library need not keep the permit. The work then goes on when it is revoked.
   if (!setting_.restores && world_.chance(1, 4)) return;
-  setting_.kept[disk_.request.id] = disk_.pin.value().holder.token;
-  drive(rollout::KeepMachine(checker_.keys().name, disk_.pin.value(), std::nullopt, true),
-        [this, end](const Result<RolloutAdmission>& answer) {
-          executor_.cancel(end);
-          answer ? checker_.fail("keep() has ended without an error") : lose(answer.error());
-        });
+  setting_.kept[computer_.options.request.id] = holder().token;
+  run_keeper(Goal::keep, [this, end, then](const Result<void>&) {
+    executor_.cancel(end);
+    then(true);
+  });
 }
 
-void RolloutProcess::end_work() {
-  using Kind = RolloutResult::Kind;
-  Kind kind = Kind::success;
-  if (!setting_.calm && world_.chance(1, 3)) {
-    kind = world_.chance(1, 3) ? Kind::postponed : Kind::failure;
-    if (world_.chance(1, 5)) kind = Kind::broken;
-  }
-  if (kind == Kind::success) checker_.worked(disk_.pin.value().holder);
-  disk_.result = RolloutResult{kind};
-  finish(false);
-}
-
-void RolloutProcess::finish(bool then_asks) {
-  setting_.kept.erase(disk_.request.id);
+void RolloutProcess::record() {
   // A store without the plan cannot be told, and another host may put the plan back at any time.
   restores_when_told_ = checker_.known().plan ? checker_.restores() : -1;
-  drive(rollout::KeepMachine(checker_.keys().name, disk_.pin.value(), disk_.result, false),
-        [this, then_asks](const Result<RolloutAdmission>& answer) {
-          const bool went_back = !answer && answer.error().code == Errc::mismatch;
-          if (!answer && answer.error().code != Errc::not_held &&
-              !(went_back && checker_.restores() > 0)) {
-            checker_.fail("finish() ended with " + answer.error().message);
-          }
-          if (went_back || disk_.result.value().kind == RolloutResult::Kind::broken) {
-            disk_.pin.reset();
-          }
-          then_asks ? ask() : run_later();
-        });
-}
-
-void RolloutProcess::lose(const Error& error) {
-  if (error.code == Errc::refused) {
-    disk_.pin.reset();
-    return run_later();
-  }
-  ++checker_.counts["taken away"];
-  if (error.code != Errc::not_held || !checker_.was_freed(disk_.pin.value().holder.token)) {
-    checker_.fail("nobody has freed a permit, but: " + error.message);
-  }
-  disk_.result = RolloutResult{RolloutResult::Kind::postponed};
-  finish(false);
+  run_keeper(Goal::record, [this](const Result<void>& ended) {
+    if (!ended && ended.error().code == Errc::mismatch && checker_.restores() > 0) {
+      setting_.needs_new_version = true;
+    } else if (!ended && ended.error().code != Errc::not_held) {
+      simulation_.fail("recording a result ended with " + ended.error().message);
+    }
+    take(host().on_recorded(ended, 0));
+  });
 }
 
 }  // namespace conclave::sim

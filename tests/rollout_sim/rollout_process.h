@@ -1,64 +1,74 @@
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "conclave/rollout/facts.h"
+#include "conclave/runner/permit/rollout_host.h"
 
+#include "tests/recipes_sim/model_disk.h"
 #include "tests/recipes_sim/recipe_process.h"
 #include "tests/rollout_sim/rollout_checker.h"
 
 namespace conclave::sim {
 
+class RolloutProcess;
+
 struct RolloutSetting {
-  ModelServer& server;
+  Simulation& simulation;
   RolloutChecker& checker;
+  std::function<void(RolloutProcess&)> reboot;
   bool calm = false;                          // work succeeds in time, and waits are not given up
   bool restores = false;                      // work is long, and keeps its permit
+  bool needs_new_version = false;             // a host has found a plan older than its result
   Instant outage_began = Instant::min();      // the latest before a restore
   std::map<std::string, std::string> kept{};  // the tokens of the hosts that keep a permit, by id
   int sessions_lost = 0;
 };
 
-// What a machine keeps over a reboot.
-struct RolloutDisk {
-  RolloutRequest request;
-  bool shares_id = false;  // with another machine
-  std::optional<rollout::Pin> pin{};
-  std::optional<RolloutResult> result{};
+// What outlasts a reboot.
+struct RolloutComputer {
+  runner::RolloutHostOptions options;
+  bool shares_id = false;  // with another computer
+  ModelDisk disk{};
+  int boot = 0;
+  int command_boot = 0;  // in which the command has last started
 };
 
-// One boot of a host. Again and again it tells its last result, asks, confirms, works while it
-// keeps the permit, and finishes.
+// One boot of a host, whose timer starts `rollout run` again and again. The shipped machine decides
+// each step. This class carries the steps out, with a command whose length and end are random.
 class RolloutProcess final : public RecipeProcess {
  public:
-  RolloutProcess(RolloutSetting& setting, Weather weather, RolloutDisk& disk);
+  RolloutProcess(RolloutSetting& setting, Weather weather, RolloutComputer& computer);
 
   void run_later();
-  RolloutDisk& disk() { return disk_; }
+  RolloutComputer& computer() { return computer_; }
 
  private:
-  using Then = std::function<void(const Result<RolloutAdmission>&)>;
+  using Step = runner::RolloutHostMachine::Step;
+  using Goal = rollout::RolloutKeeper::Goal;
 
-  template <class Machine>
-  std::shared_ptr<rollout::MachineHost<Machine>> drive(Machine machine, Then then);
-  void ask();
-  void check_hold_back(Instant asked_at);
-  void take(const RolloutPermit& permit);
-  void confirm();
-  void work();
-  void end_work();
-  void finish(bool then_asks);
-  void lose(const Error& error);
+  runner::RolloutHostMachine& host() { return host_.value(); }
+  rollout::Holder holder();
+  void start();
+  void take(Step step);
+  void acquire();
+  void check_permit(const RolloutPermit& permit, Instant asked_at);
+  void run_keeper(Goal goal, const std::function<void(const Result<void>&)>& then);
+  void run_command();
+  int draw_wait_status();
+  void work_for(Duration longest, const std::function<void(bool lost)>& then);
+  void record();
 
   RolloutSetting& setting_;
+  Simulation& simulation_;
   RolloutChecker& checker_;
-  RolloutDisk& disk_;
-  std::shared_ptr<void> driven_;
+  RolloutComputer& computer_;
+  std::optional<runner::RolloutHostMachine> host_;
+  std::shared_ptr<void> operation_;
+  std::string freed_token_;  // of the saved permit, if it was freed before this process started
   int restores_when_told_ = 0;
 };
 

@@ -18,84 +18,73 @@ namespace {
 using namespace std::chrono_literals;
 using Order = RolloutOrder::Kind;
 
-class RolloutSimulation {
+class RolloutSimulation final : public Simulation {
  public:
   RolloutSimulation(std::uint64_t seed, RolloutDay day)
-      : world_(seed),
-        server_(world_),
-        checker_(server_, draw_calendar(world_.random())),
-        setting_{server_, checker_, day != RolloutDay::faults, day == RolloutDay::restores},
-        weather_(setting_.calm ? Weather{} : draw_weather(world_)),
-        fleet_(3 + below(5)),
-        forgets_(setting_.restores || (!setting_.calm && world_.chance(1, 3))) {
-    world_.step(Instant(checker_.calendar().start));
+      : Simulation(seed),
+        checker_(*this, draw_calendar(world.random())),
+        setting_{*this, checker_, [this](RolloutProcess& process) { reboot(process); },
+                 day != RolloutDay::faults, day == RolloutDay::restores},
+        weather_(setting_.calm ? Weather{} : draw_weather(world)),
+        fleet_(3 + draw(5)),
+        forgets_(setting_.restores || (!setting_.calm && world.chance(1, 3))) {
+    world.step(Instant(checker_.calendar().start));
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string zone = i % 3 == 2 ? "" : "zone-" + std::to_string(i % 3);
       // A permit that is not pinned does not outlast a restore.
-      const bool pinned = forgets_ || world_.chance(4, 5);
-      disks_.push_back({{.id = host(i), .zone = zone, .machine = pinned ? "machine" : ""}});
+      const bool pinned = forgets_ || world.chance(4, 5);
+      computers_.push_back(
+          {{.rollout = checker_.keys().name,
+            .request = {.id = host(i), .zone = zone, .machine = pinned ? "machine" : ""},
+            .reboots = !setting_.calm && world.chance(1, 4)}});
     }
-    if (!setting_.calm && !forgets_ && world_.chance(1, 4)) {
-      disks_.front().shares_id = true;
-      disks_.push_back(disks_.front());
-      disks_.back().request.machine = "clone";
+    if (!setting_.calm && !forgets_ && world.chance(1, 4)) {
+      computers_.front().shares_id = true;
+      computers_.push_back(computers_.front());
+      computers_.back().options.request.machine = "clone";
     }
-    for (RolloutDisk& disk : disks_) boot(disk);
+    for (RolloutComputer& computer : computers_) boot(computer);
     start_version(false);
   }
 
-  RolloutOutcome run() {
+  SimReport run() {
     if (setting_.restores) {
       for (int i = 0; i < 4; ++i) restore_after_outage();
       heal();
     } else if (setting_.calm) {
       check_no_leases_outside_windows();
     } else {
-      repeat(8s, &RolloutSimulation::fault);
-      repeat(10s, &RolloutSimulation::whim);
-      repeat(30s, &RolloutSimulation::pause_while_hosts_ask);
+      repeat(10ms, 8s, [this] { fault(); });
+      repeat(10ms, 10s, [this] { whim(); });
+      repeat(10ms, 30s, [this] { pause_while_hosts_ask(); });
       advance(3min);
       heal();
     }
     // Only a host that is first in a queue notices a restore at once.
-    const Instant end = world_.now() + (forgets_ ? 30min : 4min);
-    while (checker_.violations.empty() && !unfinished().empty()) {
-      if (world_.now() > end) checker_.fail("no progress: " + unfinished());
+    const Instant end = world.now() + (forgets_ ? 30min : 4min);
+    while (!failed() && !unfinished().empty()) {
+      if (world.now() > end) fail("no progress: " + unfinished());
       advance(10s);
-      if (faults_are_over_) help();
+      if (ending) help();
     }
-    return {checker_.violations, checker_.counts};
+    return report;
   }
 
  private:
   static std::string host(std::int64_t number) { return "host-" + std::to_string(number); }
-  std::int64_t below(std::int64_t end) {
-    return static_cast<std::int64_t>(world_.random().below(static_cast<std::uint64_t>(end)));
+  std::int64_t draw(std::int64_t end) {
+    return static_cast<std::int64_t>(below(static_cast<std::uint64_t>(end)));
   }
 
-  void advance(Duration length) {
-    const Instant end = world_.now() + length;
-    while (checker_.violations.empty() && world_.step(end)) {
-    }
-  }
-
-  void repeat(Duration longest_pause, void (RolloutSimulation::*action)()) {
-    world_.after(world_.between(10ms, longest_pause), [this, longest_pause, action] {
-      if (faults_are_over_) return;
-      (this->*action)();
-      repeat(longest_pause, action);
-    });
-  }
-
-  void boot(RolloutDisk& disk) {
-    processes_.push_back(std::make_unique<RolloutProcess>(setting_, weather_, disk));
+  void boot(RolloutComputer& computer) {
+    processes_.push_back(std::make_unique<RolloutProcess>(setting_, weather_, computer));
     processes_.back()->run_later();
   }
 
   void fault() {
-    RolloutProcess& process = *processes_[processes_.size() - 1 - world_.random().below(3)];
-    RolloutProcess& any = *processes_[world_.random().below(processes_.size())];
-    switch (below(12)) {
+    RolloutProcess& process = *processes_[processes_.size() - 1 - world.random().below(3)];
+    RolloutProcess& any = *processes_[world.random().below(processes_.size())];
+    switch (draw(12)) {
       case 0:
         return process.strike();
       case 1:
@@ -103,60 +92,60 @@ class RolloutSimulation {
         return any.strike();
       case 3:
       case 4:
-        return reboot(world_.chance(1, 2) ? process : any);
+        return reboot(world.chance(1, 2) ? process : any);
       case 5:
-        return server_.go_away(world_.between(50ms, world_.chance(1, 6) ? 30s : 4s));
+        return server.go_away(world.between(50ms, world.chance(1, 6) ? 30s : 4s));
       case 6:
-        return server_.store().compact(server_.store().revision());
+        return compact();
       case 7:
-        return fill_store(server_, world_.between(100ms, 6s));
+        return fill_store(server, world.between(100ms, 6s));
       case 8:
       case 9:
-        if (forgets_) backup_ = {server_.store(), checker_.known()};
+        if (forgets_) backup_ = {server.store(), checker_.known()};
         return;
       case 10:
         if (forgets_) forget();
         return;
       default:
-        return restart_store(server_, world_.between(50ms, 4s));
+        return restart_store(server, world.between(50ms, 4s));
     }
   }
 
   void reboot(RolloutProcess& process) {
     if (process.executor().crashed()) return;
     process.executor().crash();
-    world_.after(world_.between(1s, world_.chance(1, 3) ? 60s : 5s),
-                 [this, &process] { boot(process.disk()); });
+    world.after(world.between(1s, !ending && world.chance(1, 3) ? 60s : 5s),
+                [this, &process] { boot(process.computer()); });
   }
 
   void forget() {
-    if (backup_ && world_.chance(4, 5)) {
+    if (backup_ && world.chance(4, 5)) {
       checker_.restored(backup_->second);
-      return restore_store(server_, backup_->first, world_.chance(1, 2));
+      return restore_store(server, backup_->first, world.chance(1, 2));
     }
     checker_.restored({});
-    wipe_store(server_, world_.chance(1, 2));
+    wipe_store(server, world.chance(1, 2));
   }
 
   void restore_after_outage() {
     if (unfinished().empty()) start_version(false);
     help();
-    backup_ = {server_.store(), checker_.known()};
-    advance(world_.between(1s, 30s));
-    setting_.outage_began = world_.now();
-    const Duration length = world_.between(500ms, world_.chance(1, 2) ? 3s : 30s);
-    server_.go_away(length);
+    backup_ = {server.store(), checker_.known()};
+    advance(world.between(1s, 30s));
+    setting_.outage_began = world.now();
+    const Duration length = world.between(500ms, world.chance(1, 2) ? 3s : 30s);
+    server.go_away(length);
     advance(length - 1ms);
     forget();
     advance(15s);
   }
 
   void draw_limits(RolloutPlan& plan) {
-    plan.limit = world_.chance(1, 4) ? Share{50, true} : Share{1 + below(4)};
-    plan.zone_limit = world_.chance(1, 2) ? std::optional(Share{1}) : std::nullopt;
-    plan.failure_budget = 1 + below(3);
-    plan.deadline = world_.chance(1, 2) ? 15s : 0s;
-    plan.release_overdue = plan.deadline != 0s && world_.chance(1, 2);
+    plan.limit = world.chance(1, 4) ? Share{50, true} : Share{1 + draw(4)};
+    plan.zone_limit = world.chance(1, 2) ? std::optional(Share{1}) : std::nullopt;
+    plan.failure_budget = 1 + draw(3);
+    plan.deadline = world.chance(1, 2) ? 15s : 0s;
+    plan.release_overdue = plan.deadline != 0s && world.chance(1, 2);
   }
 
   void start_version(bool standing) {
@@ -166,11 +155,11 @@ class RolloutSimulation {
     draw_limits(plan);
     if (!standing) {
       plan.version = "v" + std::to_string(++versions_);
-      if (world_.chance(1, 2)) plan.waves = {{1 + below(2)}, {100, true}};
-      if (fleet_ > 4 && world_.chance(1, 3)) plan.waves = {{1}, {3}, {100, true}};
-      if (world_.chance(1, 3)) plan.canaries = {host(1)};
-      if (world_.chance(1, 8)) plan.canaries = {host(2), host(0)};
-      if (world_.chance(1, 2)) plan.soak = 7s;
+      if (world.chance(1, 2)) plan.waves = {{1 + draw(2)}, {100, true}};
+      if (fleet_ > 4 && world.chance(1, 3)) plan.waves = {{1}, {3}, {100, true}};
+      if (world.chance(1, 3)) plan.canaries = {host(1)};
+      if (world.chance(1, 8)) plan.canaries = {host(2), host(0)};
+      if (world.chance(1, 2)) plan.soak = 7s;
     }
     order({.kind = Order::start, .plan = plan});
   }
@@ -181,50 +170,52 @@ class RolloutSimulation {
     const std::int64_t now_ms = checker_.now_ms();
     order.reason = "order";
     if (const Result<void> good = rollout::check_order(order, now_ms); !good) {
-      return checker_.fail(good.error().message);
+      return fail(good.error().message);
     }
-    const auto read = server_.store().txn(rollout::View::request(keys, order.host));
-    const auto view = read ? rollout::View::read(keys, order.host, *read) : read.error();
-    if (!view) return checker_.fail(view.error().message);
-    if (const rollout::Holder* overdue = rollout::unsettled_holder(*view, now_ms)) {
-      rollout::Change change(keys, *view, now_ms);
+    const auto read = server.store().txn(rollout::Snapshot::request(keys, order.host));
+    const auto snapshot = read ? rollout::Snapshot::read(keys, order.host, *read) : read.error();
+    if (!snapshot) return fail(snapshot.error().message);
+    if (const rollout::Holder* overdue = rollout::unsettled_holder(*snapshot, now_ms)) {
+      rollout::Change change(keys, *snapshot, now_ms);
       change.settle_overdue(*overdue);
-      if (server_.store().txn(change.txn())) this->order(order);
+      if (server.store().txn(change.txn())) this->order(order);
       return;
     }
-    const Result<Txn> txn = rollout::order_txn(keys, *view, order, now_ms);
+    const Result<Txn> txn = rollout::order_txn(keys, *snapshot, order, now_ms);
     if (!txn) return;
     const auto commit = [this, txn = *txn, restores = checker_.restores()] {
-      if (restores == checker_.restores()) static_cast<void>(server_.store().txn(txn));
+      if (restores == checker_.restores()) static_cast<void>(server.store().txn(txn));
     };
-    if (setting_.calm || world_.chance(3, 4)) return commit();
-    world_.after(world_.between(1ms, 3s), commit);
+    if (setting_.calm || world.chance(3, 4)) return commit();
+    world.after(world.between(1ms, 3s), commit);
   }
 
   void whim() {
     const auto& plan = checker_.known().plan;
-    if (!plan || plan->aborted || unfinished().empty()) return start_version(world_.chance(1, 8));
-    if (world_.chance(1, 2)) return help();
-    if (world_.chance(1, 8)) return start_version(false);
-    const auto kind = static_cast<Order>(1 + below(world_.chance(1, 3) ? 11 : 9));
-    RolloutOrder drawn{.kind = kind, .plan = plan->terms, .force = world_.chance(1, 2)};
-    if (kind >= Order::hold && kind <= Order::release) drawn.host = host(below(fleet_));
+    if (!plan || plan->aborted || unfinished().empty()) return start_version(world.chance(1, 8));
+    if (world.chance(1, 2)) return help();
+    if (world.chance(1, 8)) return start_version(false);
+    const auto kind = static_cast<Order>(1 + draw(world.chance(1, 3) ? 11 : 9));
+    RolloutOrder drawn{.kind = kind, .plan = plan->terms, .force = world.chance(1, 2)};
+    if (kind >= Order::hold && kind <= Order::release) drawn.host = host(draw(fleet_));
     draw_limits(drawn.plan);
     order(drawn);
   }
 
   void pause_while_hosts_ask() {
     const Duration wait = std::chrono::milliseconds(8000 - checker_.now_ms() % 8000);
-    world_.after(wait + world_.between(2ms, 12ms), [this] { order({.kind = Order::pause}); });
-    world_.after(wait + 1s, [this] { order({.kind = Order::resume}); });
+    world.after(wait + world.between(2ms, 12ms), [this] { order({.kind = Order::pause}); });
+    world.after(wait + 1s, [this] { order({.kind = Order::resume}); });
   }
 
   // Lifts what stops the rollout. Each order wakes all hosts, so it gives none without need.
   void help() {
-    const RolloutChecker::Knowledge known = checker_.known();
-    if (!known.plan || known.plan->aborted) return start_version(false);
+    const RolloutChecker::State known = checker_.known();
+    if (std::exchange(setting_.needs_new_version, false) || !known.plan || known.plan->aborted) {
+      return start_version(false);
+    }
     const RolloutPlan& plan = known.plan->terms;
-    if (faults_are_over_ && plan.is_standing()) return start_version(false);
+    if (ending && plan.is_standing()) return start_version(false);
     if (known.plan->paused) order({.kind = Order::resume});
     if (known.stored_failures.find("stop=") != std::string::npos) order({.kind = Order::forgive});
     for (std::int64_t i = 0; i < fleet_; ++i) {
@@ -242,7 +233,7 @@ class RolloutSimulation {
   }
 
   void heal() {
-    faults_are_over_ = setting_.calm = true;
+    ending = setting_.calm = true;
     weather_ = {};
     for (const auto& process : processes_) process->heal();
     advance(10s);
@@ -250,7 +241,7 @@ class RolloutSimulation {
 
   // Empty: the fleet is done.
   std::string unfinished() const {
-    const RolloutChecker::Knowledge& known = checker_.known();
+    const RolloutChecker::State& known = checker_.known();
     if (!known.plan) return "there is no plan";
     if (!known.holders.empty()) return known.holders.begin()->first + " has a permit";
     for (std::int64_t i = 0; i < fleet_; ++i) {
@@ -266,30 +257,27 @@ class RolloutSimulation {
   void check_no_leases_outside_windows() {
     for (int minute = 0; minute < 3; ++minute) {
       advance(55s);
-      if (!checker_.calendar().is_open(checker_.now_ms()) && !server_.store().leases().empty()) {
-        checker_.fail("a host that waits for a window has a lease");
+      if (!checker_.calendar().is_open(checker_.now_ms()) && !server.store().leases().empty()) {
+        fail("a host that waits for a window has a lease");
       }
       advance(5s);
     }
   }
 
-  World world_;
-  ModelServer server_;
   RolloutChecker checker_;
   RolloutSetting setting_;
   Weather weather_;
   const std::int64_t fleet_;
   const bool forgets_;  // the store is restored and wiped
-  bool faults_are_over_ = false;
   int versions_ = 0;
-  std::optional<std::pair<ModelStore, RolloutChecker::Knowledge>> backup_;
-  std::deque<RolloutDisk> disks_;
+  std::optional<std::pair<ModelStore, RolloutChecker::State>> backup_;
+  std::deque<RolloutComputer> computers_;
   std::vector<std::unique_ptr<RolloutProcess>> processes_;
 };
 
 }  // namespace
 
-RolloutOutcome run_rollout_simulation(std::uint64_t seed, RolloutDay day) {
+SimReport run_rollout_simulation(std::uint64_t seed, RolloutDay day) {
   return RolloutSimulation(seed, day).run();
 }
 

@@ -1,16 +1,10 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
-#include <string>
-#include <vector>
+
+#include "tests/recipes_sim/simulation.h"
 
 namespace conclave::sim {
-
-struct RolloutOutcome {
-  std::vector<std::string> violations;
-  std::map<std::string, int> counts;  // of what has happened
-};
 
 enum class RolloutDay : std::uint8_t {
   faults,    // three minutes of faults and of an operator's whims; then the fleet must get done
@@ -18,6 +12,6 @@ enum class RolloutDay : std::uint8_t {
   restores,  // the only faults: hosts at work must have their permits back before waiters go in
 };
 
-RolloutOutcome run_rollout_simulation(std::uint64_t seed, RolloutDay day);
+SimReport run_rollout_simulation(std::uint64_t seed, RolloutDay day);
 
 }  // namespace conclave::sim

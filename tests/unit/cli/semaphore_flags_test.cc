@@ -1,5 +1,6 @@
-#include "conclave/cli/args/semaphore_flags.h"
+#include "conclave/cli/semaphore/semaphore_flags.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -7,27 +8,32 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/cli/args/run_access.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/runner/permit/checkpoint.h"
 
 namespace conclave::cli {
 namespace {
 
 using namespace std::chrono_literals;
+using runner::RunAccess;
 
 class SemaphoreFlagsTest : public testing::Test {
  protected:
-  const Arguments& parse(std::vector<std::string> flags) {
+  Result<SemaphoreFlags> parse(std::vector<std::string> flags) {
     words_ = std::move(flags);
     words_.insert(words_.begin(), {"semaphore", "upgrades"});
+    if (std::ranges::count(words_, "--set-limit") == 0) words_.insert(words_.end(), {"--", "true"});
     auto parsed = parse_arguments(
         words_, all_verbs(), [](const std::string&) -> std::optional<std::string> { return {}; });
     EXPECT_TRUE(parsed) << parsed.error().message;
     arguments_ = *std::move(parsed);
-    return arguments_;
+    return semaphore_flags({arguments_, {}});
+  }
+  runner::LimitFields limit_of(std::vector<std::string> flags) {
+    return parse(std::move(flags)).value().options.limit;
   }
   std::string disagreement(std::vector<std::string> flags) {
-    const Result<void> good = check_agreement(parse(std::move(flags)), "upgrades", stored_);
+    const Result<void> good = limit_of(std::move(flags)).check_agreement("upgrades", stored_);
     return good ? "" : good.error().message;
   }
 
@@ -38,16 +44,17 @@ class SemaphoreFlagsTest : public testing::Test {
 };
 
 TEST_F(SemaphoreFlagsTest, NameThePermit) {
-  const auto options = permit_options(
-      parse({"--weight", "2", "--zone", "r7", "--id", "web-1", "--durable", "--deadline", "1h"}));
-  ASSERT_TRUE(options) << options.error().message;
+  const auto parsed =
+      parse({"--weight", "2", "--zone", "r7", "--id", "web-1", "--durable", "--deadline", "1h"});
+  ASSERT_TRUE(parsed) << parsed.error().message;
+  const PermitOptions* options = &parsed->options.permit;
   EXPECT_EQ(options->weight, 2);
   EXPECT_EQ(options->zone, "r7");
   EXPECT_EQ(options->id, "web-1");
   EXPECT_TRUE(options->durable);
   EXPECT_EQ(options->hold_for, 1h);
   const auto error = [&](std::vector<std::string> flags) {
-    return permit_options(parse(std::move(flags))).error().message;
+    return parse(std::move(flags)).error().message;
   };
   EXPECT_EQ(error({"--id", ""}), "id must not be empty") << "a variable that is not set";
   EXPECT_EQ(error({"--durable"}), "--durable needs an --id");
@@ -57,17 +64,16 @@ TEST_F(SemaphoreFlagsTest, NameThePermit) {
 TEST_F(SemaphoreFlagsTest, ChangeOnlyTheFieldsThatAreNamed) {
   SemaphoreLimit expected = stored_;
   expected.total = {4};
-  EXPECT_EQ(with_named_fields(parse({"--set-limit", "4"}), stored_).value(), expected);
+  EXPECT_EQ(limit_of({"--set-limit", "4"}).applied_to(stored_).value(), expected);
   expected.zone.reset();
   expected.failure_budget = 0;
-  EXPECT_EQ(
-      with_named_fields(
-          parse({"--set-limit", "4", "--zone-limit", "none", "--failure-budget", "0"}), stored_)
-          .value(),
-      expected);
-  EXPECT_FALSE(names_limit(parse({"--zone", "a"})));
-  EXPECT_TRUE(names_limit(parse({"--failure-budget", "0"})));
-  EXPECT_EQ(with_named_fields(parse({"--limit", "x"}), {}).error().code, Errc::invalid_argument);
+  EXPECT_EQ(limit_of({"--set-limit", "4", "--zone-limit", "none", "--failure-budget", "0"})
+                .applied_to(stored_)
+                .value(),
+            expected);
+  EXPECT_TRUE(limit_of({"--zone", "a"}).empty());
+  EXPECT_FALSE(limit_of({"--failure-budget", "0"}).empty());
+  EXPECT_EQ(parse({"--limit", "x"}).error().code, Errc::invalid_argument);
 }
 
 TEST_F(SemaphoreFlagsTest, TellHowADisagreementIsMended) {

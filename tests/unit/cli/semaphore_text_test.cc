@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/cli/turns/queue_pace.h"
+#include "conclave/runner/permit/permit_acquirer.h"
 
 namespace conclave::cli {
 namespace {
@@ -41,17 +42,17 @@ TEST(SemaphoreText, ShowsHoldersWaitersAndUnfinishedRuns) {
 
 TEST(SemaphoreText, TellsAWaiterWhatItWaitsFor) {
   PermitWait wait{.position = 2, .state = rollout()};
-  EXPECT_EQ(waiting_text("up", wait, {}),
+  EXPECT_EQ(runner::waiting_text("up", wait, {}),
             "waiting for up: 3 of 3 held, the oldest by web-1:41 (apt), 12 min; you are 2nd");
-  EXPECT_EQ(obstacle_text(wait.state, {.weight = 2}),
+  EXPECT_EQ(runner::obstacle_text(wait.state, {.weight = 2}),
             "3 of 3 held, and 2 needed, the oldest by web-1:41 (apt), 12 min");
-  EXPECT_EQ(obstacle_text(wait.state, {.zone = "r1"}),
+  EXPECT_EQ(runner::obstacle_text(wait.state, {.zone = "r1"}),
             "1 of 1 held in zone r1, the oldest by web-1:41 (apt), 12 min");
-  EXPECT_EQ(obstacle_text(wait.state, {.id = "web-1"}),
+  EXPECT_EQ(runner::obstacle_text(wait.state, {.id = "web-1"}),
             "web-1 is in already, as web-1:41 (apt), 12 min");
   wait.state.frozen = true;
   wait.state.frozen_reason = "a storm\n";
-  EXPECT_EQ(waiting_text("up", wait, {}), "waiting for up: frozen: a storm?; you are 2nd");
+  EXPECT_EQ(runner::waiting_text("up", wait, {}), "waiting for up: frozen: a storm?; you are 2nd");
 }
 
 TEST(SemaphoreText, IsOneObjectInJson) {

@@ -1,4 +1,4 @@
-#include "conclave/runner/rollout_run.h"
+#include "conclave/runner/permit/rollout_run.h"
 
 #include <cerrno>
 #include <csignal>
@@ -18,8 +18,17 @@ CommandEnd host_exit(int status, int signal = 0) {
   return {.started = true, .wait_status = W_EXITCODE(status, 0), .signal = signal};
 }
 
+RolloutPermit permit_of(const std::string& version, std::int64_t round) {
+  return rollout::SavedPermit{{.id = "a", .version = version, .token = "t", .round = round},
+                              {.round = round}}
+      .permit(false);
+}
+
 RolloutRun run_after(const CommandEnd& end, bool reboots) {
-  RolloutRun run{.permit = "a=1\n", .version = "v1", .machine = "m", .needs_reboot = reboots};
+  RolloutRun run{.permit = permit_of("v1", 1).saved,
+                 .version = "v1",
+                 .machine_id = "m",
+                 .needs_reboot = reboots};
   run.begin_command({"first", 0});
   run.end_command(end, {"first", 1000});
   return run;
@@ -45,9 +54,9 @@ TEST(RolloutRun, WhateverTheCommandReturnsItWaitsForTheBoot) {
        {host_exit(0), host_exit(1), host_exit(128 + SIGKILL), host_exit(kNotNowStatus, SIGTERM)}) {
     for (const bool has_checkpoint : {false, true}) {
       RolloutRun run = run_after(end, true);
-      run.take_up({"first", 2000}, has_checkpoint);
+      run.resume({"first", 2000}, has_checkpoint);
       EXPECT_EQ(run.phase, HostPhase::rebooting);
-      run.take_up({"second", 0}, has_checkpoint);
+      run.resume({"second", 0}, has_checkpoint);
       EXPECT_EQ(run.phase, has_checkpoint ? HostPhase::working : HostPhase::checking);
       if (has_checkpoint) run.end_command(host_exit(0), {"second", 5});
       EXPECT_EQ(run.phase, HostPhase::checking);
@@ -63,7 +72,7 @@ TEST(RolloutRun, AMachineThatGoesDownUnderItsCommandHasRebooted) {
   for (const bool reboots : {false, true}) {
     RolloutRun run{.needs_reboot = reboots};
     run.begin_command({"first", 0});
-    run.take_up({"second", 0}, false);
+    run.resume({"second", 0}, false);
     EXPECT_EQ(run.phase, reboots ? HostPhase::checking : HostPhase::working);
   }
 }
@@ -71,15 +80,15 @@ TEST(RolloutRun, AMachineThatGoesDownUnderItsCommandHasRebooted) {
 TEST(RolloutRun, AFailureWithoutARebootCountsAndALaterBootDoesNotUndoIt) {
   const Boot later{"first", 1000 + kLongestShutdown.count()};
   RolloutRun good = run_after(host_exit(0), true);
-  good.take_up(later, false);
+  good.resume(later, false);
   EXPECT_EQ(good.phase, HostPhase::rebooting);
   RolloutRun bad = run_after(host_exit(1), true);
-  bad.take_up(later, false);
-  bad.take_up({"second", 0}, false);
+  bad.resume(later, false);
+  bad.resume({"second", 0}, false);
   EXPECT_EQ(bad.phase, HostPhase::ending);
   EXPECT_EQ(bad.result.kind, HostResult::broken);
   bad.recorded();
-  bad.take_up({"third", 0}, false);
+  bad.resume({"third", 0}, false);
   EXPECT_EQ(bad.phase, HostPhase::working);
   EXPECT_TRUE(bad.needs_reboot);
 }
@@ -96,19 +105,14 @@ TEST(RolloutRun, ACheckpointServesOnlyAnotherTryOfItsVersion) {
 TEST(RolloutRun, AnotherTryNeedsARebootUnlessItGoesOnFromACheckpointAfterOne) {
   RolloutRun run = run_after(host_exit(0), true);
   EXPECT_TRUE(run.successor({}, "m", true, true).needs_reboot);
-  run.take_up({"second", 0}, true);
+  run.resume({"second", 0}, true);
   run = RolloutRun::decode(run.encode()).value();
   EXPECT_TRUE(run.successor({}, "m", true, false).needs_reboot);
   EXPECT_FALSE(run.successor({}, "m", true, true).successor({}, "m", true, true).needs_reboot);
 }
 
 TEST(RolloutRun, ASuccessThatTheStoreHasForgottenIsNotRepeated) {
-  const auto permit_of = [](const std::string& version, std::int64_t round) {
-    return rollout::Pin{{.id = "a", .version = version, .token = "t", .round = round},
-                        {.round = round}}
-        .permit(false);
-  };
-  const auto next_phase = [&](const std::string& version, HostResult kind, std::int64_t round) {
+  const auto next_phase = [](const std::string& version, HostResult kind, std::int64_t round) {
     const RolloutRun run{
         .permit = permit_of(version, 1).saved, .phase = HostPhase::ended, .result = {kind}};
     return run.successor(permit_of(version, round), "m", true, false).phase;

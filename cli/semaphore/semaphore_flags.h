@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/base/result.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/runner/permit/permit_acquirer.h"
+
+namespace conclave::cli {
+
+// The command line of `conclave semaphore`.
+struct SemaphoreFlags {
+  enum class Action : std::uint8_t {
+    run,
+    list,  // --status without a NAME
+    status,
+    watch,
+    set_limit,
+    release,
+    freeze,
+    unfreeze,
+    forget,
+  };
+  Action action = Action::run;
+  runner::SemaphoreRunOptions options{};  // the other actions have only its name and its limit
+  std::string value{};                    // the id to release or forget, or the reason to freeze
+  bool json = false;
+};
+
+// Errors: invalid_argument, naming the flag.
+Result<SemaphoreFlags> semaphore_flags(const Invocation& invocation);
+
+}  // namespace conclave::cli

@@ -1,0 +1,139 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/random.h"
+#include "conclave/machine/actions.h"
+#include "conclave/machine/operation.h"
+#include "conclave/rollout/entries.h"
+#include "conclave/rollout/windows.h"
+
+namespace conclave::rollout {
+
+// Asks for a permit, until it has one or is refused. An operation (machine/operation.h).
+//
+// It reads the rollout, takes one step, and reads again; an event only makes it read. The queues
+// are the semaphore's: the first of each zone goes to the gate, and the first there is admitted.
+// Everybody watches the plan, and besides
+//
+//   behind another host               that host's key
+//   first in a zone that is full      the permits of the zone
+//   first at the gate                 all that admission depends on
+//   held, or the window is closed     nothing: it is in no queue, and has no lease
+//
+// The queues only give order, and keep hosts from racing. The admission's own compares keep the
+// promises, so the machine need not know whether its lease is still valid.
+class AcquireMachine {
+ public:
+  // Why the host waits. It is reported whenever that changes.
+  struct Waiting {
+    RolloutRefusal refusal;
+  };
+  using Value = RolloutAdmission;
+  using Fact = std::variant<Waiting, machine::Outage, machine::OutageOver, machine::Ended<Value>>;
+  using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
+                              machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
+
+  // `seed` must differ for all requests. Unless it `waits`, any obstacle is a refusal.
+  AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
+                 std::uint64_t seed);
+
+  void start(machine::Clocks clocks);
+  void give_up(machine::Clocks clocks, bool cancelled);
+
+  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_grant(machine::Clocks clocks, const Result<Grant>& answer);
+  void on_renew(machine::Clocks clocks, const Result<Renewal>& answer);
+  void on_revoke(machine::Clocks clocks, const Result<void>& answer);
+  void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
+  void on_timer(machine::Clocks clocks);
+
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  Instant timer() const;
+
+ private:
+  enum class Request : std::uint8_t { none, read, lease, update, note, admission };
+  // This host in one queue.
+  struct Place {
+    bool taken = false;
+    std::string ahead{};  // the key before ours, or the last one if we are not in the queue
+  };
+  // All that one read returns, and the obstacles that follow from it.
+  struct Reading {
+    Snapshot snapshot;
+    Place gate;
+    Place zone;
+    std::vector<RolloutRefusal> obstacles{};
+
+    const RolloutRefusal* find(RolloutReason reason) const;
+  };
+
+  void read(machine::Clocks clocks);
+  void send(machine::Clocks clocks, Request sent, Txn txn);
+  void on_read(machine::Clocks clocks, const TxnResult& answer);
+  void decide(machine::Clocks clocks, Reading& reading);
+  void stay_outside(machine::Clocks clocks, const Reading& reading);
+  void queue_up(machine::Clocks clocks, const Reading& reading);
+  void enter(machine::Clocks clocks, const Snapshot& snapshot, const std::string& queue,
+             std::string& key);
+  void admit(machine::Clocks clocks, const Snapshot& snapshot);
+  void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
+            bool is_first);
+  void watch(std::size_t slot, const std::string& key, std::int64_t revision);
+  void report_waiting(machine::Clocks clocks, const Reading& reading);
+  void on_error(machine::Clocks clocks, const Error& error);
+  void end_outage();
+  void drop_lease(machine::Clocks clocks);
+  Result<RolloutAdmission> answer_without_permit() const;
+  void end(machine::Clocks clocks, Result<RolloutAdmission> answer);
+
+  Keys keys_;
+  RolloutRequest request_;
+  bool waits_;
+  Random random_;
+  std::string token_;
+  std::string zone_queue_;  // empty: the host has no zone
+  std::int64_t since_ms_ = 0;
+
+  Request pending_ = Request::none;
+  std::uint64_t request_id_ = 0;
+  bool stale_ = false;      // something has changed since the latest read was sent
+  bool raced_ = false;      // another host was faster, so this one queues
+  bool noted_ = false;      // the note for this wait was sent, whatever came of it
+  SavedPermit admitted_{};  // what the admission under way would give
+  std::int64_t admission_tally_revision_ = 0;
+  bool in_doubt_ = false;  // an unanswered admission may still take effect
+  std::optional<RolloutRefusal> refusal_{};
+  std::optional<Error> outage_{};
+  Backoff backoff_ = machine::kRetryBackoff;
+  // Since the latest read the store was away or has lost our lease, and perhaps permits, too.
+  bool had_outage_ = false;
+  Instant holders_first_until_ = Instant::min();
+
+  LeaseId lease_ = 0;
+  LeaseId renewing_ = 0;
+  int revoking_ = 0;
+  char rank_ = '0';  // the first character of the tickets: higher ones go first
+  std::string gate_key_{};
+  std::string zone_key_{};
+  std::array<std::string, 2> watched_{};
+  std::vector<std::string> zone_permits_{};  // the keys that fill the host's zone
+
+  Instant read_at_ = Instant::max();
+  Instant renew_at_ = Instant::max();
+  Instant clock_check_at_ = Instant::max();
+  std::int64_t wake_ms_ = 0;  // by the wall clock
+  Instant give_up_at_ = Instant::max();
+  bool cancelled_ = false;
+  bool ended_ = false;
+  std::optional<machine::Ended<Value>> deferred_end_{};  // is reported once the lease is revoked
+  std::vector<Action> actions_{};
+};
+
+}  // namespace conclave::rollout

@@ -1,0 +1,105 @@
+#include "conclave/rollout/rollout_keeper.h"
+
+#include "conclave/rollout/change.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+
+Txn RolloutKeeper::read_request() const {
+  return Snapshot::request(keys_, permit_.holder.id, permit_.holder.token);
+}
+
+Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(const TxnResult& answer) {
+  Result<Snapshot> snapshot = Snapshot::read(keys_, permit_.holder.id, answer);
+  if (!snapshot) return snapshot.error();
+  snapshot_ = *std::move(snapshot);
+  const Holder* own = snapshot_.own();
+  const bool is_pinned = !permit_.holder.machine.empty();
+  return Evidence{
+      .held = own != nullptr && own->token == permit_.holder.token && snapshot_.plan,
+      .receipt = snapshot_.receipt,
+      .superseded = !is_pinned || is_held_elsewhere() || CONCLAVE_PLANTED(forgotten_permit)};
+}
+
+bool RolloutKeeper::is_held_elsewhere() const {
+  const Holder* other = snapshot_.own();
+  return other != nullptr && (other->machine != permit_.holder.machine || !snapshot_.plan);
+}
+
+void RolloutKeeper::on_held(machine::Clocks clocks) {
+  const Holder& own = *snapshot_.own();
+  permit_.holder = own;
+  if (snapshot_.round() == own.round) permit_.plan = snapshot_.plan.value();
+  Change change(keys_, snapshot_, clocks.wall_ms);
+  // A status may have shown the stop already, so no result may come before the count.
+  if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
+    change.settle_overdue(own);
+    return send(clocks.now, Request::update, change.txn());
+  }
+  if (goal() == Goal::keep) {
+    return wait(clocks.now, Keys::of(keys_.holders, own.id), snapshot_.revision);
+  }
+  if (goal() == Goal::confirm) {
+    if (own.failure.empty()) return end({});
+    return end(Error{Errc::refused, own.id + " has failed (" + own.failure +
+                                        "), and waits for an operator's retry"});
+  }
+  if (result_.kind == RolloutResult::Kind::broken && !own.failure.empty()) return end({});
+  change.finish(own, result_);
+  send(clocks.now, Request::result, change.txn());
+}
+
+// A store that was restored from a backup may lack a result that it has had.
+bool RolloutKeeper::lacks_result() const {
+  const Holder& holder = permit_.holder;
+  if (holder.version.empty() || snapshot_.round() != holder.round) return false;
+  if (snapshot_.record.state == RolloutHost::State::done || is_held_elsewhere()) return false;
+  if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
+  return result_.kind == RolloutResult::Kind::failure && snapshot_.record.attempts < holder.attempt;
+}
+
+bool RolloutKeeper::conclude(machine::Clocks clocks) {
+  // A host that has broken off keeps its permit, so its run is not over.
+  if (goal() != Goal::record || result_.kind == RolloutResult::Kind::broken) return false;
+  const Holder& holder = permit_.holder;
+  const bool lacks = lacks_result();
+  if (lacks && free_earlier_permit(clocks)) return true;
+  if (lacks || snapshot_.receipt) {
+    Change change(keys_, snapshot_, clocks.wall_ms);
+    if (lacks) change.record_late(holder, result_);
+    change.erase(keys_.receipt(holder.id, holder.token));
+    send(clocks.now, Request::result, change.txn());
+  } else if (snapshot_.plan && snapshot_.round() < holder.round && !holder.version.empty() &&
+             snapshot_.plan->terms.version != holder.version) {
+    end(Error{Errc::mismatch, "the store has gone back to a plan of " + keys_.name +
+                                  " from before " + holder.version + ", for which " + holder.id +
+                                  " was admitted: start the version to go on with"});
+  } else {
+    end({});
+  }
+  return true;
+}
+
+void RolloutKeeper::reinstate(machine::Clocks clocks) {
+  if (free_earlier_permit(clocks)) return;
+  Change change(keys_, snapshot_, clocks.wall_ms);
+  change.reinstate(permit_);
+  send(clocks.now, Request::reinstatement, change.txn());
+}
+
+// A backup may have an earlier permit of this host. Returns false if there is none.
+bool RolloutKeeper::free_earlier_permit(machine::Clocks clocks) {
+  const Holder* earlier = snapshot_.own();
+  if (earlier == nullptr) return false;
+  Change change(keys_, snapshot_, clocks.wall_ms);
+  change.finish(*earlier, {RolloutResult::Kind::postponed, "an earlier permit"});
+  send(clocks.now, Request::update, change.txn());
+  return true;
+}
+
+std::string RolloutKeeper::why_revoked() const {
+  return "the permit of " + permit_.holder.id + " in " + keys_.name +
+         " was taken away, by an operator or at its deadline";
+}
+
+}  // namespace conclave::rollout

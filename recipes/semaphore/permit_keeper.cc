@@ -1,0 +1,107 @@
+#include "conclave/semaphore/permit_keeper.h"
+
+namespace conclave::semaphore {
+
+void PermitKeeper::send(Instant now, Request request, Txn txn) {
+  pending_ = request;
+  read_at_ = Instant::max();
+  // A watch from before a restore may wait for revisions that the store has not reached.
+  if (request == Request::reinstatement) watched_.clear();
+  actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
+}
+
+void PermitKeeper::read(Instant now) {
+  stale_ = false;
+  report(Polling{});
+  send(now, Request::read, read_request());
+}
+
+void PermitKeeper::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
+                          const Result<TxnResult>& answer) {
+  if (ended_) return;
+  const Request request = std::exchange(pending_, Request::none);
+  if (!answer) {
+    if (request == Request::result && answer.error().code != Errc::unavailable) {
+      result_in_doubt_ = true;
+    }
+    return on_error(clocks.now, answer.error());
+  }
+  if (request == Request::read) return decide(clocks, *answer);
+  end_outage();
+  if (!answer->succeeded) return read(clocks.now);
+  if (request == Request::result) {
+    return end(revoked_ ? Error{Errc::not_held, why_revoked()} : Result<void>());
+  }
+  if (request == Request::reinstatement) report(Reinstated{});
+  if (request == Request::update) on_updated(answer->revision);
+  read(clocks.now);
+}
+
+void PermitKeeper::decide(machine::Clocks clocks, const TxnResult& answer) {
+  const Result<Evidence> evidence = take_snapshot(answer);
+  if (!evidence) return on_error(clocks.now, evidence.error());
+  revoked_ = !evidence->held && evidence->receipt;
+  if (evidence->held) return on_held(clocks);
+  if (conclude(clocks)) return;
+  if (revoked_ || evidence->superseded) return end(Error{Errc::not_held, why_revoked()});
+  reinstate(clocks);
+}
+
+void PermitKeeper::wait(Instant now, const std::string& key, std::int64_t revision) {
+  end_outage();
+  if (std::exchange(watched_, key) != key) {
+    actions_.emplace_back(
+        machine::StartWatch{{}, {.key = key, .start_revision = revision + 1, .no_put = true}});
+  }
+  if (stale_) return read(now);
+  read_at_ = now + kPollInterval;
+}
+
+void PermitKeeper::on_watch(machine::Clocks clocks, const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
+  if (ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
+  if (notice.kind != Kind::events) {
+    // The next read starts another watch.
+    watched_.clear();
+    return;
+  }
+  stale_ = true;
+  if (pending_ == Request::none) read(clocks.now);
+}
+
+void PermitKeeper::on_timer(machine::Clocks clocks) {
+  if (clocks.now >= read_at_) read(clocks.now);
+}
+
+// While the host is at work, the keeper outlasts refusals, too: it must still learn of a
+// revocation.
+void PermitKeeper::on_error(Instant now, const Error& error) {
+  const bool passes = machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
+  if (!passes && goal_ != Goal::keep) return end(error);
+  if (!outage_) report(machine::Outage{error});
+  outage_ = error;
+  read_at_ = now + backoff_.next();
+}
+
+void PermitKeeper::end_outage() {
+  backoff_.reset();
+  if (std::exchange(outage_, std::nullopt)) report(machine::OutageOver{});
+}
+
+void PermitKeeper::give_up(machine::Clocks /*clocks*/, bool cancelled) {
+  if (ended_) return;
+  if (cancelled) return end(Error{Errc::cancelled, "the wait was interrupted"});
+  const Error cause =
+      outage_.value_or(Error{Errc::unavailable, "no answer from the store in time"});
+  end(Error{Errc::unavailable, cause.message, cause.reason});
+}
+
+void PermitKeeper::end(Result<void> result) {
+  if (result) end_outage();
+  if (!result && result.error().code == Errc::not_held) lost_.request_stop();
+  ended_ = true;
+  read_at_ = Instant::max();
+  report(machine::Ended<void>{std::move(result)});
+}
+
+}  // namespace conclave::semaphore

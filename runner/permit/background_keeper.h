@@ -1,0 +1,49 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <thread>
+#include <utility>
+
+#include "conclave/semaphore/permit_keeper.h"
+
+namespace conclave::runner {
+
+// The deadline for a keeper that a process needs before its command. Even if --timeout is over, the
+// store gets some time to show or take what the host already has.
+inline std::optional<Instant> keeper_deadline(std::optional<Instant> timeout_at) {
+  if (!timeout_at) return std::nullopt;
+  return std::max<Instant>(*timeout_at, BootClock::now() + std::chrono::seconds(5));
+}
+
+// Keeps a permit while the main thread supervises the command. `on_fact` is called on a thread of
+// its own. The store must outlive this object.
+class BackgroundKeeper {
+ public:
+  using OnFact = std::function<void(const semaphore::PermitKeeper::Fact&)>;
+
+  BackgroundKeeper(Store& store, std::shared_ptr<semaphore::PermitKeeper> keeper, OnFact on_fact)
+      : lost_(keeper->lost()),
+        thread_([this, &store, keeper = std::move(keeper),
+                 on_fact = std::move(on_fact)](const std::stop_token& token) {
+          result_ = machine::run_operation(store, keeper, token, std::nullopt, on_fact);
+        }) {}
+
+  std::stop_token lost() const { return lost_; }
+  // Returns why the keeper has ended: not_held, or else cancelled.
+  Result<void> stop() {
+    thread_ = {};
+    return result_;
+  }
+
+ private:
+  std::stop_token lost_;
+  Result<void> result_{};
+  std::jthread thread_;
+};
+
+}  // namespace conclave::runner

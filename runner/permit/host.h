@@ -1,0 +1,40 @@
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/store/executor.h"
+
+namespace conclave::runner {
+
+// The ports through which the pure code of this folder reaches the computer that it runs on.
+
+// One directory that survives a reboot. A file is replaced as a whole, and each change is synced.
+// Errors of all functions: io, with the path.
+class Disk {
+ public:
+  virtual ~Disk() = default;
+
+  virtual std::filesystem::path path_of(const std::string& name) const = 0;
+  virtual Result<std::vector<std::string>> list() const = 0;
+  // nullopt: there is no such file.
+  virtual Result<std::optional<std::string>> read(const std::string& name) const = 0;
+  virtual Result<void> write(const std::string& name, std::string_view bytes) = 0;
+  // It is no error if the file does not exist.
+  virtual Result<void> remove(const std::string& name) = 0;
+};
+
+struct Host {
+  Disk& disk;
+  Executor& executor;  // of the store's client; its now() is the time since the boot
+  // Both write a line to stderr, but --quiet silences the first.
+  std::function<void(const std::string&)> tell;
+  std::function<void(const std::string&)> warn;
+};
+
+}  // namespace conclave::runner

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/base/crc32c.h"
+#include "conclave/base/result.h"
+#include "conclave/runner/permit/host.h"
+#include "conclave/session/fields.h"
+
+namespace conclave::runner {
+
+// A host's record may be written back to the store, so a part of it must not pass for the whole.
+inline std::string with_checksum(const session::Fields& fields) {
+  const std::string text = fields.encode();
+  return "crc32c=" + std::to_string(crc32c(text)) + "\n" + text;
+}
+// nullopt: the text is damaged.
+inline std::optional<session::Fields> verified_fields(std::string_view text) {
+  std::optional<session::Fields> fields = session::Fields::decode(text);
+  if (!fields || fields->number("crc32c", -1) != crc32c(text.substr(text.find('\n') + 1))) {
+    return std::nullopt;
+  }
+  return fields;
+}
+
+// The two files that a host has for a permit. STEM.run is its record, a PinnedRun or a RolloutRun.
+// STEM.checkpoint is the checkpoint of its command. The disk must outlive this object.
+class PermitFiles {
+ public:
+  PermitFiles(Disk& disk, std::string stem) : disk_(&disk), stem_(std::move(stem)) {}
+
+  const std::string& stem() const { return stem_; }
+  std::string run_name() const { return stem_ + ".run"; }
+  std::filesystem::path checkpoint_path() const { return disk_->path_of(checkpoint_name()); }
+
+  // nullopt: there is no record. Errors: io, corrupt.
+  template <class Run>
+  Result<std::optional<Run>> load() const {
+    const Result<std::optional<std::string>> text = disk_->read(run_name());
+    if (!text) return text.error();
+    const std::optional<std::string>& found = *text;
+    if (!found) return std::optional<Run>();
+    if (std::optional<Run> run = Run::decode(*found)) return run;
+    return Error{Errc::corrupt, disk_->path_of(run_name()).string() +
+                                    " is damaged: delete it to go by the store alone"};
+  }
+  Result<void> save(const std::string& record) const { return disk_->write(run_name(), record); }
+  // The record goes first, because a run that had lost only its checkpoint would begin again.
+  Result<void> remove() const {
+    const Result<void> removed = disk_->remove(run_name());
+    return removed ? remove_checkpoint() : removed;
+  }
+
+  Result<std::optional<std::string>> checkpoint() const { return disk_->read(checkpoint_name()); }
+  Result<void> save_checkpoint(std::string_view bytes) const {
+    return disk_->write(checkpoint_name(), bytes);
+  }
+  Result<void> remove_checkpoint() const { return disk_->remove(checkpoint_name()); }
+
+ private:
+  std::string checkpoint_name() const { return stem_ + ".checkpoint"; }
+
+  Disk* disk_;
+  std::string stem_;
+};
+
+}  // namespace conclave::runner

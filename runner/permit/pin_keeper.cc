@@ -1,0 +1,248 @@
+#include "conclave/runner/permit/pin_keeper.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/bytes.h"
+#include "conclave/runner/planted_bugs.h"
+#include "conclave/semaphore/admission.h"
+
+namespace conclave::runner {
+
+using semaphore::Holder;
+using semaphore::Run;
+using semaphore::StoredLimit;
+
+namespace {
+
+std::int64_t revision_of(const std::optional<KeyValue>& kv) {
+  return kv ? kv->mod_revision : 0;
+}
+
+}  // namespace
+
+PinKeeper::PinKeeper(PinnedRun run, HolderInfo process, std::optional<std::string> checkpoint,
+                     Goal goal, bool maybe_recorded)
+    : PermitKeeper(goal),
+      run_(std::move(run)),
+      process_(std::move(process)),
+      keys_(run_.name),
+      checkpoint_(std::move(checkpoint)),
+      maybe_recorded_(maybe_recorded) {}
+
+void PinKeeper::set_checkpoint(Instant now, std::string bytes) {
+  checkpoint_ = std::move(bytes);
+  copied_revision_.reset();
+  copy_at_ = now + kPollInterval;
+  is_copying_ = false;
+}
+
+// Reads all holders only if our key is gone.
+Txn PinKeeper::read_request() const {
+  const Holder& own = run_.holder;
+  Txn txn;
+  txn.success = {
+      Get{.key = keys_.limit}, Get{.key = keys_.receipt(own.id, own.pin)},
+      Get{.key = keys_.run(own.id)},
+      Get{.key = keys_.checkpoint(own.id), .keys_only = goal() != Goal::confirm || checkpoint_}};
+  const Get holders{.key = keys_.holders, .range_end = prefix_end(keys_.holders)};
+  if (own.key.empty()) {
+    txn.success.emplace_back(holders);
+  } else {
+    txn.compares.push_back(exists(own.key));
+    txn.failure = txn.success;
+    txn.failure.emplace_back(holders);
+    txn.success.emplace_back(Get{.key = own.key});
+  }
+  return txn;
+}
+
+Result<PinKeeper::Evidence> PinKeeper::take_snapshot(const TxnResult& answer) {
+  is_copying_ = false;
+  std::vector<const GetResult*> reads;
+  for (const OpResult& result : answer.results) {
+    if (const auto* found = std::get_if<GetResult>(&result)) reads.push_back(found);
+  }
+  if (reads.size() != 5) return Error{Errc::refused, "the store's answer does not fit"};
+  const auto first = [&reads](std::size_t index) {
+    const std::vector<KeyValue>& kvs = reads[index]->kvs;
+    return kvs.empty() ? std::nullopt : std::optional(kvs.front());
+  };
+  snapshot_ = {.revision = answer.revision, .limit = first(0), .checkpoint = first(3)};
+  snapshot_.receipt = first(1).has_value();
+  if (const std::optional<KeyValue> run = first(2)) {
+    snapshot_.run = Run::decode(keys_, *run);
+    snapshot_.run_revision = run->mod_revision;
+  }
+  const Holder& own = run_.holder;
+  for (const KeyValue& kv : reads[4]->kvs) {
+    std::optional<Holder> holder = Holder::decode(keys_, kv);
+    if (holder && holder->id == own.id) snapshot_.holder = std::move(holder);
+  }
+  const Holder* other = rival();
+  const bool newer =
+      other != nullptr && std::max(other->pinned_ms, other->info.since_ms) > own.pinned_ms;
+  return Evidence{.held = snapshot_.holder && other == nullptr && snapshot_.receipt,
+                  .receipt = snapshot_.receipt && !CONCLAVE_PLANTED(taken_is_forgotten),
+                  .superseded = own.key.empty() || newer || CONCLAVE_PLANTED(forgotten_is_taken)};
+}
+
+// The holder that has our id, but another permit; null: there is none.
+const Holder* PinKeeper::rival() const {
+  const std::optional<Holder>& holder = snapshot_.holder;
+  return holder && holder->pin.token != run_.holder.pin.token ? &*holder : nullptr;
+}
+
+std::string PinKeeper::why_revoked() const {
+  return rival() != nullptr ? rival()->info.host + " has taken it over"
+                            : "it was released, or taken over, by somebody else";
+}
+
+void PinKeeper::on_held(machine::Clocks clocks) {
+  save_changes();
+  update_store(clocks);
+  // The command does not wait for the update, which a full store refuses.
+  if (goal() == Goal::confirm) end({});
+}
+
+void PinKeeper::save_changes() {
+  const Holder& holder = snapshot_.holder.value();
+  const bool changed = holder.key != run_.holder.key ||
+                       holder.create_revision != run_.holder.create_revision ||
+                       (snapshot_.limit && snapshot_.limit->value != run_.limit);
+  run_.holder = holder;
+  if (snapshot_.limit) run_.limit = snapshot_.limit->value;
+  if (!changed && goal() != Goal::confirm) return;
+  Save save{.record = run_.encode(), .create_revision = holder.create_revision};
+  if (goal() == Goal::confirm && !checkpoint_ && snapshot_.checkpoint) {
+    save.checkpoint = snapshot_.checkpoint->value;
+  }
+  report(std::move(save));
+}
+
+Txn PinKeeper::while_held() const {
+  Txn txn;
+  txn.compares = {created_at(run_.holder.key, run_.holder.create_revision),
+                  modified_at(keys_.run(run_.holder.id), snapshot_.run_revision)};
+  return txn;
+}
+
+void PinKeeper::update_store(machine::Clocks clocks) {
+  const Holder& own = run_.holder;
+  const std::optional<Run>& stored = snapshot_.run;
+  const std::optional<StoredLimit> limit =
+      snapshot_.limit ? StoredLimit::decode(*snapshot_.limit) : std::nullopt;
+  if (limit && limit->limit.failure_budget > 0 && stored && !CONCLAVE_PLANTED(finish_uncounted)) {
+    const std::vector<Run> failures =
+        semaphore::uncounted_failures({limit, {own}, {*stored}}, clocks.wall_ms);
+    if (!failures.empty()) {
+      return send(clocks.now, Request::update, semaphore::counting(keys_, *limit, failures));
+    }
+  }
+  if (run_.result) return record(clocks.now, *run_.result);
+  const bool is_ours = own.info.host == process_.host && own.info.pid == process_.pid;
+  if (stored && stored->state == Run::State::running && is_ours) {
+    if (goal() == Goal::keep) copy_checkpoint(clocks.now);
+    return;
+  }
+  // This process goes on with the run of an earlier one.
+  Holder holder = own;
+  holder.info = process_;
+  holder.info.since_ms = own.info.since_ms;
+  const bool counted = stored && stored->counted && own.is_overdue(clocks.wall_ms);
+  const Run run{.counted = counted, .info = process_};
+  Txn txn = while_held();
+  txn.success = {Put{.key = own.key, .value = holder.encode()},
+                 Put{.key = keys_.run(own.id), .value = run.encode()}};
+  send(clocks.now, Request::update, std::move(txn));
+}
+
+// `conclave checkpoint put` writes to the store, too, and its bytes may be newer than ours for a
+// moment. So the copy waits until neither side has changed for a while.
+void PinKeeper::copy_checkpoint(Instant now) {
+  const std::int64_t revision = revision_of(snapshot_.checkpoint);
+  if (revision != std::exchange(checkpoint_revision_, revision)) copy_at_ = now + kPollInterval;
+  const bool copied = copied_revision_ == revision ||
+                      (copied_revision_ && CONCLAVE_PLANTED(checkpoint_copied_once));
+  if (!checkpoint_ || copied || now < copy_at_) {
+    return wait(now, run_.holder.key, snapshot_.revision);
+  }
+  const std::string key = keys_.checkpoint(run_.holder.id);
+  Txn txn = while_held();
+  txn.compares.push_back(modified_at(key, revision));
+  txn.success.emplace_back(Put{.key = key, .value = *checkpoint_});
+  is_copying_ = true;
+  send(now, Request::update, std::move(txn));
+}
+
+void PinKeeper::on_updated(std::int64_t revision) {
+  if (is_copying_) copied_revision_ = revision;
+}
+
+// A success only deletes, so that a full store takes it.
+void PinKeeper::record(Instant now, const RunResult& result) {
+  const Holder& own = run_.holder;
+  const std::optional<Run>& stored = snapshot_.run;
+  const bool failed = stored && stored->state == Run::State::failed;
+  if (!result.frees && may_be_recorded() && failed) return end({});
+  Txn txn = while_held();
+  if (result.is_success()) {
+    txn.success = {Delete{.key = keys_.run(own.id)}, Delete{.key = keys_.checkpoint(own.id)}};
+  } else {
+    const Run run{.state = Run::State::failed,
+                  .reason = result.failure,
+                  .counted = stored && stored->counted,
+                  .info = own.info};
+    txn.success.emplace_back(Put{.key = keys_.run(own.id), .value = run.encode()});
+    if (checkpoint_) {
+      txn.success.emplace_back(Put{.key = keys_.checkpoint(own.id), .value = *checkpoint_});
+    }
+  }
+  if (result.frees) {
+    txn.success.emplace_back(Delete{.key = own.key});
+    txn.success.emplace_back(Delete{.key = keys_.receipt(own.id, own.pin)});
+  }
+  send(now, Request::result, std::move(txn));
+}
+
+// The run is over if the receipt is gone because we have deleted it. In doubt, a failure is
+// recorded again.
+bool PinKeeper::conclude(machine::Clocks /*clocks*/) {
+  if (snapshot_.receipt || !snapshot_.limit || run_.holder.key.empty()) return false;
+  if (!may_be_recorded() || !run_.result || !run_.result->frees) return false;
+  const bool failed = snapshot_.run && snapshot_.run->state == Run::State::failed;
+  if (!run_.result->is_success() && !snapshot_.holder && !failed) return false;
+  end({});
+  return true;
+}
+
+// It always writes the limit, so that a delayed copy of it cannot bring a released permit back.
+void PinKeeper::reinstate(machine::Clocks clocks) {
+  const Holder& own = run_.holder;
+  const std::optional<KeyValue>& limit = snapshot_.limit;
+  copied_revision_.reset();
+  Compare none_admitted{.key = keys_.holders,
+                        .range_end = prefix_end(keys_.holders),
+                        .target = Compare::Target::create_revision,
+                        .relation = Compare::Relation::less,
+                        .number = snapshot_.revision + 1};
+  Txn txn;
+  txn.compares = {modified_at(keys_.limit, revision_of(limit)), std::move(none_admitted)};
+  txn.success = {Put{.key = keys_.limit, .value = limit ? limit->value : run_.limit},
+                 Put{.key = own.key, .value = own.encode()},
+                 Put{.key = keys_.receipt(own.id, own.pin)},
+                 Put{.key = keys_.run(own.id), .value = Run{.info = own.info}.encode()}};
+  // A backup may have the permit and the checkpoint of an earlier run.
+  if (snapshot_.holder && snapshot_.holder->key != own.key) {
+    txn.success.emplace_back(Delete{.key = snapshot_.holder->key});
+  }
+  if (checkpoint_) {
+    txn.success.emplace_back(Put{.key = keys_.checkpoint(own.id), .value = *checkpoint_});
+  } else {
+    txn.success.emplace_back(Delete{.key = keys_.checkpoint(own.id)});
+  }
+  send(clocks.now, Request::reinstatement, std::move(txn));
+}
+
+}  // namespace conclave::runner

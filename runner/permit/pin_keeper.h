@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "conclave/runner/permit/pinned_run.h"
+#include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/permit_keeper.h"
+
+namespace conclave::runner {
+
+// Keeps a pinned permit of a semaphore, copies its checkpoint to the store, and records its result.
+// If the store has lost the permit, only a newer permit with the same id supersedes it.
+class PinKeeper final : public semaphore::PermitKeeper {
+ public:
+  // `process` describes this process, and `checkpoint` is the one on this host. For Goal::record,
+  // the run must have a result that is not a pause. `maybe_recorded`: an earlier process may have
+  // recorded that result.
+  PinKeeper(PinnedRun run, HolderInfo process, std::optional<std::string> checkpoint, Goal goal,
+            bool maybe_recorded);
+
+  void set_checkpoint(Instant now, std::string bytes);
+
+ private:
+  struct Snapshot {
+    std::int64_t revision = 0;
+    std::optional<KeyValue> limit{};
+    std::optional<KeyValue> checkpoint{};
+    std::optional<semaphore::Run> run{};
+    std::optional<semaphore::Holder> holder{};  // with our id, whichever host has it
+    std::int64_t run_revision = 0;
+    bool receipt = false;
+  };
+
+  Txn read_request() const override;
+  Result<Evidence> take_snapshot(const TxnResult& answer) override;
+  void on_held(machine::Clocks clocks) override;
+  bool conclude(machine::Clocks clocks) override;
+  void reinstate(machine::Clocks clocks) override;
+  void on_updated(std::int64_t revision) override;
+  std::string why_revoked() const override;
+
+  const semaphore::Holder* rival() const;
+  bool may_be_recorded() const { return maybe_recorded_ || is_result_in_doubt(); }
+  void save_changes();
+  void update_store(machine::Clocks clocks);
+  void record(Instant now, const RunResult& result);
+  void copy_checkpoint(Instant now);
+  Txn while_held() const;
+
+  PinnedRun run_;
+  HolderInfo process_;
+  semaphore::Keys keys_;
+  std::optional<std::string> checkpoint_;
+  bool maybe_recorded_;
+  Snapshot snapshot_{};
+  // The revision of the store's checkpoint: as we have written it, and as last seen.
+  std::optional<std::int64_t> copied_revision_{};
+  std::int64_t checkpoint_revision_ = 0;
+  Instant copy_at_{};
+  bool is_copying_ = false;  // the pending update writes `checkpoint_`
+};
+
+}  // namespace conclave::runner

@@ -1,0 +1,182 @@
+#include "conclave/runner/permit/rollout_policy.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/text.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/permit/background_keeper.h"
+#include "conclave/runner/permit/checkpoint.h"
+#include "conclave/runner/permit/state_directory.h"
+
+namespace conclave::runner {
+namespace {
+
+class RolloutPolicy {
+ public:
+  RolloutPolicy(Supervisor& supervisor, const RolloutRunOptions& options, Disk& disk,
+                Settling& settling, std::string boot_id)
+      : supervisor_(supervisor),
+        options_(options),
+        settling_(settling),
+        store_(supervisor.client()),
+        rollout_(store_, options.host.rollout),
+        machine_({disk, store_.executor(), [this](const std::string& text) { tell(text); }, remark},
+                 options.host, std::move(boot_id)) {
+    if (const auto timeout = options.supervisor.timeout) deadline_ = BootClock::now() + *timeout;
+  }
+
+  Result<Outcome> run(const std::optional<RolloutRun>& saved) {
+    for (Step step = machine_.start(saved); step != Step::exit;) step = take(step);
+    return machine_.outcome();
+  }
+
+ private:
+  using Step = RolloutHostMachine::Step;
+  using Goal = rollout::RolloutKeeper::Goal;
+
+  Step take(Step step) {
+    if (step != Step::settle) keeper_.reset();
+    switch (step) {
+      case Step::acquire:
+        return acquire();
+      case Step::confirm:
+        return reach(Goal::confirm);
+      case Step::read_plan:
+        return machine_.on_plan(rollout_.terms());
+      case Step::run_command: {
+        const HeldTurn turn = keep();
+        const CommandEnd end = supervisor_.run_command(turn);
+        const Outcome outcome = supervisor_.outcome_of(end, turn);
+        return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
+      }
+      case Step::settle: {
+        const HeldTurn turn = keep();
+        const Settling::End end = settling_.wait(supervisor_, turn, 0);
+        return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
+      }
+      case Step::record:
+        return reach(Goal::record);
+      case Step::exit:
+        break;
+    }
+    return step;
+  }
+
+  Step acquire() {
+    const RolloutRequest& request = options_.host.request;
+    const bool tries_once = options_.supervisor.timeout == std::chrono::milliseconds(0);
+    RolloutWait wait{
+        .deadline = deadline_,
+        .on_refusal = [this](const RolloutRefusal& why) { tell("waiting: " + why.text); },
+        .on_note = [this](const std::string& note) { tell(note); }};
+    Result<RolloutAdmission> answer = RolloutAdmission{};
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      wait.stop = stop;
+      answer = tries_once ? rollout_.try_acquire(request) : rollout_.acquire(request, wait);
+    });
+    return machine_.on_admission(answer, signal);
+  }
+
+  Step reach(Goal goal) {
+    const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
+    Result<void> ended;
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
+                                                              deadline, tell_fact_);
+    });
+    return goal == Goal::confirm ? machine_.on_confirmed(ended, signal)
+                                 : machine_.on_recorded(ended, signal);
+  }
+
+  // Starts the keeper, unless it runs already.
+  HeldTurn keep() {
+    if (!keeper_) keeper_.emplace(store_, machine_.keeper(Goal::keep), tell_fact_);
+    HeldTurn turn{
+        .what = machine_.what(), .lost = keeper_->lost(), .environment = options_.environment};
+    turn.environment.insert(
+        turn.environment.end(),
+        {{"CONCLAVE_ROLLOUT_NAME", options_.host.rollout},
+         {"CONCLAVE_ROLLOUT_VERSION", machine_.run().version},
+         {"CONCLAVE_ROLLOUT_HOST", options_.host.request.id},
+         {kCheckpointFileVariable, machine_.files().checkpoint_path().string()}});
+    return turn;
+  }
+
+  void tell(const std::string& text) const {
+    if (!text.empty()) supervisor_.tell(printable(text));
+  }
+
+  Supervisor& supervisor_;
+  const RolloutRunOptions& options_;
+  Settling& settling_;
+  Store& store_;
+  const Rollout rollout_;
+  RolloutHostMachine machine_;
+  const BackgroundKeeper::OnFact tell_fact_ = [this](const auto& fact) {
+    tell(rollout::note_of(fact));
+  };
+  std::optional<Instant> deadline_{};
+  std::optional<BackgroundKeeper> keeper_{};
+};
+
+// Empty: it cannot be read, and this run does not need it.
+Result<std::string> read_boot_id(const std::string& file, bool is_needed) {
+  const Result<std::string> text = read_file(file);
+  std::string id(text ? trimmed(*text) : std::string_view());
+  if (!id.empty() || !is_needed) return id;
+  return Error{Errc::io, "no boot id: " + (text ? file + " is empty" : text.error().message)};
+}
+
+// The guardians of a process that has just ended hold its lock for a moment longer.
+Result<bool> lock_patiently(StateDirectory& directory, const std::string& name) {
+  const Instant end = BootClock::now() + std::chrono::seconds(3);
+  for (;;) {
+    Result<bool> locked = directory.try_lock(name);
+    if (!locked || *locked || BootClock::now() >= end) return locked;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+}
+
+}  // namespace
+
+Result<Outcome> run_rollout_host(RolloutRunOptions options) {
+  RolloutHostOptions& host = options.host;
+  Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
+  if (!directory) {
+    return Error{Errc::io, "a host needs a directory of its own, which --state-dir names: " +
+                               directory.error().message};
+  }
+  host.request.machine = directory->machine_id();
+  Result<Settling> settling = Settling::prepare(options.settle, options.supervisor.command_line);
+  if (!settling) return settling.error();
+  // The reboot itself may be left to a process in the background.
+  if (host.reboots) options.supervisor.guard.leave_running = true;
+  Supervisor supervisor(options.supervisor);
+  if (const Result<void> forked = supervisor.fork_guardian(); !forked) return forked.error();
+
+  const Result<bool> locked = lock_patiently(
+      *directory, RolloutRun::files(*directory, host.rollout, host.request.id).stem());
+  if (!locked) return locked.error();
+  if (!*locked) {
+    supervisor.tell("this machine already waits or works as " + host.request.id);
+    return Outcome{.status = host.timeout_status};
+  }
+  const Result<std::optional<RolloutRun>> loaded = RolloutHostMachine::load(*directory, host);
+  if (!loaded) return loaded.error();
+  const std::optional<RolloutRun>& saved = *loaded;
+  // A unit that runs at every boot then needs neither a password nor the store.
+  if (!saved && host.resume_only) return Outcome{};
+  const Result<std::string> boot_id =
+      read_boot_id(options.boot_id_file, host.reboots || (saved && saved->needs_reboot));
+  if (!boot_id) return boot_id.error();
+  return supervisor.run([&](Supervisor& running) {
+    return RolloutPolicy(running, options, *directory, *settling, *boot_id).run(saved);
+  });
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,147 @@
+#include "conclave/runner/permit/rollout_run.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <sys/wait.h>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
+#include "conclave/session/fields.h"
+
+namespace conclave::runner {
+namespace {
+
+using RunKind = RolloutResult::Kind;
+
+// In the order of the enumerators.
+constexpr std::array<std::string_view, 5> kPhaseWords{"working", "rebooting", "checking", "ending",
+                                                      "ended"};
+constexpr std::array<std::string_view, 4> kResultWords{"success", "postponed", "failure", "broken"};
+
+}  // namespace
+
+PermitFiles RolloutRun::files(Disk& disk, const std::string& rollout, const std::string& id) {
+  return {disk, std::string(kFilePrefix) + hex(crc32c(rollout)) + "-" + hex(crc32c(id))};
+}
+
+void RolloutRun::resume(const Boot& now, bool has_checkpoint) {
+  if (!needs_reboot || boot.id.empty() || phase > Phase::rebooting) return;
+  if (boot.id != now.id) {
+    // Without a checkpoint the command could only begin again, and reboot for ever.
+    phase = has_checkpoint ? Phase::working : Phase::checking;
+    needs_reboot = false;
+    has_booted = true;
+    result = {};
+  } else if (phase == Phase::rebooting && result.kind == RunKind::broken &&
+             now.uptime_ms - boot.uptime_ms >= kLongestShutdown.count()) {
+    phase = Phase::ending;
+  }
+}
+
+void RolloutRun::begin_command(const Boot& now) {
+  boot = now;
+  ++starts;
+}
+
+void RolloutRun::end_command(const CommandEnd& end, const Boot& now) {
+  boot = now;
+  if (!end.started && starts > 0) --starts;
+  const RunResult plain = result_of({.end = end, .durable = true});
+  if (plain.frees && WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == kNotNowStatus) {
+    return postpone("not now (exit status 75)");
+  }
+  if (needs_reboot && end.started && end.cause != EndCause::overtime) {
+    phase = Phase::rebooting;
+    result = {};
+    if (plain.is_success()) return;
+    const std::string how = plain.failure.empty() ? "interrupted" : plain.failure;
+    result = {RunKind::broken, how + ", and no reboot followed"};
+  } else if (plain.is_success()) {
+    phase = Phase::checking;
+  } else if (!plain.is_pause()) {
+    phase = Phase::ending;
+    result = {plain.frees ? RunKind::failure : RunKind::broken, plain.failure};
+  }
+}
+
+void RolloutRun::end_check(Settled settled) {
+  if (settled == Settled::interrupted || settled == Settled::lost) return;
+  phase = Phase::ending;
+  result = {};
+  if (settled == Settled::check_cannot_run) result = {RunKind::broken, "its check cannot be run"};
+}
+
+void RolloutRun::postpone(std::string why) {
+  phase = Phase::ending;
+  result = {RunKind::postponed, std::move(why)};
+}
+
+void RolloutRun::recorded() {
+  if (result.kind != RunKind::broken) {
+    phase = Phase::ended;
+    return;
+  }
+  // The permit stays. After a retry the command runs again, whatever boots have come between.
+  phase = Phase::working;
+  result = {};
+  boot = {};
+  // A host that is still to go down begins anew, and so only in a window.
+  if (needs_reboot) starts = 0;
+}
+
+bool RolloutRun::leaves_checkpoint_for(const std::string& next_version) const {
+  return !version.empty() && version == next_version && result.kind != RunKind::success;
+}
+
+RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& on_host,
+                                 bool reboots, bool has_checkpoint) const {
+  // A command that goes on from a checkpoint after its reboot will not reboot again.
+  const bool booted = has_booted && has_checkpoint;
+  const Result<RolloutPermit> earlier = RolloutPermit::restore(permit);
+  const bool is_done = phase == Phase::ended && result.kind == RunKind::success && earlier &&
+                       given.repeats(*earlier);
+  return {.permit = given.saved,
+          .version = given.version,
+          .machine_id = on_host,
+          .needs_reboot = reboots && !booted,
+          .has_booted = booted,
+          .phase = is_done ? Phase::ending : Phase::working};
+}
+
+std::string RolloutRun::encode() const {
+  session::Fields fields;
+  fields.set("permit", permit);
+  fields.set("version", version);
+  fields.set("machine", machine_id);
+  fields.set("needs_reboot", needs_reboot ? 1 : 0);
+  fields.set("has_booted", has_booted ? 1 : 0);
+  fields.set("starts", starts);
+  fields.set("phase", std::string(kPhaseWords.at(static_cast<std::size_t>(phase))));
+  fields.set("boot_id", boot.id);
+  fields.set("uptime_ms", boot.uptime_ms);
+  fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
+  fields.set("reason", result.reason);
+  return with_checksum(fields);
+}
+
+std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
+  const std::optional<session::Fields> fields = verified_fields(text);
+  if (!fields || !RolloutPermit::restore(fields->text("permit"))) return std::nullopt;
+  const auto* const phase = std::ranges::find(kPhaseWords, fields->text("phase"));
+  const auto* const kind = std::ranges::find(kResultWords, fields->text("result"));
+  if (phase == kPhaseWords.end() || kind == kResultWords.end()) return std::nullopt;
+  return RolloutRun{
+      .permit = fields->text("permit"),
+      .version = fields->text("version"),
+      .machine_id = fields->text("machine"),
+      .needs_reboot = fields->text("needs_reboot") == "1",
+      .has_booted = fields->text("has_booted") == "1",
+      .starts = fields->number("starts").value_or(1),
+      .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
+      .boot = {fields->text("boot_id"), fields->number("uptime_ms").value_or(0)},
+      .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")}};
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,54 @@
+#include "conclave/runner/permit/settling.h"
+
+#include <sys/wait.h>
+
+#include "conclave/base/text/display.h"
+#include "conclave/runner/guardian/repeated_command.h"
+
+namespace conclave::runner {
+
+Result<Settling> Settling::prepare(const SettleOptions& options, std::span<char> command_line) {
+  Settling settling(options);
+  if (options.check.empty()) return settling;
+  auto check =
+      GuardedCommand::prepare({"/bin/sh", "-c", options.check}, {.repeated = true}, command_line);
+  if (!check) return check.error();
+  settling.check_.emplace(std::move(*check));
+  return settling;
+}
+
+Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end) {
+  if (!check_ && options_.time.count() == 0) return {};
+  if (asked_to_end != 0) return {Settled::interrupted, asked_to_end};
+  supervisor.tell(turn.what + " passes on " +
+                  (check_ ? "once this succeeds: " + printable(options_.check)
+                          : "in " + go_duration(options_.time)));
+  bool can_check = true;
+  const int signal = supervisor.interruptible([&](const std::stop_token& stop) {
+    std::stop_source over;
+    const auto end_wait = [&over] { over.request_stop(); };
+    const std::stop_callback signalled(stop, end_wait);
+    const std::stop_callback lost(turn.lost, end_wait);
+    if (check_) {
+      can_check = until_check_succeeds(turn, over.get_token());
+    } else {
+      sleep_for(options_.time, over.get_token());
+    }
+  });
+  if (signal != 0) return {Settled::interrupted, signal};
+  if (turn.lost.stop_requested()) return {Settled::lost};
+  return {can_check ? Settled::yes : Settled::check_cannot_run};
+}
+
+bool Settling::until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    const CommandEnd end = run_once(check_.value(), turn.environment, stop);
+    if (stop.stop_requested()) break;
+    if (!end.started || end.cause == EndCause::abandoned) return false;
+    if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) break;
+    sleep_for(std::chrono::seconds(2), stop);
+  }
+  return true;
+}
+
+}  // namespace conclave::runner

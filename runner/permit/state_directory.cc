@@ -1,0 +1,140 @@
+#include "conclave/runner/permit/state_directory.h"
+
+#include <array>
+#include <cerrno>
+#include <cstdint>
+#include <random>
+#include <system_error>
+
+#include <fcntl.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/text.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/queue.h"
+
+namespace conclave::runner {
+namespace {
+
+namespace fs = std::filesystem;
+
+Error cannot_use(const fs::path& path, int error) {
+  return errno_error("cannot use " + path.string(), error);
+}
+
+// Locks of an open file description pass over fork, and last until its last holder has ended.
+int lock_bytes(const UniqueFd& file, int command, short type, off_t start, off_t length) {
+  struct flock range {};
+  range.l_type = type;
+  range.l_whence = SEEK_SET;
+  range.l_start = start;
+  range.l_len = length;
+  return ::fcntl(file.get(), command, &range) == 0 ? 0 : errno;
+}
+
+// It does not go by the environment, which differs between a shell and cron.
+Result<fs::path> default_state_path() {
+  if (::geteuid() == 0) return fs::path("/var/lib/conclave-pinned");
+  passwd user{};
+  passwd* found = nullptr;
+  std::array<char, 16384> texts{};
+  ::getpwuid_r(::geteuid(), &user, texts.data(), texts.size(), &found);
+  if (found == nullptr || user.pw_dir[0] != '/') return Error{Errc::io, "this user has no home"};
+  return fs::path(user.pw_dir) / ".local/state/conclave-pinned";
+}
+
+}  // namespace
+
+Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path) {
+  const Result<fs::path> chosen = path ? *path : default_state_path();
+  if (!chosen) return chosen.error();
+  std::error_code failure;
+  StateDirectory directory(fs::absolute(*chosen, failure));
+  if (!failure && fs::create_directories(directory.path_, failure)) {
+    fs::permissions(directory.path_, fs::perms::owner_all, failure);
+  }
+  if (failure) return cannot_use(*chosen, failure.value());
+  directory.lock_ =
+      UniqueFd(::open(directory.path_of("lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!directory.lock_.valid()) return cannot_use(directory.path_, errno);
+  if (const int error = lock_bytes(directory.lock_, F_OFD_SETLKW, F_WRLCK, 0, 1); error != 0) {
+    return cannot_use(directory.path_of("lock"), error);
+  }
+  const Result<std::string> number = directory.own_number();
+  lock_bytes(directory.lock_, F_OFD_SETLK, F_UNLCK, 0, 1);
+  if (!number) return number.error();
+  // The machine-id is not for others to see, and a container may have none.
+  const Result<std::string> id = read_file("/etc/machine-id");
+  directory.machine_id_ = HolderInfo::of_this_process("").host + "-" + hex(crc32c(id ? *id : "")) +
+                          "-" + std::string(trimmed(*number));
+  return directory;
+}
+
+Result<std::string> StateDirectory::own_number() {
+  Result<std::string> stored = read_file(path_of("machine"));
+  if (stored || stored.error().code != Errc::not_found) return stored;
+  std::string number = draw_token() + "\n";
+  if (const Result<void> made = write("machine", number); !made) return made.error();
+  return number;
+}
+
+std::string StateDirectory::draw_token() {
+  std::random_device device;
+  return session::hex16((static_cast<std::uint64_t>(device()) << 32) | device());
+}
+
+Result<bool> StateDirectory::try_lock(const std::string& name) {
+  lock_bytes(lock_, F_OFD_SETLK, F_UNLCK, 0, 0);
+  const int error = lock_bytes(lock_, F_OFD_SETLK, F_WRLCK, off_t{1} + crc32c(name) / 4, 1);
+  if (error == 0 || error == EAGAIN || error == EACCES) return error == 0;
+  return cannot_use(path_of("lock"), error);
+}
+
+Result<std::vector<std::string>> StateDirectory::list() const {
+  std::vector<std::string> names;
+  std::error_code failure;
+  for (fs::directory_iterator entry(path_, failure), end; !failure && entry != end;
+       entry.increment(failure)) {
+    names.push_back(entry->path().filename().string());
+  }
+  if (failure) return cannot_use(path_, failure.value());
+  return names;
+}
+
+Result<std::optional<std::string>> StateDirectory::read(const std::string& name) const {
+  Result<std::string> bytes = read_file(path_of(name));
+  if (bytes) return std::optional(*std::move(bytes));
+  if (bytes.error().code == Errc::not_found) return std::optional<std::string>();
+  return bytes.error();
+}
+
+Result<void> StateDirectory::write(const std::string& name, std::string_view bytes) {
+  const fs::path fresh = successor_path(path_of(name));
+  Result<void> done = write_synced(fresh, bytes);
+  // Whatever the umask is, a command that runs under sudo leaves a file that its runner can read.
+  // The directory keeps others out.
+  if (done && ::chmod(fresh.c_str(), 0644) != 0) done = cannot_use(fresh, errno);
+  if (done) done = rename_over(fresh, path_of(name));
+  if (done) return sync();
+  ::unlink(fresh.c_str());
+  return done;
+}
+
+Result<void> StateDirectory::remove(const std::string& name) {
+  const fs::path file = path_of(name);
+  if (::unlink(file.c_str()) == 0) return sync();
+  return errno == ENOENT ? Result<void>() : cannot_use(file, errno);
+}
+
+Result<void> StateDirectory::sync() const {
+  const UniqueFd directory(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory.valid() || ::fsync(directory.get()) != 0) return cannot_use(path_, errno);
+  return {};
+}
+
+}  // namespace conclave::runner

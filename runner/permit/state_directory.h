@@ -1,0 +1,54 @@
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/base/result.h"
+#include "conclave/runner/permit/host.h"
+
+namespace conclave::runner {
+
+// The directory of --state-dir, in which a host keeps the permits of semaphores and rollouts:
+//
+//   machine                     a random number that tells this directory from all others
+//   lock                        empty; the process that uses a permit locks one byte of it
+//   *.run, *.checkpoint         see permit_files.h
+class StateDirectory final : public Disk {
+ public:
+  // Only for the files of a permit that another process holds. It has no machine id and no locks.
+  explicit StateDirectory(std::filesystem::path path) : path_(std::move(path)) {}
+  // Makes the directory if need be. The default `path` is /var/lib/conclave-pinned for root, and
+  // .local/state/conclave-pinned in the home of any other user.
+  //
+  // Call it before guardians are forked. They then share its locks, so a permit stays locked until
+  // its command is gone, even if this process is killed. Errors: io, with the path.
+  static Result<StateDirectory> open(const std::optional<std::filesystem::path>& path);
+  static std::string draw_token();
+
+  // Made of the host name, /etc/machine-id and the directory's number. So neither a copy of the
+  // disk nor a host that shares the directory has the same id.
+  const std::string& machine_id() const { return machine_id_; }
+  // Gives up the lock that this process has, and takes that of `name`. False: another has it.
+  Result<bool> try_lock(const std::string& name);
+
+  std::filesystem::path path_of(const std::string& name) const override { return path_ / name; }
+  Result<std::vector<std::string>> list() const override;
+  Result<std::optional<std::string>> read(const std::string& name) const override;
+  Result<void> write(const std::string& name, std::string_view bytes) override;
+  Result<void> remove(const std::string& name) override;
+
+ private:
+  Result<std::string> own_number();
+  Result<void> sync() const;
+
+  std::filesystem::path path_;
+  UniqueFd lock_{};
+  std::string machine_id_{};
+};
+
+}  // namespace conclave::runner

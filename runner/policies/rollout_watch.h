@@ -1,0 +1,27 @@
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "conclave/rollout/rollout_state.h"
+#include "conclave/runner/supervisor/supervisor.h"
+
+namespace conclave::runner {
+
+// The flags of `conclave rollout watch`.
+struct RolloutWatchOptions {
+  SupervisorOptions supervisor{};
+  std::string name{};
+  std::string exec{};  // the shell line for each event; empty: there is none
+  std::chrono::milliseconds exec_timeout{};
+  Variables environment{};                                 // for that line
+  std::function<std::string(const RolloutEvent&)> text{};  // an event as one line, with its end
+  std::function<int(const RolloutEvent&)> print{};         // returns an exit status
+};
+
+// Prints each event and runs the shell line for it, until a signal comes or printing fails. Call it
+// while the process has one thread.
+Result<Outcome> watch_rollout(const RolloutWatchOptions& options);
+
+}  // namespace conclave::runner
