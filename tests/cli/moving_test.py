@@ -286,6 +286,11 @@ class Files(Servers):
             self.do("snapshot", *words, "cut.db")
             self.assertEqual(self.recent().count("could not be verified"), count + 1, self.recent())
 
+    def test_a_restore_reads_the_settings_as_the_server_does(self) -> None:
+        self.do("snapshot", "restore", SAMPLE, "--name", "default\r", "--data-dir", "new\r", "--wal-dir", "wal\r",
+                *self.member)
+        self.assertEqual(sorted(path.name for path in self.folder.iterdir()), ["log", "new", "wal"])
+
     def test_other_files_are_called_by_their_names(self) -> None:
         (self.folder / "packed").write_bytes(gzip.compress(SAMPLE.read_bytes()))
         self.assertIn("gzip -dc", self.refused("status", "packed"))

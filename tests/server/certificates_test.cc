@@ -1,6 +1,10 @@
 // TLS as an operator sets it up, and as curl and the other members see it.
 
+#include <filesystem>
 #include <fstream>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "conclave/api/server_name.h"
 #include "conclave/client/raw.h"
@@ -88,6 +92,10 @@ TEST_F(CertificatesTest, AnExpiryIsAnnouncedAndAnExpiredRenewalIsNotUsed) {
   };
   ASSERT_EQ(api::warnings_of(status()).size(), 1U);
   EXPECT_EQ(status().errors_size(), 0);
+  EXPECT_NE(run({CONCLAVE_BIN_DIR "/conclave", "--endpoints", url(port_), "--cacert", ca, "--cert",
+                 user, "--key", user, "status"})
+                .find("the certificate in --cert-file expires at "),
+            std::string::npos);
   EXPECT_TRUE(has_metric("conclave_certificate_expires_soon{flag=\"cert-file\"} 1\n"));
   EXPECT_TRUE(has_metric("conclave_certificate_expires_soon{flag=\"trusted-ca-file\"} 0\n"));
 
