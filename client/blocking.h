@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
+#include "conclave/store/executor.h"
 
 // For threads that wait for answers of the loop thread.
 namespace conclave::client {
@@ -73,11 +75,16 @@ class Mailbox {
     ready_.notify_all();
   }
 
-  Result<T> next(const std::stop_token& stop, std::optional<std::chrono::milliseconds> timeout) {
+  // `executor` runs the tasks that push the items.
+  Result<T> next(const Executor& executor, const std::stop_token& stop,
+                 std::optional<std::chrono::milliseconds> timeout) {
+    if (!executor.runs_here()) return forked_child_error();
+    const Duration length = timeout ? Timeout(*timeout).length() : Timeout::kLongest;
     std::unique_lock lock(mutex_);
     const auto ready = [this] { return !items_.empty() || last_.has_value(); };
-    const bool came =
-        timeout ? ready_.wait_for(lock, stop, *timeout, ready) : ready_.wait(lock, stop, ready);
+    const bool would_wait = !ready() && length > Duration::zero() && !stop.stop_requested();
+    if (would_wait && executor.runs_on_this_thread()) return own_thread_error();
+    const bool came = ready_.wait_for(lock, stop, length, ready);
     if (!came) {
       if (stop.stop_requested()) return Error{Errc::cancelled, "stopped while waiting"};
       return Error{Errc::timed_out, "nothing came before the timeout"};

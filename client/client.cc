@@ -1,11 +1,15 @@
 #include "conclave/client/client.h"
 
+#include <algorithm>
+#include <limits>
 #include <random>
+#include <thread>
 #include <utility>
 
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
 #include "conclave/client/convert.h"
+#include "conclave/client/grpc/password_file.h"
 
 namespace conclave {
 
@@ -20,22 +24,45 @@ std::uint64_t draw_seed() {
   return (static_cast<std::uint64_t>(device()) << 32) | device();
 }
 
-}  // namespace
-
-Client::Impl::~Impl() {
-  CONCLAVE_CHECK(!loop.on_loop_thread(), "a client cannot be destroyed by one of its own tasks");
-  const auto gone = std::make_shared<client::Answer<void>>();
-  loop.post([this, gone] {
-    core.reset();
-    gone->set({});
-  });
-  // This cannot fail.
-  (void)gone->wait({}, Errc::cancelled);
-  loop.stop();
+Result<client::Credentials> credentials_of(const ClientOptions& options,
+                                           client::LoopExecutor& loop) {
+  client::Credentials credentials{.user = options.user,
+                                  .password = options.password,
+                                  .fallback_password = options.fallback_password};
+  // The API carries them as text: no store could read a login with other bytes.
+  if (!is_utf8(options.user)) return Error{Errc::invalid_argument, "the user must be UTF-8"};
+  if (options.user.empty()) return credentials;
+  if (!options.password_file.empty()) {
+    const Result<void> read = client::use_password_file(options.password_file, credentials);
+    if (!read) return read.error();
+  }
+  if (!is_utf8(credentials.password) || !is_utf8(credentials.fallback_password)) {
+    return Error{Errc::invalid_argument, "the password must be UTF-8"};
+  }
+  if (options.on_login_refused) {
+    credentials.on_refused = [&loop, tell = options.on_login_refused](const Error& error) {
+      loop.call_user([tell, error] { tell(error); });
+    };
+  }
+  return credentials;
 }
 
+}  // namespace
+
 void Client::Destroy::operator()(Impl* impl) const {
-  if (impl->loop.runs_here()) delete impl;
+  if (impl->loop.is_in_forked_child()) return;
+  const bool is_own_thread = impl->loop.runs_on_this_thread();
+  impl->loop.close();
+  auto end = [self = std::move(impl->self)] {
+    self->loop.stop_after([raw = self.get()] {
+      if (raw->core) raw->core->close();
+    });
+    self->channels.reset();
+    self->loop.retire();
+  };
+  // A thread cannot join itself.
+  if (is_own_thread) return std::thread(std::move(end)).detach();
+  end();
 }
 
 Client::Client(ImplPointer impl) : impl_(std::move(impl)) {}
@@ -48,22 +75,25 @@ Result<Client> Client::connect(ClientOptions options) {
       options.request_timeout <= options.request_timeout.zero()) {
     return Error{Errc::invalid_argument, "a timeout must be longer than zero"};
   }
-  // The API carries both as text: no store could read a login with other bytes.
-  if (!is_utf8(options.user)) return Error{Errc::invalid_argument, "the user must be UTF-8"};
-  if (!options.user.empty() && !is_utf8(options.password)) {
-    return Error{Errc::invalid_argument, "the password must be UTF-8"};
-  }
   if (!client::LoopExecutor::any_runs_here()) return forked_child_error();
-  ImplPointer impl(new Impl(std::move(options)));
+  const auto shared = std::make_shared<Impl>(std::move(options));
+  shared->self = shared;
+  shared->loop.set_owner(shared);
+  ImplPointer impl(shared.get());
   const ClientOptions& given = impl->options;
-  auto channels = GrpcChannelFactory::create(
-      impl->loop, {.dial_timeout = given.dial_timeout, .tls = given.tls});
+  Result<client::Credentials> credentials = credentials_of(given, impl->loop);
+  if (!credentials) return credentials.error();
+  // gRPC takes it as an int.
+  const auto dial_timeout =
+      std::min(given.dial_timeout, std::chrono::milliseconds(std::numeric_limits<int>::max()));
+  auto channels =
+      GrpcChannelFactory::create(impl->loop, {.dial_timeout = dial_timeout, .tls = given.tls});
   if (!channels) return std::move(channels).error();
   impl->channels = *std::move(channels);
 
   CoreOptions core{.endpoints = given.endpoints,
-                   .dial_timeout = given.dial_timeout,
-                   .credentials = {.user = given.user, .password = given.password},
+                   .dial_timeout = dial_timeout,
+                   .credentials = *std::move(credentials),
                    .seed = draw_seed()};
   const Result<void> opened = impl->await<void>(
       {}, CallKind::read, [raw = impl.get(), &core](Instant, const Store::Done<void>& done) {
@@ -120,6 +150,25 @@ Result<std::int64_t> Client::compact(std::int64_t revision, bool physical,
       [impl = impl_.get(), revision, physical](Instant deadline, auto done) {
         impl->core->compact(revision, physical, deadline, std::move(done));
       });
+}
+
+void Client::async_get(Get get, const CallOptions& options, Store::Done<GetResult> done) {
+  impl_->begin<GetResult>(options, CallKind::read,
+                          std::bind_front(&StoreCore::get, impl_->core.get(), std::move(get)),
+                          std::move(done));
+}
+
+void Client::async_put(Put put, const CallOptions& options, Store::Done<PutResult> done) {
+  impl_->begin<PutResult>(options, CallKind::write,
+                          std::bind_front(&StoreCore::put, impl_->core.get(), std::move(put)),
+                          std::move(done));
+}
+
+void Client::async_txn(Txn txn, const CallOptions& options, Store::Done<TxnResult> done) {
+  const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
+  impl_->begin<TxnResult>(options, kind,
+                          std::bind_front(&StoreCore::txn, impl_->core.get(), std::move(txn)),
+                          std::move(done));
 }
 
 Result<Grant> Client::grant(Duration ttl, LeaseId id, const CallOptions& options) {
@@ -179,6 +228,7 @@ struct Watcher::State {
   }
 
   client::LoopExecutor* loop;
+  std::shared_ptr<void> memory = loop->keep_in_memory();
   client::Mailbox<WatchNotice> notices;
   std::unique_ptr<WatchHandle> handle;  // only the loop uses it
 };
@@ -204,14 +254,12 @@ Watcher& Watcher::operator=(Watcher&& other) noexcept {
 
 Watcher::~Watcher() {
   if (!state_) return;
-  client::LoopExecutor* const loop = state_->loop;
-  loop->post([state = std::move(state_)] { state->handle.reset(); });
+  state_->loop->post([state = state_] { state->handle.reset(); });
 }
 
 Result<WatchNotice> Watcher::next(const std::stop_token& stop,
                                   std::optional<std::chrono::milliseconds> timeout) {
-  if (!state_->loop->runs_here()) return forked_child_error();
-  return state_->notices.next(stop, timeout);
+  return state_->notices.next(*state_->loop, stop, timeout);
 }
 
 }  // namespace conclave

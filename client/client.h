@@ -3,6 +3,7 @@
 #include <chrono>
 #include <concepts>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -33,10 +34,20 @@ struct ClientOptions {
   TlsOptions tls{};
   std::string user{};  // empty: no authentication
   std::string password{};
+  // Tried when the store refuses `password`.
+  std::string fallback_password{};
+  // A file whose first line is the password; it takes the place of the two above. The client reads
+  // it again for each login, unless it is a pipe. To change a password without an outage, change
+  // the file first: while the store refuses the new password, the client uses the former one.
+  std::string password_file{};
+  // Called when the store begins to refuse the login of a client that has logged in before. It runs
+  // on the loop thread, and must be quick. Calls then fail with ErrorReason::login_refused.
+  std::function<void(const Error&)> on_login_refused{};
 };
 
 struct CallOptions {
-  std::optional<std::chrono::milliseconds> timeout{};  // none: ClientOptions::request_timeout
+  // None: ClientOptions::request_timeout. milliseconds::max(): no limit.
+  std::optional<std::chrono::milliseconds> timeout{};
   std::stop_token stop{};
 };
 
@@ -45,7 +56,7 @@ struct CallOptions {
 // Caveats. A mutation whose answer was lost ends with Errc::unknown_outcome and is never sent
 // again: the store may have carried it out, or may do so later. Read before you write again, or
 // make the write conditional. A blocking call from a task of the client's own executor would wait
-// for itself, and ends the process.
+// for itself, so it fails with Errc::invalid_argument; use the async_ calls there.
 //
 // Fork. A child that was forked while its parent had a client cannot use any client, neither that
 // one nor a new one: every call fails at once with Errc::invalid_argument. Connect after the fork,
@@ -62,9 +73,10 @@ struct CallOptions {
 // Errors: store/store.h says what each means for a mutation. A call that is ended by `stop` returns
 // Errc::cancelled; but a mutation that may have been sent returns Errc::unknown_outcome.
 //
-// Lifetime: the client must outlive every Watcher, Session and blocking call. Moving the client
-// keeps those valid, but invalidates a TxnBuilder or a RawClient, which points at the Client
-// object.
+// Lifetime: the client must outlive every blocking call. Watchers, sessions and their handles may
+// outlive it; their calls then fail with Errc::invalid_argument. Moving the client keeps all those
+// valid, but invalidates a TxnBuilder or a RawClient, which points at the Client object. A client
+// that is destroyed on its own loop thread ends in the background.
 //
 //   Result<Client> client = Client::connect({.endpoints = {"10.0.0.1:2379", "10.0.0.2:2379"}});
 //   if (!client) return client.error();
@@ -75,7 +87,7 @@ class Client {
  public:
   // Does not connect yet, so only the first call tells whether a server can be reached. Errors:
   // invalid_argument: the endpoint or option that it names is malformed, or this is a forked child;
-  // io: the TLS file that it names cannot be read or used.
+  // io: the TLS or password file that it names cannot be read or used.
   static Result<Client> connect(ClientOptions options = {});
 
   Client(Client&& other) noexcept;
@@ -100,6 +112,13 @@ class Client {
   // Returns the store's revision. With `physical` it returns only when the space can be reused.
   Result<std::int64_t> compact(std::int64_t revision, bool physical = false,
                                const CallOptions& options = {});
+
+  // These return at once, and call `done` on the loop thread with the result that the blocking call
+  // would return. `done` must be quick and must not throw. Destroying the client ends them like a
+  // stop. session/asio.h has forms for co_await.
+  void async_get(Get get, const CallOptions& options, Store::Done<GetResult> done);
+  void async_put(Put put, const CallOptions& options, Store::Done<PutResult> done);
+  void async_txn(Txn txn, const CallOptions& options, Store::Done<TxnResult> done);
 
   // The TTL is rounded up to whole seconds. The lease ends by itself unless it is renewed; a
   // Session does that for you.
@@ -135,7 +154,7 @@ class Client {
 //
 // Caveat: notices wait in memory until next() fetches them, however many there are.
 //
-// Threads: next() from one thread at a time. Must not outlive its Client.
+// Threads: next() from one thread at a time.
 //
 //   Watcher watcher = client.watch({.key = "config/", .range_end = prefix_end("config/")});
 //   for (;;) {
@@ -153,9 +172,9 @@ class Watcher {
   ~Watcher();
 
   // Blocks for the next notice: first `created`, then `events` and `progress`. If the watch ends
-  // with `compacted`, every further call returns that notice. Errors: timed_out and cancelled,
-  // after which the watch goes on. Any other has ended the watch, and every further call returns
-  // it.
+  // with `compacted`, every further call returns that notice. Errors: timed_out, cancelled and
+  // the reason would_deadlock, after which the watch goes on. Any other has ended the watch, and
+  // every further call returns it.
   Result<WatchNotice> next(const std::stop_token& stop = {},
                            std::optional<std::chrono::milliseconds> timeout = std::nullopt);
 

@@ -4,20 +4,20 @@
 #include <memory>
 #include <utility>
 
-#include "conclave/base/check.h"
+#include "conclave/base/timeout.h"
 #include "conclave/client/blocking.h"
 #include "conclave/client/call_kind.h"
 #include "conclave/client/client.h"
 #include "conclave/client/core/core.h"
 #include "conclave/client/grpc/grpc_channel.h"
 #include "conclave/client/grpc/loop.h"
+#include "conclave/store/async_call.h"
 
 namespace conclave {
 
 // A Client's loop thread, and the StoreCore that runs on it with its transport.
 struct Client::Impl {
   explicit Impl(ClientOptions given) : options(std::move(given)) {}
-  ~Impl();
 
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
@@ -26,11 +26,11 @@ struct Client::Impl {
   template <class T>
   Result<T> await(const CallOptions& call, CallKind kind,
                   std::function<void(Instant deadline, Store::Done<T> done)> start) {
-    CONCLAVE_CHECK(!loop.on_loop_thread(), "a blocking call from a task of the client's own loop");
     if (!loop.runs_here()) return forked_child_error();
+    if (loop.runs_on_this_thread()) return own_thread_error();
     // Without this check the loop could send the request before the wait notices the stop.
     if (call.stop.stop_requested()) return Error{Errc::cancelled, "stopped before it was sent"};
-    const Instant deadline = loop.now() + call.timeout.value_or(options.request_timeout);
+    const Instant deadline = deadline_of(call);
     const auto answer = std::make_shared<client::Answer<T>>();
     const auto bell = std::make_shared<guests::Bell>(loop);
     loop.run_or_post([answer, bell, deadline, start = std::move(start)] {
@@ -44,10 +44,27 @@ struct Client::Impl {
       const std::stop_callback on_stop(call.stop, [&bell] { bell->ring(); });
       bell->wait();
     }
-    const Errc if_under_way = kind == CallKind::write ? Errc::unknown_outcome : Errc::cancelled;
-    return answer->wait(call.stop, if_under_way);
+    return answer->wait(call.stop, code_after_stop(kind));
   }
 
+  // Like await(), but calls the user's `handler` instead of blocking.
+  template <class T>
+  void begin(const CallOptions& call, CallKind kind,
+             std::function<void(Instant deadline, Store::Done<T> done)> start,
+             Store::Done<T> handler) {
+    call_with_handler<T>(loop, call.stop, code_after_stop(kind),
+                         std::bind_front(std::move(start), deadline_of(call)), std::move(handler));
+  }
+
+  Instant deadline_of(const CallOptions& call) const {
+    return Timeout(call.timeout.value_or(options.request_timeout)).deadline_from(loop.now());
+  }
+  static Errc code_after_stop(CallKind kind) {
+    return kind == CallKind::write ? Errc::unknown_outcome : Errc::cancelled;
+  }
+
+  // The Client's share. Handles may have others, which keep only the memory.
+  std::shared_ptr<Impl> self;
   ClientOptions options;
   client::LoopExecutor loop;
   std::unique_ptr<client::GrpcChannelFactory> channels;

@@ -39,9 +39,13 @@ struct RawStream::State {
   }
 
   client::LoopExecutor* loop;
+  std::shared_ptr<void> memory = loop->keep_in_memory();
   client::Mailbox<std::optional<std::string>> replies;
   std::atomic<std::size_t> waiting_bytes = 0;
   std::unique_ptr<Stream> stream;  // only the loop uses it
+  // gRPC's call must not outlive the client's connections.
+  std::stop_callback<Executor::Task> on_shutdown{loop->shutdown_token(),
+                                                 [this] { stream.reset(); }};
 };
 
 RawStream::RawStream(std::shared_ptr<State> state) : state_(std::move(state)) {}
@@ -54,8 +58,7 @@ RawStream& RawStream::operator=(RawStream&& other) noexcept {
 
 RawStream::~RawStream() {
   if (!state_) return;
-  client::LoopExecutor* const loop = state_->loop;
-  loop->post([state = std::move(state_)] { state->stream.reset(); });
+  state_->loop->post([state = state_] { state->stream.reset(); });
 }
 
 void RawStream::send(std::string request) {
@@ -72,8 +75,7 @@ void RawStream::finish_sending() {
 
 Result<std::optional<std::string>> RawStream::next(
     const std::stop_token& stop, std::optional<std::chrono::milliseconds> timeout) {
-  if (!state_->loop->runs_here()) return forked_child_error();
-  Result<std::optional<std::string>> reply = state_->replies.next(stop, timeout);
+  Result<std::optional<std::string>> reply = state_->replies.next(*state_->loop, stop, timeout);
   if (reply && *reply && state_->taken((*reply)->size())) {
     state_->loop->post([state = state_] {
       if (state->stream) state->stream->resume();

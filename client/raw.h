@@ -18,7 +18,7 @@ namespace conclave {
 //
 // Up to about 4 MiB of replies wait in memory for next(); beyond that the server has to wait.
 //
-// Threads: any, but next() from one at a time. Must not outlive its Client.
+// Threads: any, but next() from one at a time.
 class RawStream {
  public:
   RawStream(RawStream&& other) noexcept;

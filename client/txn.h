@@ -30,6 +30,10 @@ class TxnBuilder {
   Result<TxnResult> commit(const CallOptions& options = {}) {
     return client_->txn(std::move(txn_), options);
   }
+  // The same with a handler, like Client::async_txn().
+  void async_commit(const CallOptions& options, Store::Done<TxnResult> done) const {
+    client_->async_txn(txn_, options, std::move(done));
+  }
 
  private:
   Client* client_;

@@ -5,6 +5,7 @@
 
 #include "conclave/api/auth.pb.h"
 #include "conclave/api/errors.h"
+#include "conclave/base/timeout.h"
 
 namespace conclave::client {
 
@@ -96,6 +97,8 @@ Caller::CallId Caller::start(Request request, Done done, bool authenticates) {
   const CallId id = next_call_++;
   Call& call = calls_[id];
   call.request = std::move(request);
+  const Instant now = executor_->now();
+  call.request.deadline = std::clamp(call.request.deadline, now, now + Timeout::kLongest);
   call.done = std::move(done);
   call.authenticates = authenticates;
   const Instant end = std::min(call.request.deadline, sending_ends(call));
@@ -188,12 +191,7 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
     case Fate::refused:
       return finish(id, std::move(error));
     case Fate::token_rejected:
-      if (!has_credentials() || call.token_renewed || call.authenticates) {
-        return finish(id, std::move(error));
-      }
-      call.token_renewed = true;
-      forget_token(attempt.token);
-      return prepare(id);
+      return token_rejected(id, attempt, std::move(error));
     case Fate::unknown:
       if (verdict.code == Errc::timed_out && is_stall(attempt)) {
         endpoints_->stalled(attempt.endpoint);
@@ -210,14 +208,32 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   retry_or_fail(id, attempt.endpoint, std::move(error));
 }
 
+void Caller::token_rejected(CallId id, const Attempt& attempt, Error error) {
+  Call& call = calls_.at(id);
+  if (!has_credentials() || call.authenticates) return finish(id, std::move(error));
+  const bool is_outdated = error.reason == ErrorReason::token_outdated;
+  const bool is_first =
+      !std::exchange(is_outdated ? call.token_was_outdated : call.token_renewed, true);
+  if (!is_first && !is_outdated) return finish(id, std::move(error));
+  forget_token(attempt.token);
+  if (is_first) return prepare(id);
+  // On etcd any change of any account outdates all signed tokens, so a later call may succeed.
+  error.code = Errc::unavailable;
+  retry_after(id, call.backoff.next(*random_), std::move(error));
+}
+
 void Caller::retry_or_fail(CallId id, Endpoints::Index failed, Error error) {
   Call& call = calls_.at(id);
   endpoints_->failed(failed);
   if (call.request.endpoint) return finish(id, std::move(error));
-  call.last_error = error;
   // Back off only after every endpoint has failed once.
   const bool tried_all = call.attempts % endpoints_->size() == 0;
-  const Duration pause = tried_all ? call.backoff.next(*random_) : Duration::zero();
+  retry_after(id, tried_all ? call.backoff.next(*random_) : Duration::zero(), std::move(error));
+}
+
+void Caller::retry_after(CallId id, Duration pause, Error error) {
+  Call& call = calls_.at(id);
+  call.last_error = error;
   const Instant again = executor_->now() + pause;
   const bool is_too_late = call.request.kind == CallKind::write &&
                            again + std::min(pause, kTimeForAnswer) >= call.request.deadline;
@@ -247,7 +263,8 @@ void Caller::deadline_passed(CallId id) {
     const Call& waiting = login != calls_.end() ? login->second : call;
     if (waiting.connecting != 0) return finish(id, dialer_->failure());
     const std::string unsent = "the deadline passed before the request was sent: ";
-    return finish(id, waiting.last_error.value_or(Error{Errc::timed_out, unsent + kSilence}));
+    const std::optional<Error>& last = waiting.last_error ? waiting.last_error : call.last_error;
+    return finish(id, last.value_or(Error{Errc::timed_out, unsent + kSilence}));
   }
   const Endpoints::Index silent = call.under_way.back().endpoint;
   const std::string text = endpoints_->name(silent) + ": no answer before the deadline";
@@ -283,16 +300,44 @@ void Caller::forget_token(std::string_view token) {
 
 void Caller::authenticate() {
   authenticating_ = true;
+  std::vector<std::string> passwords;
+  const auto add = [&passwords](const std::string& password) {
+    if (!password.empty() && std::ranges::count(passwords, password) == 0) {
+      passwords.push_back(password);
+    }
+  };
+  if (credentials_.read_passwords) std::ranges::for_each(credentials_.read_passwords(), add);
+  const bool has_read = !passwords.empty();
+  // The file may have got the new password before the store.
+  add(accepted_password_);
+  if (!has_read) {
+    add(credentials_.password);
+    add(credentials_.fallback_password);
+  }
+  if (passwords.empty()) passwords.emplace_back();
+  log_in(std::move(passwords));
+}
+
+void Caller::log_in(std::vector<std::string> passwords) {
   etcdserverpb::AuthenticateRequest message;
   message.set_name(credentials_.user);
-  message.set_password(credentials_.password);
+  message.set_password(passwords.front());
   Request request{.method = std::string(kAuthenticate),
                   .message = message.SerializeAsString(),
                   .kind = CallKind::read,
                   .deadline = executor_->now() + kAuthenticationTimeout};
-  start(
-      std::move(request), [this](Result<std::string> reply) { authenticated(std::move(reply)); },
-      /*authenticates=*/true);
+  auto done = [this, passwords = std::move(passwords)](Result<std::string> reply) {
+    const bool is_refused = !reply && reply.error().reason == ErrorReason::login_refused;
+    if (is_refused && passwords.size() > 1) return log_in({passwords.begin() + 1, passwords.end()});
+    if (reply) {
+      accepted_password_ = passwords.front();
+      tells_refusal_ = credentials_.on_refused != nullptr;
+    } else if (is_refused && std::exchange(tells_refusal_, false)) {
+      credentials_.on_refused(reply.error());
+    }
+    authenticated(std::move(reply));
+  };
+  start(std::move(request), std::move(done), /*authenticates=*/true);
 }
 
 void Caller::authenticated(Result<std::string> reply) {

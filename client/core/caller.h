@@ -24,6 +24,11 @@ struct Credentials {
   std::string user{};  // empty: no authentication
   std::string password{};
   std::string token{};  // obtained elsewhere; without a user it is never replaced
+  std::string fallback_password{};
+  // May be empty. Each login tries these passwords instead of the two above, if there are any.
+  std::function<std::vector<std::string>()> read_passwords{};
+  // May be empty. Called for the first refused login after one that succeeded.
+  std::function<void(const Error&)> on_refused{};
 };
 
 // Makes unary calls, and is the only place that decides whether to retry a request. The table in
@@ -88,6 +93,7 @@ class Caller {
     Done done;
     bool authenticates = false;  // it asks for a token, and so carries none
     bool token_renewed = false;
+    bool token_was_outdated = false;
     std::vector<Attempt> under_way;
     std::size_t attempts = 0;
     Backoff backoff = kRequestBackoff;
@@ -106,10 +112,14 @@ class Caller {
   void silent(CallId id);
   bool is_stall(const Attempt& attempt) const;
   void answered(CallId id, std::size_t number, const CallStatus& status, std::string_view reply);
+  void token_rejected(CallId id, const Attempt& attempt, Error error);
   void retry_or_fail(CallId id, Endpoints::Index failed, Error error);
+  void retry_after(CallId id, Duration pause, Error error);
   void deadline_passed(CallId id);
   void finish(CallId id, Result<std::string> result);
   void authenticate();
+  // Tries one password after the other, until the store does not refuse one.
+  void log_in(std::vector<std::string> passwords);
   void authenticated(Result<std::string> reply);
   bool needs_token() const { return has_credentials() && !authentication_off_ && token_.empty(); }
 
@@ -123,6 +133,8 @@ class Caller {
   CallId next_call_ = 1;
 
   std::string token_;
+  std::string accepted_password_;  // by the last login that succeeded
+  bool tells_refusal_ = false;
   bool authentication_off_ = false;  // the cluster has authentication switched off
   bool authenticating_ = false;
   std::vector<TokenDone> token_waiters_;

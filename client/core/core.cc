@@ -72,10 +72,21 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, C
     : executor_(&executor),
       random_(options.seed),
       endpoints_(std::move(endpoints)),
-      dialer_(executor, *endpoints_, random_),
-      caller_(executor, *endpoints_, dialer_, random_, std::move(options.credentials)),
-      renewer_(executor, *endpoints_, dialer_, caller_, random_, options.dial_timeout),
-      watches_(executor, *endpoints_, dialer_, caller_, random_, options.dial_timeout) {}
+      dialer_(std::make_unique<Dialer>(executor, *endpoints_, random_)),
+      caller_(std::make_unique<Caller>(executor, *endpoints_, *dialer_, random_,
+                                       std::move(options.credentials))),
+      renewer_(std::make_unique<Renewer>(executor, *endpoints_, *dialer_, *caller_, random_,
+                                         options.dial_timeout)),
+      watches_(std::make_unique<WatchHub>(executor, *endpoints_, *dialer_, *caller_, random_,
+                                          options.dial_timeout)) {}
+
+void StoreCore::close() {
+  watches_.reset();
+  renewer_.reset();
+  caller_.reset();
+  dialer_.reset();
+  endpoints_.reset();
+}
 
 void StoreCore::get(Get get, Instant deadline, Done<GetResult> done) {
   call<etcdserverpb::RangeResponse>(*this, "/etcdserverpb.KV/Range", to_wire(get), CallKind::read,
@@ -139,7 +150,7 @@ void StoreCore::revoke(LeaseId id, Instant deadline, Done<void> done) {
 }
 
 void StoreCore::renew(LeaseId id, Instant deadline, Done<Renewal> done) {
-  renewer_.renew(id, deadline, std::move(done));
+  renewer_->renew(id, deadline, std::move(done));
 }
 
 void StoreCore::lease_info(LeaseId id, bool with_keys, Instant deadline, Done<LeaseInfo> done) {
@@ -169,7 +180,7 @@ void StoreCore::leases(Instant deadline, Done<std::vector<LeaseId>> done) {
 
 std::unique_ptr<WatchHandle> StoreCore::watch(Watch watch,
                                               std::function<void(const WatchNotice&)> sink) {
-  return watches_.watch(std::move(watch), std::move(sink));
+  return watches_->watch(std::move(watch), std::move(sink));
 }
 
 }  // namespace conclave::client

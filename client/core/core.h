@@ -35,7 +35,7 @@ class StoreCore final : public Store {
                                                  CoreOptions options);
 
   Executor& executor() override { return *executor_; }
-  std::uint64_t cluster_id() const override { return endpoints_->cluster_id(); }
+  std::uint64_t cluster_id() const override { return endpoints_ ? endpoints_->cluster_id() : 0; }
 
   void get(Get get, Instant deadline, Done<GetResult> done) override;
   void put(Put put, Instant deadline, Done<PutResult> done) override;
@@ -51,10 +51,13 @@ class StoreCore final : public Store {
   std::unique_ptr<WatchHandle> watch(Watch watch,
                                      std::function<void(const WatchNotice&)> sink) override;
 
+  // Ends all calls and connections, as the destructor does. Only executor() may be called later.
+  void close();
+
   // For RawClient, which sends whole wire messages.
-  Caller& caller() { return caller_; }
+  Caller& caller() { return *caller_; }
   Endpoints& endpoints() { return *endpoints_; }
-  Dialer& dialer() { return dialer_; }
+  Dialer& dialer() { return *dialer_; }
 
  private:
   StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, CoreOptions options);
@@ -62,10 +65,11 @@ class StoreCore final : public Store {
   Executor* executor_;
   Random random_;
   std::unique_ptr<Endpoints> endpoints_;
-  Dialer dialer_;
-  Caller caller_;
-  Renewer renewer_;
-  WatchHub watches_;
+  // Empty after close().
+  std::unique_ptr<Dialer> dialer_;
+  std::unique_ptr<Caller> caller_;
+  std::unique_ptr<Renewer> renewer_;
+  std::unique_ptr<WatchHub> watches_;
 };
 
 }  // namespace conclave::client

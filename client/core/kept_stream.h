@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -41,6 +42,8 @@ class KeptStream {
 
   bool is_open() const { return stream_ != nullptr; }
   Instant opened_at() const { return opened_at_; }
+  // Whether its token is a JWT, which has three parts.
+  bool has_signed_token() const { return std::ranges::count(token_, '.') == 2; }
   // Why there is no stream, or why the last one has ended; empty: nothing has failed.
   const std::string& last_failure();
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/api/rpc.pb.h"
+#include "conclave/base/timeout.h"
 #include "conclave/client/convert.h"
 
 namespace conclave::client {
@@ -43,6 +44,7 @@ Renewer::~Renewer() {
 void Renewer::renew(LeaseId id, Instant deadline, Done done) {
   const RequestId request_id = next_id_++;
   const Instant now = executor_->now();
+  deadline = std::clamp(deadline, now, now + Timeout::kLongest);
   Request& request = requests_[request_id];
   request.lease = id;
   request.sent_at = now;

@@ -35,6 +35,8 @@ constexpr std::array kKnownTexts{
               {Fate::token_rejected, Errc::permission_denied, ErrorReason::token_invalid}},
     KnownText{"revision of auth store is old",
               {Fate::token_rejected, Errc::permission_denied, ErrorReason::token_outdated}},
+    KnownText{"revision in header is old",
+              {Fate::token_rejected, Errc::permission_denied, ErrorReason::token_outdated}},
     KnownText{"user name is empty",
               {Fate::token_rejected, Errc::permission_denied, ErrorReason::login_required}},
     KnownText{"permission denied",

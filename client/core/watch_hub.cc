@@ -189,6 +189,11 @@ void WatchHub::check_doubted() {
   if (checking_ || doubted_.empty()) return;
   checking_ = true;
   const Watch& watch = entries_.at(doubted_.begin()->first).request;
+  count_keys(watch, [this, doubted = std::exchange(doubted_, {})](
+                        const Result<std::string>& bytes) { checked(doubted, bytes); });
+}
+
+void WatchHub::count_keys(const Watch& watch, Caller::Done done) {
   etcdserverpb::RangeRequest request;
   request.set_key(watch.key);
   request.set_range_end(watch.range_end);
@@ -197,9 +202,8 @@ void WatchHub::check_doubted() {
                  .message = request.SerializeAsString(),
                  .kind = CallKind::read,
                  .deadline = executor_->now() + kCheckTimeout},
-                [this, doubted = std::exchange(doubted_, {}),
-                 alive = std::weak_ptr(alive_)](const Result<std::string>& bytes) {
-                  if (!alive.expired()) checked(doubted, bytes);
+                [done = std::move(done), alive = std::weak_ptr(alive_)](Result<std::string> bytes) {
+                  if (!alive.expired()) done(std::move(bytes));
                 });
 }
 
@@ -272,16 +276,33 @@ void WatchHub::on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply)
                        .error = {Errc::compacted, "required revision has been compacted"},
                        .header = from_wire(reply.header())});
   }
-  if (verdict.code == Errc::permission_denied && caller_->has_credentials() &&
-      !std::exchange(entry.token_renewed, true)) {
+  if (verdict.code == Errc::permission_denied && caller_->has_credentials()) {
     // A server that has restarted does not know the old token, and may answer this.
-    return stream_.renew_token();
+    if (!std::exchange(entry.token_renewed, true) || verdict.fate == Fate::token_rejected) {
+      return stream_.renew_token();
+    }
+    if (stream_.has_signed_token()) return check_denied(id);
   }
   if (verdict.fate == Fate::refused && !reply.cancel_reason().empty()) {
     return finish(
         id, {.kind = WatchNotice::Kind::failed, .error = verdict.error(reply.cancel_reason())});
   }
   stream_.leave_endpoint();
+}
+
+// Older releases of etcd also deny a watch whose token is merely outdated. A read tells the two
+// apart, since the Caller repeats it with new tokens.
+void WatchHub::check_denied(WatchId id) {
+  Entry& entry = entries_.at(id);
+  entry.phase = Phase::waiting;
+  count_keys(entry.request, [this, id](const Result<std::string>& read) {
+    const auto found = entries_.find(id);
+    if (found == entries_.end() || found->second.phase != Phase::waiting) return;
+    if (!read && read.error().code == Errc::permission_denied) {
+      return finish(id, {.kind = WatchNotice::Kind::failed, .error = read.error()});
+    }
+    if (stream_.is_open()) stream_.renew_token();
+  });
 }
 
 // The sink may end this watch or any other. So it is kept alive during the call, and the hub uses

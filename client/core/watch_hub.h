@@ -71,6 +71,8 @@ class WatchHub {
   void received(std::string_view bytes);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
   void check_doubted();
+  void check_denied(WatchId id);
+  void count_keys(const Watch& watch, Caller::Done done);
   void checked(const std::map<WatchId, std::int64_t>& doubted, const Result<std::string>& bytes);
   void end_replaced(WatchId id, const ResponseHeader& header, const std::string& why);
   void on_events(WatchId id, etcdserverpb::WatchResponse& reply);

@@ -16,6 +16,7 @@
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/own_program.h"
+#include "conclave/client/grpc/tls_curves.h"
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/client/grpc/txn_stream.h"
 
@@ -425,6 +426,7 @@ struct GrpcChannelFactory::Impl {
   // For a new connection: made of the files as they are now.
   const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
     if (files.refresh() || !tls) {
+      allow_larger_curves();
       const TlsTexts& texts = files.texts();
       tls = grpc::SslCredentials({.pem_root_certs = texts.authorities,
                                   .pem_private_key = texts.key,

@@ -129,9 +129,26 @@ LoopExecutor::LoopExecutor() : forks_before_(count_forks()), thread_([this] { ru
 
 LoopExecutor::~LoopExecutor() {
   stop();
-  if (poller_ && !takes_guests_) poller_->count_dependents(-1);
+  retire();
+}
+
+void LoopExecutor::retire() {
+  if (std::exchange(is_retired_, true)) return;
+  if (!takes_guests_.exchange(false) && poller_) poller_->count_dependents(-1);
   poller_.reset();
   --loops;
+}
+
+void LoopExecutor::stop_after(Task last) {
+  refuse_guests();
+  post_to_own_thread([this, last = std::move(last)] {
+    shutdown_.request_stop();
+    last();
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  });
+  thread_.join();
+  stop();
 }
 
 void LoopExecutor::stop() {
@@ -150,16 +167,21 @@ void LoopExecutor::stop() {
     wake_.wait(lock, [this] { return !is_busy_; });
     dropped.swap(tasks_);
   }
-  timers_.clear();
+  // The destructor of a task may cancel a timer.
   timer_instants_.clear();
+  const auto unfired = std::exchange(timers_, {});
 }
 
 bool LoopExecutor::any_runs_here() {
   return !forked_beside_a_loop;
 }
 
+bool LoopExecutor::is_in_forked_child() const {
+  return forks != forks_before_;
+}
+
 bool LoopExecutor::runs_here() const {
-  return forks == forks_before_;
+  return !is_closed_ && !is_in_forked_child();
 }
 
 bool LoopExecutor::runs_on_this_thread() const {
@@ -198,7 +220,7 @@ void LoopExecutor::call_user(Task code) {
 }
 
 void LoopExecutor::enqueue(Queued queued) {
-  if (!runs_here()) {
+  if (is_in_forked_child()) {
     // A forked child can neither lock the mutex nor destroy the task: threads that exist only in
     // the parent may have been using them.
     static_cast<void>(new Task(std::move(queued.task)));
@@ -307,9 +329,11 @@ void LoopExecutor::run() {
     }
     is_busy_ = true;
     if (!tasks_.empty()) run_first_task(lock);
-    lock.unlock();
-    run_due_timer();
-    lock.lock();
+    if (!stopping_) {
+      lock.unlock();
+      run_due_timer();
+      lock.lock();
+    }
     is_busy_ = false;
   }
 }

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <stop_token>
 #include <thread>
 #include <utility>
 
@@ -35,6 +36,11 @@ class LoopExecutor final : public guests::Host {
   void cancel(TimerId timer) override;
   bool runs_here() const override;
   bool runs_on_this_thread() const override;
+  std::shared_ptr<void> keep_in_memory() const override { return owner_.lock(); }
+  std::stop_token shutdown_token() const override { return shutdown_.get_token(); }
+  // What keep_in_memory() shares. Set it before another thread can ask.
+  void set_owner(std::weak_ptr<void> owner) { owner_ = std::move(owner); }
+  bool is_in_forked_child() const;
   // False in a child that was forked while its parent had a loop. The child could make a new loop,
   // but it does not have gRPC's threads either, so no gRPC call would ever end.
   static bool any_runs_here();
@@ -55,6 +61,13 @@ class LoopExecutor final : public guests::Host {
   // still post tasks, and destroy the loop after them.
   void stop();
 
+  // A loop that stays in memory ends in these three steps. After close(), runs_here() is false.
+  void close() { is_closed_ = true; }
+  // Like stop(), but first runs the tasks that are posted, fires shutdown_token(), and runs `last`.
+  void stop_after(Task last);
+  // Gives up its share of the process's poller. No completion may be expected any more.
+  void retire();
+
  private:
   struct Queued {
     Task task;
@@ -70,6 +83,10 @@ class LoopExecutor final : public guests::Host {
   void run_due_timer();
 
   const unsigned forks_before_;
+  std::weak_ptr<void> owner_;
+  std::stop_source shutdown_;
+  std::atomic<bool> is_closed_ = false;
+  bool is_retired_ = false;
   std::shared_ptr<Poller> poller_;
   std::atomic<bool> takes_guests_ = false;  // a guest reads it under mutex_ before each task
 

@@ -65,6 +65,15 @@ std::optional<Error> problem_of(const TlsOptions& files, const TlsTexts& texts) 
   return problem;
 }
 
+// "has expired", "is not valid yet", or empty.
+std::string time_fault(const std::string& certificate_text) {
+  const auto certificate = first_certificate(certificate_text);
+  if (!certificate) return {};
+  if (X509_cmp_current_time(X509_get0_notAfter(certificate.get())) < 0) return "has expired";
+  if (X509_cmp_current_time(X509_get0_notBefore(certificate.get())) > 0) return "is not valid yet";
+  return {};
+}
+
 // `texts` has the former contents, which stay for a pipe: it can be read only once.
 Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
   for (const auto& [path, text] :
@@ -104,6 +113,11 @@ bool TlsFiles::refresh() {
   if (*texts == read_ && !problem_) return false;
   read_ = *std::move(texts);
   problem_ = problem_of(options_, read_);
+  const std::string fault = time_fault(read_.certificate);
+  if (!problem_ && !fault.empty() && !texts_.certificate.empty() &&
+      time_fault(texts_.certificate).empty()) {
+    problem_ = unusable(options_.cert_file, fault + ", so the former certificate stays in use");
+  }
   if (problem_ || read_ == texts_) return false;
   texts_ = read_;
   return true;
@@ -115,14 +129,15 @@ std::string TlsFiles::suspicion(std::string_view failure) const {
     return "the store's certificate has expired, or is from no authority in " +
            (options_.ca_file.empty() ? "this system's list" : options_.ca_file);
   }
-  if (options_.cert_file.empty()) return {};
+  if (failure.ends_with("alert handshake failure") || failure.ends_with("wrong curve")) {
+    return "the store may want a client certificate, or be limited to TLS 1.2 with a curve or "
+           "cipher "
+           "that this client does not offer: allow TLS 1.3 there, or give it an RSA or P-256 key";
+  }
   const auto certificate = first_certificate(texts_.certificate);
   if (!certificate) return {};
-  if (X509_cmp_current_time(X509_get0_notAfter(certificate.get())) < 0) {
-    return "the certificate " + options_.cert_file + " has expired";
-  }
-  if (X509_cmp_current_time(X509_get0_notBefore(certificate.get())) > 0) {
-    return "the certificate " + options_.cert_file + " is not valid yet";
+  if (const std::string fault = time_fault(texts_.certificate); !fault.empty()) {
+    return "the certificate " + options_.cert_file + " " + fault;
   }
   if ((X509_get_extended_key_usage(certificate.get()) & (XKU_ANYEKU | XKU_SSL_CLIENT)) == 0) {
     return "the certificate " + options_.cert_file + " is not for clients: it lacks clientAuth";

@@ -32,7 +32,8 @@ class TlsFiles {
   // Why the files cannot be used as they were last read; it is io, and names the file.
   const std::optional<Error>& problem() const { return problem_; }
   // Reads the files again, except pipes. While they cannot be used, as between the renewal of a
-  // certificate and that of its key, texts() stays as it is. Returns whether it has changed.
+  // certificate and that of its key, texts() stays as it is. A valid certificate is not replaced by
+  // one that has expired or is not valid yet. Returns whether texts() has changed.
   bool refresh();
   const TlsTexts& texts() const { return texts_; }
   // What may be the reason for gRPC's `failure`: an unusable file, an expired certificate. Empty

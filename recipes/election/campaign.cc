@@ -7,6 +7,7 @@
 #include "conclave/election/election.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/election/standing/hand_over.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/session/await.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -21,6 +22,7 @@ constexpr Duration kOwnRequestTimeout = std::chrono::seconds(5);
 Result<HandOver> run_hand_over(Store& store, HandOverConfig config, const std::stop_token& stop) {
   Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) return own_thread_error();
   const auto core = std::make_shared<HandOverCore>(store, std::move(config));
   const auto completion = std::make_shared<session::Completion<Result<HandOver>>>();
   executor.post([core, completion] {
@@ -116,7 +118,9 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
                         [this] { return news_->turn || news_->finished || news_->moved; });
     if (news_->turn) return news_->turn;
     if (news_->finished) {
-      return news_->finished->error.value_or(Error{Errc::cancelled, "the wait was cancelled"});
+      const Error cancelled{Errc::cancelled, "the wait was cancelled"};
+      return session::error_of_wait(news_->finished->error.value_or(cancelled),
+                                    executor.now() - started);
     }
     const bool moved = std::exchange(news_->moved, false);
     if (!options.on_wait) continue;
@@ -131,7 +135,7 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
     WaitStatus status = place.status;
     status.waited = duration_cast<std::chrono::milliseconds>(now - started);
     if (status.position > 1) options.on_wait(status);
-    tell_at = executor.now() + options.status_interval;
+    tell_at = executor.now() + session::status_pause(options.status_interval);
     lock.lock();
   }
 }
@@ -143,6 +147,7 @@ Result<bool> Campaign::end(Duration timeout) {
     core->quit();
     core->on_report(Report::demoted);
   });
+  if (machine::is_own_thread(executor)) return machine::background_error("the resignation");
   std::unique_lock lock(news_->mutex);
   machine::wait_until(executor, news_->changed, lock, {}, executor.now() + timeout,
                       [this] { return news_->finished.has_value(); });
@@ -177,6 +182,7 @@ Result<void> Campaign::ask_for(const std::string& own_key, const std::string& su
 Result<Leadership> Election::stand(std::string value, const StandOptions& options) {
   Executor& executor = session_->executor();
   if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) return own_thread_error();
   const AcquireOptions& wait = options.wait;
   if (wait.stop.stop_requested()) {
     return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};
@@ -207,10 +213,10 @@ Result<HandOver> Election::hand_over(Store& store, const std::string& name,
       stop);
 }
 
-Result<void> Leadership::resign(std::chrono::milliseconds timeout) {
+Result<void> Leadership::resign(Timeout timeout) {
   if (!campaign_) return give_back(timeout);
-  const Result<bool> handed_over = campaign_->end(timeout);
-  const Result<void> given_back = give_back(handed_over ? timeout : std::chrono::milliseconds(0));
+  const Result<bool> handed_over = campaign_->end(timeout.length());
+  const Result<void> given_back = give_back(handed_over ? timeout : Timeout());
   if (!handed_over) return handed_over.error();
   return *handed_over ? Result<void>{} : given_back;
 }

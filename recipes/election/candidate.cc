@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <thread>
 #include <utility>
 
 #include "conclave/base/backoff.h"
 #include "conclave/election/standing/candidate_core.h"
+#include "conclave/machine/own_thread.h"
 
 namespace conclave {
 namespace election {
@@ -19,6 +22,12 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
  public:
   CandidateThread(std::shared_ptr<CandidateCore> core, CandidateOptions options)
       : core_(std::move(core)), options_(std::move(options)) {}
+  CandidateThread(const CandidateThread&) = delete;
+  CandidateThread& operator=(const CandidateThread&) = delete;
+  // The thread shares this object, and so has nothing left to do.
+  ~CandidateThread() {
+    if (thread_.joinable()) thread_.detach();
+  }
 
   void start() {
     CandidateListener listener;
@@ -32,17 +41,21 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       self->tell([&] { self->finished_ = finished; });
     };
     post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
-    thread_ = std::thread([this] { run(); });
+    on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_client(); });
+    thread_ = std::thread([self = shared_from_this()] { self->run(); });
   }
 
   Result<void> close() {
-    if (!core_->executor().runs_here()) {
-      if (thread_.joinable()) thread_.detach();
+    const Executor& executor = core_->executor();
+    if (!executor.runs_here() && !executor.shutdown_token().stop_requested()) {
       return forked_child_error();
+    }
+    post([](CandidateCore& core) { core.quit(); });
+    if (machine::is_own_thread(executor) || of_this_thread() == this) {
+      return machine::background_error("closing the candidate");
     }
     const std::lock_guard closing(closing_);
     if (!thread_.joinable()) return {};
-    post([](CandidateCore& core) { core.quit(); });
     thread_.join();
     if (!finished_.value().demotion_due) return {};
     return Error{Errc::refused, "on_demote has failed, and the candidate has left"};
@@ -66,6 +79,20 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     changed_.notify_all();
   }
 
+  static const CandidateThread*& of_this_thread() {
+    thread_local const CandidateThread* candidate = nullptr;
+    return candidate;
+  }
+
+  // On the executor, in its last task. The core can give no further order.
+  void end_without_client() {
+    over_.request_stop();
+    tell([this] {
+      stops_ = true;
+      if (!finished_) finished_.emplace();
+    });
+  }
+
   // On the executor.
   void take(const Order& order, const std::shared_ptr<session::Claim>& turn) {
     if (order.kind == Order::Kind::lead) over_ = {};
@@ -75,7 +102,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       if (order.kind == Order::Kind::follow) {
         leader_ = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
       }
-      stops_ = order.kind == Order::Kind::stop;
+      stops_ = order.kind == Order::Kind::stop || finished_;
       if (order.kind != Order::Kind::lead) return;
       turn_ = turn;
       over_token_ = over_.get_token();
@@ -87,6 +114,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   }
 
   void run() {
+    of_this_thread() = this;
     std::unique_lock lock(mutex_);
     for (;;) {
       changed_.wait(lock, [this] { return finished_ || turn_ || leader_ || trouble_; });
@@ -151,6 +179,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::optional<Leader> leader_;
   std::optional<Error> trouble_;
   std::optional<Finished> finished_;
+
+  std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
 };
 
 }  // namespace election

@@ -47,8 +47,8 @@ struct CandidateOptions {
 // Rights: to read and write "<name>/" and "+elect/<name>/".
 //
 // Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
-// library, but must not close or destroy the Candidate. Its methods: any thread. Lifetime: the
-// Client must outlive it.
+// library. Its methods: any thread. Lifetime: the Client should outlive it. If the Client is
+// destroyed first, a term ends with on_demote, and the candidate does not campaign again.
 //
 //   CandidateOptions options{.priority = 10};
 //   options.on_leader = [&](const Leadership& term, std::stop_token) {
@@ -79,7 +79,9 @@ class Candidate {
 
   // Ends a term in good order, leaves the queue and closes the session. Blocks until the callbacks
   // have returned and, for a few seconds at most, for the store. Errors: refused: on_demote has
-  // failed, and is not called again.
+  // failed, and is not called again. unknown_outcome: it was called from a callback or a handler,
+  // where it cannot wait. The candidate then closes in the background, and on_demote may run after
+  // it has been destroyed.
   Result<void> close();
 
  private:

@@ -12,6 +12,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
 #include "conclave/session/holding.h"
 #include "conclave/session/queue.h"
@@ -40,7 +41,7 @@ class [[nodiscard]] Leadership : public Holding {
 
   // Ends the term. Whatever it returns, this handle no longer leads. Errors: those of
   // Lock::release().
-  Result<void> resign(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> resign(Timeout timeout = std::chrono::seconds(5));
 
   // The next two are for a term from Election::stand().
 
@@ -120,7 +121,7 @@ struct LeaderChange {
 // Follows an election: every leader, every proclamation, and every time without a leader, in order
 // and each once.
 //
-// Lifetime: the Client must outlive it. Threads: one at a time; do not destroy it while another
+// Lifetime: the Client should outlive it. Threads: one at a time; do not destroy it while another
 // thread uses it.
 class Observer {
  public:
@@ -150,7 +151,7 @@ class Observer {
 // our leaders and we theirs. Use a name for a lock or for an election, not for both, and keep no
 // data below it, as lock/mutex.h says.
 //
-// Threads: every method from any thread. Lifetime: the Session's Client must outlive it.
+// Threads: every method from any thread. Lifetime: the Session's Client should outlive it.
 //
 //   Election election(session, "master");
 //   Result<Leadership> term = election.campaign("10.0.0.7:8080", stop);

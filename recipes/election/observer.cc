@@ -3,6 +3,7 @@
 #include "conclave/base/check.h"
 #include "conclave/election/election.h"
 #include "conclave/election/observer_core.h"
+#include "conclave/machine/own_thread.h"
 
 namespace conclave {
 namespace {
@@ -35,7 +36,7 @@ Observer::~Observer() {
 
 Result<LeaderChange> Observer::next(std::stop_token stop, std::optional<Instant> deadline) {
   CONCLAVE_CHECK(core_, "next() of an Observer that was moved from");
-  return core_->next(stop, deadline);
+  return machine::explain_early_timeout(core_->executor(), deadline, core_->next(stop, deadline));
 }
 
 }  // namespace conclave

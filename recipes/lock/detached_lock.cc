@@ -76,7 +76,7 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
 }
 
 Result<Instant> call_with_token(Store& store, TokenRequest::Verb verb, const std::string& name,
-                                const std::string& token, Duration timeout) {
+                                const std::string& token, Timeout timeout) {
   Result<Guard> held = locks::guard_of_token(name, token);
   if (!held) return held.error();
   return locks::token_call(store, {.verb = verb, .held = *std::move(held)}, timeout);
@@ -119,13 +119,13 @@ Result<DetachedLock> DetachedLock::try_acquire(Session& session, const std::stri
 }
 
 Result<Instant> DetachedLock::renew(Store& store, const std::string& name, const std::string& token,
-                                    std::chrono::milliseconds timeout) {
+                                    Timeout timeout) {
   return call_with_token(store, TokenRequest::Verb::renew, name, token, timeout);
 }
 
 Result<void> DetachedLock::release(Store& store, const std::string& name, const std::string& token,
-                                   std::chrono::milliseconds timeout) {
-  const Instant deadline = locks::deadline_after(store.executor().now(), timeout);
+                                   Timeout timeout) {
+  const Instant deadline = timeout.deadline_from(store.executor().now());
   const auto done = call_with_token(store, TokenRequest::Verb::release, name, token, timeout);
   if (done) return {};
   if (done.error().code != Errc::not_held) return done.error();
@@ -142,7 +142,7 @@ Result<void> DetachedLock::release(Store& store, const std::string& name, const 
 }
 
 Result<void> DetachedLock::downgrade(Store& store, const std::string& name,
-                                     const std::string& token, std::chrono::milliseconds timeout) {
+                                     const std::string& token, Timeout timeout) {
   const auto done = call_with_token(store, TokenRequest::Verb::downgrade, name, token, timeout);
   return done ? Result<void>() : done.error();
 }

@@ -6,6 +6,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
 #include "conclave/session/queue.h"
 #include "conclave/session/session.h"
@@ -58,14 +59,14 @@ struct [[nodiscard]] DetachedLock {
 
   // Starts the TTL anew, and returns the new `valid_until`. Works on a full store.
   static Result<Instant> renew(Store& store, const std::string& name, const std::string& token,
-                               std::chrono::milliseconds timeout = std::chrono::seconds(5));
+                               Timeout timeout = std::chrono::seconds(5));
   // Works on a full store. If another of the token's locks has been taken away, it releases those
   // that are left, and returns not_held.
   static Result<void> release(Store& store, const std::string& name, const std::string& token,
-                              std::chrono::milliseconds timeout = std::chrono::seconds(5));
+                              Timeout timeout = std::chrono::seconds(5));
   // Makes a writer a reader, as ReadWriteLock::downgrade() does.
   static Result<void> downgrade(Store& store, const std::string& name, const std::string& token,
-                                std::chrono::milliseconds timeout = std::chrono::seconds(5));
+                                Timeout timeout = std::chrono::seconds(5));
 };
 
 }  // namespace conclave

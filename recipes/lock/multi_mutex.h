@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/handler.h"
 #include "conclave/session/holding.h"
 #include "conclave/session/queue.h"
@@ -20,6 +21,7 @@ namespace conclave {
 // The others stay until the handle is released, since work under them may still be going on.
 class [[nodiscard]] MultiLock : private Holding {
  public:
+  using Holding::async_lost;
   using Holding::async_release;
   using Holding::fence;
   using Holding::key;
@@ -32,9 +34,7 @@ class [[nodiscard]] MultiLock : private Holding {
   GuardedTxn txn() const;
 
   // As Lock::release().
-  Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
-    return give_back(timeout);
-  }
+  Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
   friend class MultiMutex;

@@ -55,9 +55,8 @@ Result<Lock> Mutex::try_acquire_until(Instant deadline, std::stop_token stop) {
   return acquire(options);
 }
 
-Result<Lock> Mutex::try_acquire_for(Duration timeout, std::stop_token stop) {
-  const Instant deadline = locks::deadline_after(session_->executor().now(), timeout);
-  return try_acquire_until(deadline, std::move(stop));
+Result<Lock> Mutex::try_acquire_for(Timeout timeout, std::stop_token stop) {
+  return try_acquire_until(timeout.deadline_from(session_->executor().now()), std::move(stop));
 }
 
 void Mutex::hold(Lock lock) {
@@ -74,7 +73,7 @@ bool Mutex::try_lock() {
   return lock_for(Duration(0));
 }
 
-bool Mutex::lock_for(Duration timeout) {
+bool Mutex::lock_for(Timeout timeout) {
   Result<Lock> lock = try_acquire_for(timeout);
   if (lock) {
     hold(*std::move(lock));

@@ -11,6 +11,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
 #include "conclave/session/holding.h"
 #include "conclave/session/queue.h"
@@ -32,9 +33,7 @@ class [[nodiscard]] Lock : public Holding {
   // Errors, after each of which the lock is not held any more: not_held: it had been taken away
   // before. session_lost: the session ended first. unknown_outcome: no answer in time; the session
   // goes on removing the key in the background, and it goes with the lease at the latest.
-  Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
-    return give_back(timeout);
-  }
+  Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
   friend class Mutex;
@@ -68,8 +67,7 @@ struct MutexOptions {
 // lock that outlasts the process, and lock_list.h all locks of a store.
 //
 // Not recursive: a thread that acquires twice waits for itself. Threads may share a Mutex; each
-// acquire is a contender of its own. Lifetime: the Session's Client must outlive the Mutex; the
-// Session should.
+// acquire is a contender of its own. Lifetime: the Session should outlive the Mutex; see session.h.
 //
 //   Mutex mutex(session, "deploy", {.label = "rollout 7"});
 //   Result<Lock> lock = mutex.acquire(stop);
@@ -89,8 +87,9 @@ class Mutex {
   // Blocks until we hold the lock. During a store outage it keeps waiting for as long as the
   // session lives. After an error nothing is held and no key is left. Errors: cancelled: `stop` was
   // requested. session_lost: the session ended first. not_held: an operator deleted our key while
-  // we waited. timed_out: the deadline passed. unavailable: it passed and the store did not
-  // respond. permission_denied, resource_exhausted, refused: the store's error, with its message.
+  // we waited. timed_out: the deadline passed. unavailable: it passed, and the store had not
+  // responded for a second or more. permission_denied, resource_exhausted, refused: the store's
+  // error, with its message.
   Result<Lock> acquire(std::stop_token stop = {});
   Result<Lock> acquire(const AcquireOptions& options);
   // The same with a handler instead of a waiting thread; see session/handler.h.
@@ -101,7 +100,7 @@ class Mutex {
   Result<Lock> try_acquire();
   // Like acquire() with a deadline. If the deadline has already passed, it acts as try_acquire().
   Result<Lock> try_acquire_until(Instant deadline, std::stop_token stop = {});
-  Result<Lock> try_acquire_for(Duration timeout, std::stop_token stop = {});
+  Result<Lock> try_acquire_for(Timeout timeout, std::stop_token stop = {});
 
   // For std::lock_guard, std::unique_lock and std::scoped_lock (std TimedLockable). lock() throws
   // Failure where acquire() would return an error; the try_ calls do so too, but return false for
@@ -110,11 +109,11 @@ class Mutex {
   bool try_lock();
   template <class Rep, class Period>
   bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-    return lock_for(std::chrono::ceil<Duration>(timeout));
+    return lock_for(timeout);
   }
   template <class Clock, class Length>
   bool try_lock_until(const std::chrono::time_point<Clock, Length>& deadline) {
-    return lock_for(std::chrono::ceil<Duration>(deadline - Clock::now()));
+    return lock_for(Timeout::until(deadline));
   }
   // Waits a second at most. If the store has not answered by then, the session goes on removing the
   // key.
@@ -140,7 +139,7 @@ class Mutex {
 
  private:
   session::TurnConfig turn_config() const;
-  bool lock_for(Duration timeout);
+  bool lock_for(Timeout timeout);
   const Lock& held() const;
   void hold(Lock lock);
 

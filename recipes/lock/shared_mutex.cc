@@ -19,7 +19,7 @@ GuardedTxn ReadWriteLock::txn() const {
   return {store(), guard()};
 }
 
-Result<void> ReadWriteLock::downgrade(std::chrono::milliseconds timeout) {
+Result<void> ReadWriteLock::downgrade(Timeout timeout) {
   shared_ = true;
   if (!valid()) return Error{Errc::not_held, "the lock is not held any more"};
   const Result<Instant> done = locks::token_call(
@@ -84,10 +84,9 @@ void SharedMutex::lock_shared() {
   hold(acquire_shared().value());
 }
 
-bool SharedMutex::lock_for(bool shared, Duration timeout) {
-  const AcquireOptions options{.deadline =
-                                   locks::deadline_after(session_->executor().now(), timeout)};
-  Result<ReadWriteLock> lock = take(shared, timeout > Duration(0) ? &options : nullptr);
+bool SharedMutex::lock_for(bool shared, Timeout timeout) {
+  const AcquireOptions options{.deadline = timeout.deadline_from(session_->executor().now())};
+  Result<ReadWriteLock> lock = take(shared, timeout.length() > Duration(0) ? &options : nullptr);
   if (lock) {
     hold(*std::move(lock));
     return true;

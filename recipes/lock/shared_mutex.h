@@ -11,6 +11,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/session/handler.h"
 #include "conclave/session/holding.h"
@@ -22,6 +23,7 @@ namespace conclave {
 // fences of readers that hold together differ.
 class [[nodiscard]] ReadWriteLock : private Holding {
  public:
+  using Holding::async_lost;
   using Holding::async_release;
   using Holding::fence;
   using Holding::key;
@@ -42,12 +44,10 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   //
   // Whatever it returns, the handle is a reader's afterwards. Errors: not_held: the lock is lost.
   // unavailable, unknown_outcome, resource_exhausted: other readers may still wait; call it again.
-  Result<void> downgrade(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> downgrade(Timeout timeout = std::chrono::seconds(5));
 
   // As Lock::release().
-  Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5)) {
-    return give_back(timeout);
-  }
+  Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
   friend class SharedMutex;
@@ -104,11 +104,11 @@ class SharedMutex {
   bool try_lock() { return lock_for(false, Duration(0)); }
   template <class Rep, class Period>
   bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-    return lock_for(false, std::chrono::ceil<Duration>(timeout));
+    return lock_for(false, timeout);
   }
   template <class Clock, class Length>
   bool try_lock_until(const std::chrono::time_point<Clock, Length>& deadline) {
-    return try_lock_for(deadline - Clock::now());
+    return lock_for(false, Timeout::until(deadline));
   }
   void unlock() noexcept;
 
@@ -116,11 +116,11 @@ class SharedMutex {
   bool try_lock_shared() { return lock_for(true, Duration(0)); }
   template <class Rep, class Period>
   bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& timeout) {
-    return lock_for(true, std::chrono::ceil<Duration>(timeout));
+    return lock_for(true, timeout);
   }
   template <class Clock, class Length>
   bool try_lock_shared_until(const std::chrono::time_point<Clock, Length>& deadline) {
-    return try_lock_shared_for(deadline - Clock::now());
+    return lock_for(true, Timeout::until(deadline));
   }
   void unlock_shared() noexcept { unlock(); }
 
@@ -133,7 +133,7 @@ class SharedMutex {
   // `options`: nullptr for a try.
   Result<ReadWriteLock> take(bool shared, const AcquireOptions* options);
   void take_async(bool shared, AsyncOptions options, Handler<ReadWriteLock> done);
-  bool lock_for(bool shared, Duration timeout);
+  bool lock_for(bool shared, Timeout timeout);
   void hold(ReadWriteLock lock);
 
   std::shared_ptr<session::SessionCore> session_;

@@ -3,7 +3,6 @@
 #include <memory>
 #include <utility>
 
-#include "conclave/lock/lock_config.h"
 #include "conclave/machine/driver.h"
 #include "conclave/session/await.h"
 
@@ -41,8 +40,8 @@ void start_token_call(Store& store, TokenRequest request, Handler<Instant> done)
   std::make_shared<TokenCall>(store, std::move(request), std::move(done))->start();
 }
 
-Result<Instant> token_call(Store& store, TokenRequest request, Duration timeout) {
-  request.deadline = deadline_after(store.executor().now(), timeout);
+Result<Instant> token_call(Store& store, TokenRequest request, Timeout timeout) {
+  request.deadline = timeout.deadline_from(store.executor().now());
   return session::await<Result<Instant>>(
       store.executor(), [&store, request = std::move(request)](Handler<Instant> done) {
         start_token_call(store, request, std::move(done));

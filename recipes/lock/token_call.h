@@ -1,5 +1,6 @@
 #pragma once
 
+#include "conclave/base/timeout.h"
 #include "conclave/lock/token_machine.h"
 #include "conclave/session/handler.h"
 #include "conclave/store/store.h"
@@ -10,6 +11,6 @@ namespace conclave::locks {
 void start_token_call(Store& store, TokenRequest request, Handler<Instant> done);
 
 // The same from any other thread. Blocks, `timeout` at most; sets the request's deadline.
-Result<Instant> token_call(Store& store, TokenRequest request, Duration timeout);
+Result<Instant> token_call(Store& store, TokenRequest request, Timeout timeout);
 
 }  // namespace conclave::locks

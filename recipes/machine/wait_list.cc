@@ -20,6 +20,11 @@ void WaitList::add(ChangeWait wait) {
   // The older waits come first, if a change has come that they have not seen yet.
   if (woken_) attempt_all();
   if (!CONCLAVE_PLANTED(wait_misses_earlier_change) && wait.attempt()) return;
+  if (!on_shutdown_) {
+    on_shutdown_.emplace(executor_.shutdown_token(), [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->close();
+    });
+  }
   const std::uint64_t id = ++last_id_;
   Entry& entry = entries_[id];
   entry.wait = std::move(wait);

@@ -48,6 +48,7 @@ class WaitList : public std::enable_shared_from_this<WaitList> {
 
   Executor& executor_;
   std::map<std::uint64_t, Entry> entries_;
+  std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
   std::uint64_t last_id_ = 0;
   bool woken_ = false;
   bool closed_ = false;

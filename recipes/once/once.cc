@@ -38,9 +38,11 @@ bool is_worth_retrying(Errc code) {
 
 once::Ask ask_of(const OnceOptions& options, const Newest& newest) {
   const auto at = options.asked_at.time_since_epoch();
-  once::Ask ask{.at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at).count(),
-                .every_ms = options.every.count(),
-                .attempts = options.attempts};
+  once::Ask ask{
+      .at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at).count(),
+      .every_ms =
+          std::chrono::floor<std::chrono::milliseconds>(Timeout(options.every).length()).count(),
+      .attempts = options.attempts};
   if (newest.run) {
     ask.last_asked_ms = once::last_asked_ms(*newest.run, newest.later, ask.at_ms, ask.every_ms);
   }
@@ -107,9 +109,9 @@ ActiveRun::ActiveRun(Store& store, Lock lock, JobRun run, KeyValue stored)
       stored_(std::move(stored)),
       began_(store.executor().now()) {}
 
-Result<void> ActiveRun::finish(int status, std::chrono::milliseconds timeout) {
+Result<void> ActiveRun::finish(int status, Timeout timeout) {
   const Executor& executor = store_->executor();
-  const Instant deadline = executor.now() + timeout;
+  const Instant deadline = timeout.deadline_from(executor.now());
   if (run_.state == JobRun::State::running) {
     run_.duration = std::chrono::duration_cast<std::chrono::milliseconds>(executor.now() - began_);
   }
@@ -125,7 +127,7 @@ Result<void> ActiveRun::finish(int status, std::chrono::milliseconds timeout) {
     const Result<TxnResult> answer = session::commit(*store_, txn, std::min(left, kFinishTry));
     if (answer) {
       // Should this fail, the session goes on removing the lock.
-      static_cast<void>(lock_.release(std::chrono::ceil<std::chrono::milliseconds>(left)));
+      static_cast<void>(lock_.release(left));
       if (answer->succeeded) return {};
       return Error{Errc::not_found, "somebody has deleted the record of the run, " + stored_.key};
     }

@@ -9,6 +9,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/once/job.h"
 #include "conclave/session/queue.h"
@@ -51,7 +52,7 @@ class [[nodiscard]] ActiveRun {
   // somebody has deleted the record. unavailable, unknown_outcome: no response; another machine may
   // consider the run dead and repeat it. resource_exhausted: the store stayed full. After these
   // three the lock is kept, and you may call it again.
-  Result<void> finish(int status, std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> finish(int status, Timeout timeout = std::chrono::seconds(5));
 
  private:
   friend class Once;
@@ -87,7 +88,7 @@ struct TickAnswer {
 // list() shows; a standby machine runs the job afterwards for the tick at which it asked.
 //
 // A job has nothing to do with a lock, an election or a semaphore of the same name. Threads: any.
-// Lifetime: the Session's Client must outlive the Once; the Session should.
+// Lifetime: the Session should outlive the Once.
 //
 //   Once report(session, "report", {.every = std::chrono::hours(1)});
 //   Result<TickAnswer> tick = report.begin();

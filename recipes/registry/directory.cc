@@ -1,9 +1,12 @@
 #include "conclave/registry/directory.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/timeout.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/registry/following/copy_keeper.h"
 #include "conclave/registry/following/directory_core.h"
 #include "conclave/session/key_part.h"
@@ -35,8 +38,8 @@ Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
   }
   DirectoryConfig config;
   config.service = options.service;
-  config.publish_interval = options.publish_interval;
-  config.keep = {options.keep_percent, options.keep_min, options.keep_for};
+  config.publish_interval = Timeout(options.publish_interval).length();
+  config.keep = {options.keep_percent, options.keep_min, Timeout(options.keep_for).length()};
   config.selector = options.selector;
   return config;
 }
@@ -54,6 +57,7 @@ Result<DirectoryCopy> copy_for(const DirectoryOptions& options) {
 
 Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::stop_token stop) {
   if (!store.executor().runs_here()) return forked_child_error();
+  if (machine::is_own_thread(store.executor())) return own_thread_error();
   Result<DirectoryConfig> config = config_of(options);
   if (!config) return config.error();
   std::optional<DirectoryCopy> copy;
@@ -69,11 +73,11 @@ Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::s
   const bool has_copy = copy.has_value();
   const Duration age = has_copy ? registry::age_of(*copy) : Duration(0);
   const Instant begun = store.executor().now();
-  Duration patience = options.open_timeout;
+  Duration patience = Timeout(options.open_timeout).length();
   if (has_copy) patience = std::min(patience, kWaitWithCopy);
 
   const auto core = std::make_shared<DirectoryCore>(store, std::move(*config), std::move(copy),
-                                                    age < options.keep_for);
+                                                    age < Timeout(options.keep_for).length());
   store.executor().post([core] { core->start(); });
   Directory directory(core, nullptr);
   directory.copied_at_ = begun - age;
@@ -110,6 +114,10 @@ Directory::~Directory() {
 }
 
 void Directory::close() {
+  // The keeper's thread may be waiting for a task, so a task cannot wait for that thread.
+  if (keeper_ && machine::is_own_thread(core_->executor())) {
+    std::thread([keeper = std::move(keeper_)] {}).detach();
+  }
   keeper_.reset();
   if (core_) core_->executor().post([core = core_] { core->stop(); });
   core_.reset();
@@ -122,7 +130,8 @@ std::shared_ptr<const DirectoryView> Directory::view() const {
 Result<std::shared_ptr<const DirectoryView>> Directory::next(
     const std::shared_ptr<const DirectoryView>& seen, std::stop_token stop,
     std::optional<Instant> deadline) const {
-  return core_->next(seen, stop, deadline);
+  return machine::explain_early_timeout(core_->executor(), deadline,
+                                        core_->next(seen, stop, deadline));
 }
 
 DirectoryStatus Directory::status() const {

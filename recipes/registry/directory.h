@@ -75,7 +75,7 @@ struct DirectoryStatus {
 // Caveat: a directory always lags a little, so an instance that it shows may be gone. Retry a
 // failed request on another instance.
 //
-// Threads: any. Lifetime: the Client (or Store) must outlive it.
+// Threads: any. Lifetime: the Client (or Store) should outlive it.
 //
 //   Result<Directory> directory = Directory::open(client, {.service = "web"});
 //   if (!directory) return directory.error();

@@ -8,6 +8,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/registry/instance.h"
 
 namespace conclave {
@@ -60,7 +61,7 @@ class [[nodiscard]] Registration {
   // Removes the instance and waits until the store has done so. Errors: timed_out: there was no
   // answer in time; the removal is tried for as long as the Registry lives, and the key ends with
   // the lease. Afterwards the registration is withdrawn, whatever it returns.
-  Result<void> withdraw(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> withdraw(Timeout timeout = std::chrono::seconds(5));
 
  private:
   friend class Registry;

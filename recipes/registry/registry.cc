@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "conclave/base/check.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry_core.h"
 #include "conclave/session/await.h"
@@ -63,6 +64,13 @@ Result<Registration> Registry::announce(Instance instance) {
 Result<void> Registry::close() {
   CONCLAVE_CHECK(core_, "close() of a Registry that was moved from");
   Executor& executor = core_->store().executor();
+  if (machine::is_own_thread(executor)) {
+    executor.post([core = core_] {
+      for (const auto& registration : core->registrations()) registration->withdraw();
+      core->close([](const Result<void>&) {});
+    });
+    return machine::background_error("closing the registry");
+  }
   using All = std::vector<std::shared_ptr<RegistrationCore>>;
   const auto all = session::await<Result<All>>(executor, [core = core_](auto set) {
     const All registrations = core->registrations();
@@ -140,12 +148,13 @@ Result<void> Registration::set_status(InstanceStatus status) {
   return core_->change(std::move(instance));
 }
 Result<void> Registration::wait(std::stop_token stop, std::optional<Instant> deadline) {
-  return core_->wait(stop, deadline);
+  return machine::explain_early_timeout(core_->executor(), deadline, core_->wait(stop, deadline));
 }
-Result<void> Registration::withdraw(std::chrono::milliseconds timeout) {
+Result<void> Registration::withdraw(Timeout timeout) {
   Executor& executor = core_->executor();
   executor.post([core = core_] { core->withdraw(); });
-  return core_->wait_withdrawn(executor.now() + timeout);
+  if (machine::is_own_thread(executor)) return machine::background_error("the withdrawal");
+  return core_->wait_withdrawn(timeout.deadline_from(executor.now()));
 }
 
 }  // namespace conclave

@@ -35,7 +35,7 @@ struct RegistryOptions {
 // Caveat: registered does not mean alive. A process that hangs renews its lease all the same; set
 // the status `down` when a check of your own fails.
 //
-// Threads: any. Lifetime: the Client (or Store) must outlive the Registry, and the Registry should
+// Threads: any. Lifetime: the Client should outlive the Registry, and the Registry should
 // outlive its registrations: they are withdrawn with it.
 //
 //   Result<Registry> registry = Registry::open(client);

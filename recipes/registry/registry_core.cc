@@ -14,7 +14,11 @@ constexpr Duration kSpread = std::chrono::seconds(2);
 
 RegistryCore::RegistryCore(Store& store, session::SessionConfig config, OtherForms forms,
                            std::uint64_t seed)
-    : store_(store), config_(config), forms_(std::move(forms)), random_(seed) {
+    : memory_(store.executor().keep_in_memory()),
+      store_(store),
+      config_(config),
+      forms_(std::move(forms)),
+      random_(seed) {
   config_.leave_lost_lease = true;
 }
 

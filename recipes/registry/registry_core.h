@@ -47,13 +47,14 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   void run_within(Duration within, void (RegistryCore::*task)());
   void tell_present_lease();
 
+  std::shared_ptr<void> memory_;  // of store_, in case the Registry outlives its Client
   Store& store_;
   session::SessionConfig config_;
   OtherForms forms_;
   Random random_;
   std::shared_ptr<session::SessionCore> session_;  // also set while the session is opening
   bool had_session_ = false;
-  LeaseId lease_ = 0;  // the lease last passed to the registrations
+  LeaseId lease_ = 0;       // the lease last passed to the registrations
   LeaseId keys_lease_ = 0;  // the last such lease other than 0
   bool closed_ = false;
   std::uint64_t announced_ = 0;

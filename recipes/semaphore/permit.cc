@@ -36,20 +36,20 @@ void Permit::leave_unfinished() {
   if (valid() && terms_->durable) let_go();
 }
 
-Result<void> Permit::release(std::chrono::milliseconds timeout) {
+Result<void> Permit::release(Timeout timeout) {
   if (!valid() || terms_->run_end != RunEnd::finished) return give_back(timeout);
   const Executor& executor = store().executor();
   const bool overdue = terms_->deadline_ms != 0 && terms_->deadline_ms <= executor.wall_clock_ms();
   if (!overdue && !terms_->uncounted) return give_back(timeout);
   const Instant began = executor.now();
   // If it cannot be counted now, the run stays, and counts as that of a holder that has died.
-  if (!semaphore::count_failures(store(), terms_->name, timeout / 2)) {
+  if (!semaphore::count_failures(store(), terms_->name, timeout.length() / 2)) {
     terms_->run_end = RunEnd::unfinished;
   }
-  return give_back(timeout - std::chrono::floor<std::chrono::milliseconds>(executor.now() - began));
+  return give_back(timeout.deadline_from(began) - executor.now());
 }
 
-Result<void> Permit::release_unused(std::chrono::milliseconds timeout) {
+Result<void> Permit::release_unused(Timeout timeout) {
   if (valid() && terms_->taken_over) {
     let_go();
     return {};

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/holding.h"
 #include "conclave/session/queue.h"
 
@@ -34,6 +35,7 @@ class [[nodiscard]] Permit : private Holding {
   Permit& operator=(Permit&& other) noexcept;
   ~Permit();
 
+  using Holding::async_lost;
   using Holding::guard;
   using Holding::key;
   using Holding::lost;
@@ -66,12 +68,12 @@ class [[nodiscard]] Permit : private Holding {
   // Waits until the store has acknowledged, `timeout` at most. A second call does nothing and
   // succeeds. A run that is overdue counts as a failure all the same. Errors: as of
   // Lock::release().
-  Result<void> release(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> release(Timeout timeout = std::chrono::seconds(5));
   // release() with a handler (session/handler.h). A run that is overdue stays unfinished.
   void async_release(Handler<void> done);
   // Call this instead of release() if the work has not begun. It leaves an earlier holder's run,
   // checkpoint and durable permit in place.
-  Result<void> release_unused(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> release_unused(Timeout timeout = std::chrono::seconds(5));
 
  private:
   friend class Semaphore;

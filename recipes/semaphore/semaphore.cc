@@ -62,7 +62,7 @@ PermitConfig config_of(const std::string& name, const SemaphoreOptions& semaphor
                    .limit = semaphore.limit,
                    .pin = options.pin,
                    .take_over = options.take_over};
-  config.hold_for = options.hold_for;
+  config.hold_for = Timeout(options.hold_for).length();
   return config;
 }
 

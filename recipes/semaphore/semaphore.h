@@ -86,7 +86,7 @@ struct PermitOptions {
 // A semaphore, a lock and an election of one name have nothing to do with each other.
 //
 // Threads: any, and several at once; each acquire is a contender of its own. Lifetime: the
-// Session's Client must outlive the Semaphore; the Session should.
+// Session should outlive the Semaphore.
 //
 //   Semaphore upgrades(session, "upgrades", {.limit = SemaphoreLimit{.total = {10, true},
 //                                                                    .fleet = 60}});

@@ -1,31 +1,45 @@
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/dispatch.hpp>
+#include <boost/asio/execution/context.hpp>
+#include <boost/asio/execution_context.hpp>
 #include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/query.hpp>
+#include <boost/asio/system_executor.hpp>
 #if __has_include(<boost/asio/associated_cancellation_slot.hpp>)
 #include <boost/asio/associated_cancellation_slot.hpp>
 #define CONCLAVE_ASIO_HAS_CANCELLATION_SLOTS 1
 #endif
 
 #include "conclave/session/handler.h"
+#include "conclave/session/session.h"
+#include "conclave/store/types.h"
 
 // The waits of handler.h for Boost.Asio's completion tokens: use_awaitable, use_future, callbacks.
 // Only this header needs Boost, 1.74 or later; include the recipe's own header beside it.
 //
-// Caveats. The handler's io_context must outlive the wait, and the Mutex (or whatever is waited
-// for) must live until the wait has begun, which for a coroutine is at its co_await. The destructor
-// of a held handle blocks until the store has answered: co_await async_release() first. GCC 12
-// miscompiles aggregates that are made within a co_await expression: put options into a variable.
+// Caveats. The Mutex (or whatever is waited for) must live until the wait has begun, which for a
+// coroutine is at its co_await. The destructor of a held handle or an open Session blocks until the
+// store has answered: co_await async_release() or async_close() first. GCC 12 miscompiles
+// aggregates that are made within a co_await expression: put options, a Get or a Put into a
+// variable.
+//
+// The io_context, the Client, the Session and the handles may be destroyed in any order. Destroying
+// the io_context cancels its waits, and destroys their handlers without calling them.
 //
 // Each wait completes with one argument, the Result of the blocking call, on the handler's own
 // executor, and counts as work of that executor until then. A handler without an executor runs on
@@ -37,50 +51,135 @@
 //     auto lock = co_await conclave::async_acquire(mutex, use_awaitable);
 //     if (!lock) co_return;
 //     co_await roll_out(lock->fence());
+//     conclave::GuardedTxn txn = lock->txn().then(conclave::Put{.key = "deployed", .value = "7"});
+//     if (!co_await conclave::async_commit(txn, use_awaitable)) co_return;
 //     static_cast<void>(co_await conclave::async_release(*lock, use_awaitable));
 //   }
 namespace conclave {
 namespace asio_detail {
 
+class Abandonable {
+ public:
+  virtual void abandon() = 0;
+
+ protected:
+  ~Abandonable() = default;
+};
+
+// The waits of one io_context. Asio shuts a service down when its io_context is destroyed, and
+// the service must then destroy the handlers that it has.
+class Waits final : public boost::asio::execution_context::service {
+ public:
+  static inline boost::asio::execution_context::id id;
+
+  explicit Waits(boost::asio::execution_context& owner) : service(owner) {}
+
+  template <class AsioExecutor>
+  static Waits& of(const AsioExecutor& executor) {
+    namespace asio = boost::asio;
+    asio::execution_context* owner = nullptr;
+    if constexpr (asio::can_query<AsioExecutor, asio::execution::context_t>::value) {
+      owner = &asio::query(executor, asio::execution::context);
+    } else {
+      owner = &executor.context();
+    }
+    return asio::use_service<Waits>(*owner);
+  }
+
+  void add(std::weak_ptr<Abandonable> wait) {
+    const std::lock_guard lock(mutex_);
+    if (waits_.size() >= prune_at_) {
+      std::erase_if(waits_, [](const auto& weak) { return weak.expired(); });
+      prune_at_ = 2 * waits_.size() + 16;
+    }
+    waits_.push_back(std::move(wait));
+  }
+
+ private:
+  void shutdown() override {
+    std::unique_lock lock(mutex_);
+    const auto waits = std::exchange(waits_, {});
+    lock.unlock();
+    for (const auto& weak : waits) {
+      if (const auto wait = weak.lock()) wait->abandon();
+    }
+  }
+
+  std::mutex mutex_;
+  std::vector<std::weak_ptr<Abandonable>> waits_;
+  std::size_t prune_at_ = 0;
+};
+
 // Keeps Asio's handler, which may be move-only, until the wait has ended.
 template <class Outcome, class AsioHandler>
-class Operation : public std::enable_shared_from_this<Operation<Outcome, AsioHandler>> {
+class Operation final : public Abandonable {
+  using AsioExecutor = boost::asio::associated_executor_t<AsioHandler>;
+
  public:
-  Operation(AsioHandler handler, const std::stop_token& stop)
-      : work_(boost::asio::get_associated_executor(handler)), handler_(std::move(handler)) {
+  // Plain callbacks and futures have no io_context. Asking for theirs would start Asio's threads.
+  static constexpr bool kHasContext =
+      !std::is_same_v<AsioExecutor, boost::asio::system_executor> && !requires {
+    typename AsioHandler::future_type;
+  }
+  &&(boost::asio::can_query<AsioExecutor, boost::asio::execution::context_t>::value ||
+     requires(AsioExecutor executor) { executor.context(); });
+
+  Operation(AsioHandler handler, const std::stop_token& stop) {
     on_stop_.emplace(stop, [source = stop_]() mutable { source.request_stop(); });
 #ifdef CONCLAVE_ASIO_HAS_CANCELLATION_SLOTS
-    if (auto slot = boost::asio::get_associated_cancellation_slot(handler_); slot.is_connected()) {
+    if (auto slot = boost::asio::get_associated_cancellation_slot(handler); slot.is_connected()) {
       slot.assign([source = stop_](boost::asio::cancellation_type_t type) mutable {
         if (type != boost::asio::cancellation_type::none) source.request_stop();
       });
     }
 #endif
+    pending_ = std::make_unique<Pending>(std::move(handler));
   }
 
   std::stop_token stop() const {
     return stop_.get_token();
   }
 
-  // Everything of Asio's moves into the dispatched function: once that has run, the io_context may
-  // be destroyed while the client's thread still has this object.
   void complete(Outcome outcome) {
     on_stop_.reset();
-    const auto executor = work_.get_executor();
-    boost::asio::dispatch(executor, [work = std::move(work_), handler = std::move(handler_),
-                                     outcome = std::move(outcome)]() mutable {
+    // The lock keeps the io_context alive until it has the handler.
+    const std::lock_guard lock(mutex_);
+    if (!pending_) return;
+    const auto executor = pending_->work.get_executor();
+    auto call = [pending = std::move(pending_), outcome = std::move(outcome)]() mutable {
 #ifdef CONCLAVE_ASIO_HAS_CANCELLATION_SLOTS
       // A slot is not thread-safe, so it is cleared here and not on the client's thread.
-      boost::asio::get_associated_cancellation_slot(handler).clear();
+      boost::asio::get_associated_cancellation_slot(pending->handler).clear();
 #endif
-      work.reset();
-      std::move(handler)(std::move(outcome));
-    });
+      pending->work.reset();
+      std::move(pending->handler)(std::move(outcome));
+    };
+    if constexpr (kHasContext) {
+      boost::asio::post(executor, std::move(call));
+    } else {
+      boost::asio::dispatch(executor, std::move(call));
+    }
+  }
+
+  void abandon() override {
+    std::unique_lock lock(mutex_);
+    const std::unique_ptr<Pending> dropped = std::move(pending_);
+    lock.unlock();
+    stop_.request_stop();
   }
 
  private:
-  boost::asio::executor_work_guard<boost::asio::associated_executor_t<AsioHandler>> work_;
-  AsioHandler handler_;
+  // Everything that refers to the io_context.
+  struct Pending {
+    explicit Pending(AsioHandler given)
+        : work(boost::asio::get_associated_executor(given)), handler(std::move(given)) {}
+
+    boost::asio::executor_work_guard<AsioExecutor> work;
+    AsioHandler handler;
+  };
+
+  std::mutex mutex_;
+  std::unique_ptr<Pending> pending_;  // under mutex_; null once completed or abandoned
   std::stop_source stop_;
   std::optional<std::stop_callback<std::function<void()>>> on_stop_;
 };
@@ -90,7 +189,9 @@ template <class Outcome, class Options, class Begin, class Token>
 auto initiate(Options options, Begin begin, Token&& token) {
   const auto initiation = [](auto&& handler, Options own, const Begin& call) {
     using Kept = Operation<Outcome, std::decay_t<decltype(handler)>>;
+    [[maybe_unused]] const auto executor = boost::asio::get_associated_executor(handler);
     auto kept = std::make_shared<Kept>(std::forward<decltype(handler)>(handler), own.stop);
+    if constexpr (Kept::kHasContext) Waits::of(executor).add(kept);
     own.stop = kept->stop();
     call(std::move(own),
          [kept = std::move(kept)](Outcome outcome) { kept->complete(std::move(outcome)); });
@@ -99,13 +200,103 @@ auto initiate(Options options, Begin begin, Token&& token) {
                                                            std::move(begin));
 }
 
-// What the async_acquire() of a class takes: AsyncOptions, or PermitOptions.
+// The options that an async_ call of a class takes, so that this header need not include the class.
 template <class Class, class Options, class Done>
 std::decay_t<Options> options_of(void (Class::*)(Options, Done));
+template <class Class, class Options, class Done>
+std::decay_t<Options> options_of(void (Class::*)(Options, Done) const);
+template <class Class, class Request, class Options, class Done>
+std::decay_t<Options> options_of(void (Class::*)(Request, Options, Done));
+template <class Class>
+using CommitOptionsOf = decltype(options_of(&Class::async_commit));
+template <class Class>
+using CallOptionsOf = decltype(options_of(&Class::async_get));
 template <class Class>
 using AcquireOptionsOf = decltype(options_of(&Class::async_acquire));
 
 }  // namespace asio_detail
+
+// Session::open(). `store` may be a Client.
+template <class Token>
+auto async_open_session(Store& store, SessionOptions session, AsyncOptions options, Token&& token) {
+  return asio_detail::initiate<Result<Session>>(
+      std::move(options),
+      [&store, session](auto own, auto done) {
+        Session::async_open(store, session, std::move(own), std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class Token>
+auto async_open_session(Store& store, SessionOptions session, Token&& token) {
+  return conclave::async_open_session(store, session, {}, std::forward<Token>(token));
+}
+
+// Session::close(). It cannot be cancelled.
+template <class Token>
+auto async_close(Session& session, Token&& token) {
+  return asio_detail::initiate<Result<void>>(
+      AsyncOptions(), [&session](const auto&, auto done) { session.async_close(std::move(done)); },
+      std::forward<Token>(token));
+}
+
+// Succeeds when a Session, a lock, a leadership or a permit is lost.
+template <class Held, class Token>
+auto async_lost(const Held& held, AsyncOptions options, Token&& token) {
+  return asio_detail::initiate<Result<void>>(
+      std::move(options),
+      [&held](auto own, auto done) { held.async_lost(std::move(own), std::move(done)); },
+      std::forward<Token>(token));
+}
+template <class Held, class Token>
+auto async_lost(const Held& held, Token&& token) {
+  return conclave::async_lost(held, {}, std::forward<Token>(token));
+}
+
+// For the txn() of a holder, which takes AsyncOptions, or of a Client, which takes CallOptions.
+template <class Transaction, class Token>
+auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> options,
+                  Token&& token) {
+  return asio_detail::initiate<Result<TxnResult>>(
+      std::move(options),
+      [txn = std::move(txn)](auto own, auto done) {
+        txn.async_commit(std::move(own), std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class Transaction, class Token>
+auto async_commit(Transaction txn, Token&& token) {
+  return conclave::async_commit(std::move(txn), {}, std::forward<Token>(token));
+}
+
+template <class ClientType, class Token>
+auto async_get(ClientType& client, Get get, asio_detail::CallOptionsOf<ClientType> options,
+               Token&& token) {
+  return asio_detail::initiate<Result<GetResult>>(
+      std::move(options),
+      [&client, get = std::move(get)](auto own, auto done) {
+        client.async_get(get, own, std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class ClientType, class Token>
+auto async_get(ClientType& client, Get get, Token&& token) {
+  return conclave::async_get(client, std::move(get), {}, std::forward<Token>(token));
+}
+
+template <class ClientType, class Token>
+auto async_put(ClientType& client, Put put, asio_detail::CallOptionsOf<ClientType> options,
+               Token&& token) {
+  return asio_detail::initiate<Result<PutResult>>(
+      std::move(options),
+      [&client, put = std::move(put)](auto own, auto done) {
+        client.async_put(put, own, std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class ClientType, class Token>
+auto async_put(ClientType& client, Put put, Token&& token) {
+  return conclave::async_put(client, std::move(put), {}, std::forward<Token>(token));
+}
 
 // For a Mutex, SharedMutex, MultiMutex or Semaphore.
 template <class Source, class Token>

@@ -5,6 +5,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <utility>
 
 #include "conclave/machine/own_thread.h"
@@ -67,6 +68,9 @@ T await(Executor& executor, Begin begin) {
   executor.post([completion, begin = std::move(begin)]() mutable {
     begin([completion](T value) { completion->set(std::move(value)); });
   });
+  // A thread of the library may get here while the user destroys the client.
+  const std::stop_callback on_shutdown(executor.shutdown_token(),
+                                       [&completion] { completion->set(forked_child_error()); });
   return completion->wait();
 }
 

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "conclave/session/guest_call.h"
+#include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 
 namespace conclave {
@@ -54,12 +55,27 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
   return std::move(*inner);
 }
 
-Result<TxnResult> GuardedTxn::commit(Duration timeout) const {
+Result<TxnResult> GuardedTxn::commit(Timeout timeout) const {
   Store& store = *store_;
   return read(session::await_as_guest<Result<TxnResult>>(
       store, [&store, timeout, txn = build()](Store::Done<TxnResult> done) mutable {
-        store.txn(std::move(txn), store.executor().now() + timeout, std::move(done));
+        store.txn(std::move(txn), timeout.deadline_from(store.executor().now()), std::move(done));
       }));
+}
+
+void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) const {
+  Executor& executor = store_->executor();
+  const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
+  const auto start = [self = *this, deadline](Handler<TxnResult> finish) {
+    machine::mark_own_thread(self.store_->executor());
+    self.store_->txn(self.build(), deadline,
+                     [self, finish = std::move(finish)](Result<TxnResult> answer) {
+                       finish(self.read(std::move(answer)));
+                     });
+  };
+  const Errc if_under_way = is_read_only(inner_) ? Errc::cancelled : Errc::unknown_outcome;
+  call_with_handler<TxnResult>(executor, std::move(options.stop), if_under_way, start,
+                               std::move(done));
 }
 
 }  // namespace conclave

@@ -8,6 +8,8 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
+#include "conclave/session/handler.h"
 #include "conclave/store/types.h"
 
 namespace conclave {
@@ -83,7 +85,10 @@ class GuardedTxn {
   // was written. unavailable: nothing was written. unknown_outcome: it was sent and not answered,
   // so read before you write again; it was not carried out unless the name was still held. Others
   // as in conclave/base/error.h.
-  Result<TxnResult> commit(Duration timeout = std::chrono::seconds(5)) const;
+  Result<TxnResult> commit(Timeout timeout = std::chrono::seconds(5)) const;
+  // The same with a handler; see handler.h. Without a deadline it waits 5 s. A stop after the
+  // transaction was sent gives unknown_outcome. This object may be destroyed meanwhile.
+  void async_commit(AsyncOptions options, Handler<TxnResult> done) const;
 
   // Turns the store's answer to build() into the result or error that commit() returns.
   Result<TxnResult> read(Result<TxnResult> answer) const;

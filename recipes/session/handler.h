@@ -13,15 +13,23 @@ namespace conclave {
 // for them, however many there are. session/asio.h adapts them to Boost.Asio and co_await.
 //
 // Caveats. A handler runs on the client's loop thread, which also renews the sessions: it must be
-// quick and must not throw. It may make async_ calls, and may destroy a handle, which is then
-// released in the background. A call that would block there fails with invalid_argument, or ends
-// the process as client.h says; release() starts the release and returns unknown_outcome. A stop
-// can come too late: the handler then gets what it has waited for.
+// quick and must not throw. A stop can come too late: the handler then gets what it has waited for.
+//
+// No call of the library waits on that thread, whether a handler or a lost() callback makes it:
+//
+//   async_ calls, and calls that never block   work as usual
+//   destructors, also the Client's             finish their work in the background
+//   release, resign, withdraw, leave, close    do so too, and return unknown_outcome
+//   next() and wait()                          return what has come, or else fail as below
+//   all other blocking calls                   fail with invalid_argument; std's lock calls throw
+//
+// Both errors have the reason ErrorReason::would_deadlock.
 //
 // The handler is called exactly once, with the result that the blocking call would return. Closing
-// the Session ends its waits with session_lost; destroying an Observer or a Directory ends theirs
-// with cancelled. The Mutex, Election or Semaphore may be destroyed while the wait goes on. Only in
-// a forked child is the handler called within the async_ call, with invalid_argument.
+// the Session or destroying the Client ends its waits with session_lost; destroying an Observer or
+// a Directory ends theirs with cancelled. The Mutex, Election or Semaphore may be destroyed while
+// the wait goes on. The handler is called within the async_ call, with invalid_argument, only in a
+// forked child or after the Client has been destroyed.
 //
 //   mutex.async_acquire({.stop = stop}, [](Result<Lock> lock) {
 //     if (lock) hand_to_a_worker(*std::move(lock));

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/session/loss_wait.h"
 #include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -30,9 +31,9 @@ Holding::~Holding() {
   static_cast<void>(give_back(kQuietTimeout));
 }
 
-Result<void> Holding::give_back(std::chrono::milliseconds timeout) {
+Result<void> Holding::give_back(Timeout timeout) {
   if (!claim_) return {};
-  return session::release(claim_, timeout);
+  return session::release(claim_, timeout.length());
 }
 
 void Holding::async_release(Handler<void> done) {
@@ -60,6 +61,11 @@ Instant Holding::valid_until() const {
 }
 std::stop_token Holding::lost() const {
   return claim_ ? claim_->lost() : std::stop_token{};
+}
+
+void Holding::async_lost(AsyncOptions options, Handler<void> done) const {
+  CONCLAVE_CHECK(claim_, "async_lost() of a handle that was moved from");
+  session::async_wait_for_loss(claim_, std::move(options), std::move(done));
 }
 
 Guard Holding::guard() const {

@@ -8,6 +8,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
 #include "conclave/session/handler.h"
 
@@ -47,6 +48,9 @@ class Holding {
   // Fires once: when the session is lost or closed, or an operator has deleted the key. It does not
   // fire when the name is given back.
   std::stop_token lost() const;
+  // Calls `done` with success when lost() fires; see handler.h. Errors: cancelled: the name was
+  // given back, or the stop was requested. timed_out: the deadline has passed.
+  void async_lost(AsyncOptions options, Handler<void> done) const;
 
   // A condition, and a transaction, that hold only while the name is held; see fence.h.
   Guard guard() const;
@@ -62,7 +66,7 @@ class Holding {
   Holding& operator=(Holding&&) noexcept;
   ~Holding();
 
-  Result<void> give_back(std::chrono::milliseconds timeout);
+  Result<void> give_back(Timeout timeout);
   // Drops the claim without releasing it, and leaves this handle in the moved-from state.
   void let_go() { claim_.reset(); }
   // A release has begun that nobody waits for.

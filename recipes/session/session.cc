@@ -1,12 +1,16 @@
 #include "conclave/session/session.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <random>
 #include <string>
 #include <utility>
 
+#include "conclave/base/timeout.h"
 #include "conclave/session/guest_call.h"
+#include "conclave/session/loss_wait.h"
 #include "conclave/session/session_core.h"
+#include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 
 namespace conclave {
@@ -20,12 +24,20 @@ std::uint64_t draw_seed() {
   return (static_cast<std::uint64_t>(device()) << 32) | device();
 }
 
+void start_closing(const std::shared_ptr<SessionCore>& core, Handler<void> done) {
+  if (!core->executor().runs_here()) return done(forked_child_error());
+  core->executor().post([core, done = std::move(done)] {
+    machine::mark_own_thread(core->executor());
+    // The callback keeps the core alive until the store has answered.
+    core->close({Errc::session_lost, "the session was closed"},
+                [core, done](Result<void> closed) { done(std::move(closed)); });
+  });
+}
+
 void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* result) {
   if (core->executor().runs_here() && machine::is_own_thread(core->executor())) {
-    core->executor().post([core] {
-      core->close({Errc::session_lost, "the session was closed"}, [core](const Result<void>&) {});
-    });
-    if (result != nullptr) *result = Error{Errc::unknown_outcome, "it closes in the background"};
+    start_closing(core, [](const Result<void>&) {});
+    if (result != nullptr) *result = machine::background_error("closing the session");
     return;
   }
   Result<void> closed =
@@ -45,23 +57,23 @@ void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* resu
 
 Result<SessionConfig> session::config_of(const SessionOptions& options) {
   SessionConfig config;
-  config.ttl = options.ttl;
+  config.ttl = Timeout(options.ttl).length();
   if (options.ttl < std::chrono::seconds(1)) {
     return Error{Errc::invalid_argument, "a session's TTL must be at least 1 s"};
   }
   config.margin = options.margin == std::chrono::milliseconds(0)
                       ? session::default_margin(config.ttl)
-                      : Duration(options.margin);
-  if (config.margin < Duration(0) || config.margin > config.ttl / 2) {
+                      : Timeout(options.margin).length();
+  if (options.margin.count() < 0 || config.margin > config.ttl / 2) {
     return Error{Errc::invalid_argument, "a session's margin must be at most half of its TTL"};
   }
-  config.renew_interval = options.renew_interval;
-  if (config.renew_interval < Duration(0) || config.renew_interval > config.ttl / 3) {
+  config.renew_interval = Timeout(options.renew_interval).length();
+  if (options.renew_interval.count() < 0 || config.renew_interval > config.ttl / 3) {
     return Error{Errc::invalid_argument,
                  "a session's renew_interval must be at most a third of its TTL"};
   }
-  config.open_timeout = options.open_timeout;
-  config.close_timeout = options.close_timeout;
+  config.open_timeout = Timeout(options.open_timeout).length();
+  config.close_timeout = Timeout(options.close_timeout).length();
   return config;
 }
 
@@ -82,6 +94,25 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
     return Error{Errc::cancelled, "opening the session was cancelled"};
   }
   return Session(core);
+}
+
+void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait,
+                         Handler<Session> done) {
+  // A session that opens after a stop is dropped, which closes it.
+  const auto start = [&store, options, deadline = wait.deadline](const Handler<Session>& finish) {
+    machine::mark_own_thread(store.executor());
+    Result<SessionConfig> config = session::config_of(options);
+    if (!config) return finish(config.error());
+    const Instant now = store.executor().now();
+    const Duration left = std::max(deadline.value_or(Instant::max()), now) - now;
+    config->open_timeout = std::min(config->open_timeout, left);
+    const auto core = std::make_shared<SessionCore>(store, *config, draw_seed());
+    core->open([core, finish](const Result<void>& opened) {
+      finish(opened ? Result<Session>(Session(core)) : opened.error());
+    });
+  };
+  call_with_handler<Session>(store.executor(), std::move(wait.stop), Errc::cancelled, start,
+                             std::move(done));
 }
 
 Session& Session::operator=(Session&& other) noexcept {
@@ -110,6 +141,14 @@ Instant Session::valid_until() const {
 }
 std::stop_token Session::lost() const {
   return core_->lost();
+}
+
+void Session::async_lost(AsyncOptions options, Handler<void> done) const {
+  session::async_wait_for_loss(core_, std::move(options), std::move(done));
+}
+
+void Session::async_close(Handler<void> done) {
+  start_closing(core_, std::move(done));
 }
 
 Result<void> Session::close() {

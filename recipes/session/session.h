@@ -7,6 +7,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/session/handler.h"
 #include "conclave/store/types.h"
 
 namespace conclave {
@@ -58,10 +59,13 @@ struct SessionOptions {
 // is suspended. A lost session stays lost: open a new one. The session also removes keys of locks
 // whose creation or removal was never acknowledged; what it could not remove ends with the lease.
 //
-// Threads: every method from any thread. lost() callbacks run on the client's loop thread: they
-// must not block, and a blocking call of the library from one would wait for ever. Lifetime: the
-// Client (or Store) must outlive the session and everything that was made on it. Handles that
-// outlive their session answer session_lost.
+// Threads: every method from any thread. lost() callbacks run on the client's loop thread, under
+// the rules for handlers in handler.h.
+//
+// Lifetime: a Client, its sessions and their handles may be destroyed in any order. Handles that
+// outlive their session answer session_lost. A session that outlives its Client is lost, but its
+// lease is not revoked: others then wait for its locks until the TTL has passed. A Store that you
+// have written must outlive everything that was made on it.
 //
 //   Result<Session> session = Session::open(client, {.ttl = std::chrono::seconds(10)});
 //   if (!session) return session.error();
@@ -74,6 +78,9 @@ class Session {
   // After an error nothing is held. A lease whose grant was not answered has no keys and expires by
   // itself.
   static Result<Session> open(Store& store, SessionOptions options = {}, std::stop_token stop = {});
+  // The same with a handler; see handler.h. A deadline in `wait` shortens open_timeout.
+  static void async_open(Store& store, SessionOptions options, AsyncOptions wait,
+                         Handler<Session> done);
 
   Session(Session&&) noexcept = default;
   Session& operator=(Session&&) noexcept;
@@ -88,11 +95,15 @@ class Session {
   Instant valid_until() const;
   // Fires once, when the session is lost or closed.
   std::stop_token lost() const;
+  // Calls `done` with success at that moment. Errors: cancelled and timed_out, as `options` say.
+  void async_lost(AsyncOptions options, Handler<void> done) const;
 
   // Revokes the lease. Everything that depends on the session ends at once, first in this process,
   // then in the store. Waits close_timeout at most. A second call does nothing and succeeds. Even
   // after an error the session is closed, and the lease expires within its TTL.
   Result<void> close();
+  // The same with a handler. The session may be destroyed meanwhile, and that does not block.
+  void async_close(Handler<void> done);
 
   // For the handles of recipes.
   const std::shared_ptr<session::SessionCore>& core() const { return core_; }

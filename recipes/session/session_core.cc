@@ -20,6 +20,13 @@ void SessionCore::open(Done done) {
     return done(Error{Errc::cancelled, "the session was closed before it opened"});
   }
   opened_ = std::move(done);
+  on_shutdown_.emplace(executor().shutdown_token(), [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    const Error reason{Errc::session_lost, "the client was destroyed"};
+    if (const Done closed = std::exchange(self->closed_, nullptr)) closed(reason);
+    self->close(reason, [](const Result<void>&) {});
+  });
   machine_.open(executor().now());
   run();
 }

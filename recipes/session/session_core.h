@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <vector>
 
@@ -53,6 +54,7 @@ class SessionCore : public machine::Driver<SessionCore> {
 
   void open(Done done);
   void close(Error reason, Done done);
+  bool is_lost() const { return ended_; }
   // Ends the session if the last response came from a cluster that did not grant the lease. Members
   // call this before they act on a response, because a key missing from another cluster proves
   // nothing.
@@ -118,6 +120,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::atomic<Duration::rep> valid_until_ns_;
   std::atomic<Duration::rep> jeopardy_at_ns_;
   std::stop_source lost_;
+
+  std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
 };
 
 }  // namespace conclave::session

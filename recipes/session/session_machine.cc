@@ -108,6 +108,7 @@ void SessionMachine::acknowledge(Instant now, Instant sent_at, Duration ttl) {
   const Duration interval = config_.renew_interval > 0s ? config_.renew_interval : ttl / 3;
   renewal_due_ = counted_from + interval;
   catching_up_ = false;
+  last_error_.reason = ErrorReason::none;
   next_send_ = std::min(relaxed_ ? counted_from + ttl / 3 : renewal_due_, valid_until);
   if (phase_ == Phase::opening) {
     if (now >= valid_until_) return send_renew(now);
@@ -137,7 +138,12 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
 
 bool SessionMachine::expire(Instant now) {
   if (phase_ != Phase::open || now < valid_until_ || CONCLAVE_PLANTED(ignore_expiry)) return false;
-  lose(now, {Errc::session_lost, "no renewal was acknowledged in time"});
+  Error reason{Errc::session_lost, "no renewal was acknowledged in time"};
+  if (last_error_.reason == ErrorReason::login_refused) {
+    reason.message = "the store refuses the login that a renewal needs: " + last_error_.message;
+    reason.reason = last_error_.reason;
+  }
+  lose(now, std::move(reason));
   return true;
 }
 

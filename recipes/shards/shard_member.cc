@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/session/key_part.h"
 #include "conclave/shards/shards_core.h"
 
@@ -37,13 +38,13 @@ Result<void> check(const std::string& group, const ShardOptions& options) {
 Result<ShardMember> ShardMember::join(Session& session, std::string group, ShardOptions options) {
   if (Result<void> good = check(group, options); !good) return good.error();
   if (!session.valid()) return Error{Errc::session_lost, "the session is lost"};
-  const auto core =
-      std::make_shared<ShardsCore>(session.core(), ShardsConfig{.group = std::move(group),
-                                                                .name = std::move(options.name),
-                                                                .shards = options.shards,
-                                                                .join_delay = options.join_delay,
-                                                                .lease = session.lease(),
-                                                                .nonce = draw()});
+  const auto core = std::make_shared<ShardsCore>(
+      session.core(), ShardsConfig{.group = std::move(group),
+                                   .name = std::move(options.name),
+                                   .shards = options.shards,
+                                   .join_delay = Timeout(options.join_delay).length(),
+                                   .lease = session.lease(),
+                                   .nonce = draw()});
   core->executor().post([core] { core->start(); });
   return ShardMember(core);
 }
@@ -67,7 +68,8 @@ std::vector<OwnedShard> ShardMember::shards() const {
 Result<std::vector<OwnedShard>> ShardMember::next(const std::vector<OwnedShard>& seen,
                                                   std::stop_token stop,
                                                   std::optional<Instant> deadline) const {
-  return core_->next(seen, stop, deadline);
+  return machine::explain_early_timeout(core_->executor(), deadline,
+                                        core_->next(seen, stop, deadline));
 }
 void ShardMember::give_back(const OwnedShard& shard) {
   core_->hide(shard);
@@ -80,11 +82,12 @@ GuardedTxn ShardMember::txn(const OwnedShard& shard) const {
   return {core_->store(), guard(shard)};
 }
 
-Result<void> ShardMember::leave(std::chrono::milliseconds timeout) {
+Result<void> ShardMember::leave(Timeout timeout) {
   CONCLAVE_CHECK(core_, "leave() of a ShardMember that was moved from");
   Executor& executor = core_->executor();
   executor.post([core = core_] { core->leave(); });
-  return core_->wait_out(executor.now() + timeout);
+  if (machine::is_own_thread(executor)) return machine::background_error("leaving the group");
+  return core_->wait_out(timeout.deadline_from(executor.now()));
 }
 
 }  // namespace conclave

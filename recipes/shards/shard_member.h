@@ -10,6 +10,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
 #include "conclave/session/session.h"
 
@@ -54,7 +55,7 @@ struct OwnedShard {
 // if a member does not give a shard back, the next owner keeps waiting. A shard can go without
 // having been `wanted`: when its key is deleted, or the store is restored.
 //
-// Threads: any. Lifetime: the Session's Client must outlive it. A member that loses its session
+// Threads: any. Lifetime: the Session's Client should outlive it. A member that loses its session
 // loses all its shards: open a new session and join again.
 //
 //   Result<ShardMember> member = ShardMember::join(session, "mail", {.name = "web-3"});
@@ -105,7 +106,7 @@ class ShardMember {
 
   // Gives all shards back, so stop working on them first, and waits until the others know. Errors:
   // timed_out: they learn it later, at the end of the session's lease at the latest; session_lost.
-  Result<void> leave(std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  Result<void> leave(Timeout timeout = std::chrono::seconds(5));
 
  private:
   explicit ShardMember(std::shared_ptr<shards::ShardsCore> core);

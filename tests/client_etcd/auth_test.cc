@@ -1,4 +1,5 @@
 #include <filesystem>
+#include <fstream>
 
 #include "tests/client_etcd/etcd_fixture.h"
 
@@ -55,6 +56,22 @@ TEST_F(Authentication, OpensWhatTheUserMayUse) {
   EXPECT_EQ(unwrap(mine.next({}, seconds(30))).events.at(0).kv.value, "w");
   unwrap(client().grant(seconds(60), 5));
   unwrap(client().renew(5));
+}
+
+TEST_F(Authentication, ReadsThePasswordFileForEachLogin) {
+  const std::string file = directory_.path() / "password";
+  std::ofstream(file) << "secret\r\n";
+  connect({.user = "ann", .password_file = file});
+  unwrap(client().put("app/k", "1"));
+  // The operand's CR is stored with the password.
+  etcdctl({"--user", "root:rootpw", "user", "delete", "ann"});
+  etcdctl({"--user", "root:rootpw", "user", "add", "ann:second\r"});
+  etcdctl({"--user", "root:rootpw", "user", "grant-role", "ann", "app"});
+  EXPECT_EQ(client().put("app/k", "2").error().reason, ErrorReason::login_refused);
+  std::ofstream(file) << "second\r\n";
+  unwrap(client().put("app/k", "3"));
+  EXPECT_EQ(client().put("other", "v").error().reason, ErrorReason::missing_right);
+  EXPECT_EQ(Client::connect({.user = "ann", .password_file = file + "x"}).error().code, Errc::io);
 }
 
 // The server keeps tokens in memory, so after a restart it knows none of them.

@@ -19,9 +19,8 @@ namespace conclave {
 class EtcdFixture : public ::testing::Test {
  protected:
   void start(int members, ClientOptions options = {}, std::vector<std::string> flags = {}) {
-    const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
-    if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
-    cluster_ = std::make_unique<test::EtcdCluster>(binary, members, std::move(flags));
+    if (binary_.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
+    cluster_ = std::make_unique<test::EtcdCluster>(binary_, members, std::move(flags));
     connect(std::move(options));
     ASSERT_TRUE(test::wait_until([this] { return client_->get("ready").has_value(); }))
         << cluster_->log(0);
@@ -36,6 +35,7 @@ class EtcdFixture : public ::testing::Test {
 
   Client& client() { return *client_; }
 
+  std::string binary_ = test::etcd_binary(CONCLAVE_PEERS_DIR);
   std::unique_ptr<test::EtcdCluster> cluster_;
   std::unique_ptr<Client> client_;
 };

@@ -15,12 +15,14 @@ class Tls : public EtcdFixture {
     make_authority("stranger");
     make_certificate("server", "ca");
     make_certificate("client", "ca");
+    flags_.insert(flags_.end(),
+                  {"--cert-file", file("server.pem"), "--key-file", file("server.key"),
+                   "--trusted-ca-file", file("ca.pem"), "--client-cert-auth"});
     start(1,
           {.tls = {.ca_file = file("ca.pem"),
                    .cert_file = file("client.pem"),
                    .key_file = file("client.key")}},
-          {"--cert-file", file("server.pem"), "--key-file", file("server.key"), "--trusted-ca-file",
-           file("ca.pem"), "--client-cert-auth"});
+          flags_);
   }
 
   std::string file(const std::string& name) const { return (directory_.path() / name).string(); }
@@ -40,7 +42,7 @@ class Tls : public EtcdFixture {
   void make_certificate(const std::string& name, const std::string& authority) {
     std::ofstream(file("extensions")) << "subjectAltName=IP:127.0.0.1,DNS:store.example\n"
                                          "extendedKeyUsage=serverAuth,clientAuth\n";
-    openssl({"req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
+    openssl({"req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:" + curve_, "-nodes", "-subj",
              "/CN=" + name, "-keyout", file(name + ".key"), "-out", file(name + ".csr")});
     openssl({"x509", "-req", "-days", "2", "-in", file(name + ".csr"), "-CA",
              file(authority + ".pem"), "-CAkey", file(authority + ".key"), "-CAcreateserial",
@@ -49,7 +51,24 @@ class Tls : public EtcdFixture {
 
   static constexpr const char* kOpenssl = "/usr/bin/openssl";
   test::TempDir directory_;
+  std::string curve_ = "prime256v1";
+  std::vector<std::string> flags_;
 };
+
+class Tls12WithP384 : public Tls {
+ protected:
+  Tls12WithP384() {
+    // etcd 3.4 cannot be limited to TLS 1.2.
+    binary_ = CONCLAVE_PEERS_DIR "/etcd-3.7";
+    if (!std::filesystem::exists(binary_)) binary_.clear();
+    flags_ = {"--tls-max-version", "TLS1.2"};
+    curve_ = "secp384r1";
+  }
+};
+
+TEST_F(Tls12WithP384, BothSidesMayHaveSuchAKey) {
+  unwrap(client().put("k", "v"));
+}
 
 TEST_F(Tls, BothSidesProveWhoTheyAre) {
   unwrap(client().put("k", "v"));

@@ -58,8 +58,9 @@ foreach(recipe IN ITEMS semaphore registry shards)
 endforeach()
 # Readers, several locks, tokens and the waits without a thread.
 conclave_test(recipes_lock_modes_test
-  SOURCES lock_modes_test.cc
-  LINKS conclave_client conclave_lock conclave_election conclave_registry conclave_semaphore Boost::headers
+  SOURCES handles_test.cc lock_modes_test.cc
+  LINKS conclave_client conclave_lock conclave_election conclave_once conclave_registry conclave_rollout
+        conclave_semaphore conclave_shards Boost::headers
   LABELS etcd
   TIMEOUT 300)
 target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")

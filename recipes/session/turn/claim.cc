@@ -10,7 +10,15 @@ namespace {
 // A claim delays reporting a failed wait by up to this long, so that it can remove its keys first.
 constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
 
+// A healthy store may take this long to answer, so a shorter wait proves no outage.
+constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
+
 }  // namespace
+
+Error error_of_wait(Error error, Duration waited) {
+  if (error.code != Errc::unavailable || waited >= kLongestRoundTrip) return error;
+  return {Errc::timed_out, "the wait timed out before the store had answered"};
+}
 
 Claim::Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys)
     : Driver(session->store()),
@@ -19,6 +27,7 @@ Claim::Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, boo
       returns_nonce_(reuses_keys) {}
 
 void Claim::start(Done done, std::function<void()> waiting) {
+  started_at_ = executor().now();
   wait_done_ = std::move(done);
   waiting_ = std::move(waiting);
   nonce_ = returns_nonce_ ? session_->borrow_nonce() : session_->draw_nonce();
@@ -122,7 +131,7 @@ void Claim::report(const Granted& granted) {
 }
 
 void Claim::report(Ended ended) {
-  ended_ = std::move(ended.error);
+  ended_ = error_of_wait(std::move(ended.error), executor().now() - started_at_);
   grace_timer_ = executor().run_at(executor().now() + kRemovalGrace, [weak = weak_from_this()] {
     const auto self = weak.lock();
     if (!self) return;
@@ -134,6 +143,7 @@ void Claim::report(Ended ended) {
 
 void Claim::report(ClaimLost lost) {
   held_ = false;
+  is_lost_ = true;
   loss_ = std::move(lost.reason);
   guests::request_stop(executor(), lost_);
 }

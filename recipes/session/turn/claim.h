@@ -18,6 +18,10 @@
 
 namespace conclave::session {
 
+// The error for the user of a wait that has ended with `error`. A wait that was too short for a
+// round trip has timed out, and does not blame the store.
+Error error_of_wait(Error error, Duration waited);
+
 // A lock or a leadership: a user waits for it, holds it and releases it, and it ends with its
 // session. Runs the recipe's ClaimMachine and tells its user about each step. No call blocks.
 //
@@ -41,6 +45,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void start(Done done, std::function<void()> waiting);
   void cancel();
   void release(Instant deadline, Done done);
+  bool is_lost() const { return is_lost_; }
   void on_session_lost(const Error& reason) override;
 
   bool valid() const { return held_.load() && (outlives_session_ || session_->valid()); }
@@ -87,6 +92,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   MakeMachine make_machine_;
   std::unique_ptr<ClaimMachine> machine_;  // created by start()
   std::uint64_t nonce_ = 0;
+  Instant started_at_;
+  bool is_lost_ = false;
   bool returns_nonce_;
   KeptWatches::Follower follower_;
   RenewalNeed need_ = RenewalNeed::none;

@@ -15,6 +15,10 @@ Duration status_lifetime(std::int64_t keys) {
   return std::min<Duration>(keys * std::chrono::milliseconds(100), std::chrono::minutes(10));
 }
 
+Duration status_pause(Timeout interval) {
+  return std::max<Duration>(interval.length(), std::chrono::milliseconds(1));
+}
+
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options) {
   Executor& executor = claim->executor();
   if (!executor.runs_here()) return forked_child_error();
@@ -38,7 +42,8 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
     // The first nudge says that somebody else comes first.
     bool waiting = false;
     Instant stale_at = Instant::min();
-    while (!completion->wait_for(waiting ? options.status_interval : std::chrono::hours(1))) {
+    while (!completion->wait_for(waiting ? status_pause(options.status_interval)
+                                         : Timeout::kLongest)) {
       waiting = true;
       const Instant now = executor.now();
       const bool stale = moved->exchange(false) || now >= stale_at;
@@ -55,7 +60,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
   Executor& executor = claim->executor();
   if (machine::is_own_thread(executor)) {
     async_release(claim, timeout, [](const Result<void>&) {});
-    return Error{Errc::unknown_outcome, "the release goes on in the background"};
+    return machine::background_error("the release");
   }
   return await_as_guest<Result<void>>(claim->store(), [claim, timeout](Claim::Done done) {
     claim->release(claim->executor().now() + timeout, std::move(done));

@@ -8,6 +8,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/turn/claim.h"
 
 namespace conclave::session {
@@ -26,6 +27,9 @@ struct ClaimWait {
 // How long a waiter goes by what it has read of a queue of so many keys. The time grows with the
 // queue, so that what an idle waiter costs the store does not.
 Duration status_lifetime(std::int64_t keys);
+
+// The time between two reports of a waiter, for any `status_interval` that a user may give.
+Duration status_pause(Timeout interval);
 
 // Starts the claim and blocks until it is granted. Errors: those with which its machine ends.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);

@@ -306,18 +306,26 @@ TEST_F(CallerTest, DestroyedWithCallsUnderWay) {
 
 class AuthenticationTest : public CallerTest {
  protected:
-  void expect_authentication_and_answer(const std::string& token) {
+  void expect_authentication_and_answer(const std::string& token,
+                                        const std::string& password = "secret") {
     auto call = network_.take_call();
     ASSERT_EQ(call.method, "/etcdserverpb.Auth/Authenticate");
     EXPECT_EQ(call.token, "");
     etcdserverpb::AuthenticateRequest request;
     ASSERT_TRUE(request.ParseFromString(call.request));
     EXPECT_EQ(request.name(), "ann");
-    EXPECT_EQ(request.password(), "secret");
+    EXPECT_EQ(request.password(), password);
     etcdserverpb::AuthenticateResponse reply;
     reply.set_token(token);
-    call.answer(reply);
+    if (token.empty()) {
+      call.answer(CallStatus{3, "etcdserver: authentication failed, invalid user ID or password"});
+    } else {
+      call.answer(reply);
+    }
     executor_.run();
+  }
+  void expect_authentication_and_refuse(const std::string& password) {
+    expect_authentication_and_answer("", password);
   }
 };
 
@@ -343,6 +351,50 @@ TEST_F(AuthenticationTest, IsRepeatedOnceForATokenThatExpired) {
   executor_.run();
   ASSERT_TRUE(put_);
   EXPECT_EQ(put_->error().code, Errc::permission_denied);
+}
+
+TEST_F(AuthenticationTest, IsRepeatedUntilTheDeadlineForOutdatedTokens) {
+  open({"a:1"}, {.user = "ann", .password = "secret"});
+  put(60 * kSecond);
+  int logins = 0;
+  for (; !put_ && logins < 100; ++logins) {
+    expect_authentication_and_answer("t" + std::to_string(logins));
+    answer(CallStatus{3, "etcdserver: revision of auth store is old"});
+    while (!put_ && !network_.has_call()) executor_.advance(milliseconds(10));
+  }
+  EXPECT_GT(logins, 50);
+  ASSERT_TRUE(put_);
+  EXPECT_EQ(put_->error().code, Errc::unavailable);
+  EXPECT_EQ(put_->error().reason, ErrorReason::token_outdated);
+}
+
+TEST_F(AuthenticationTest, TriesTheCurrentPasswordAndThenTheFormerOne) {
+  std::vector<std::string> file{"secret"};
+  int refusals = 0;
+  open({"a:1"}, {.user = "ann",
+                 .read_passwords = [&] { return file; },
+                 .on_refused = [&](const Error&) { ++refusals; }});
+  const auto expire_token = [this] { answer(CallStatus{16, "etcdserver: invalid auth token"}); };
+  get();
+  expect_authentication_and_answer("t1");
+  file = {"new"};
+  expire_token();
+  expect_authentication_and_refuse("new");
+  expect_authentication_and_answer("t2");
+  answer(range_reply());
+  EXPECT_EQ(refusals, 0);
+  for (const bool has_token : {true, false}) {
+    got_.reset();
+    get();
+    if (has_token) expire_token();
+    expect_authentication_and_refuse("new");
+    expect_authentication_and_refuse("secret");
+    EXPECT_EQ(got_.value().error().reason, ErrorReason::login_refused);
+    EXPECT_EQ(refusals, 1);
+  }
+  file = {"newer"};
+  put();
+  expect_authentication_and_answer("t3", "newer");
 }
 
 TEST_F(AuthenticationTest, WrongPasswordIsSaidToEveryWaiter) {

@@ -67,6 +67,26 @@ TEST_F(TlsFilesTest, ACertificateThatIsOnlyForServersIsSuspected) {
   EXPECT_EQ(suspicion({}), "");
 }
 
+TEST_F(TlsFilesTest, ARefusedHandshakeSuggestsTheVersionOfTls) {
+  const TlsFiles files = TlsFiles::read({}).value();
+  EXPECT_THAT(files.suspicion("sslv3 alert handshake failure"), testing::HasSubstr("TLS 1.2"));
+}
+
+TEST_F(TlsFilesTest, ACertificateOutsideItsValidityReplacesNoValidOne) {
+  const auto save_one = [this](const test::ToIssue& wanted) {
+    const test::Issued made = test::issue(wanted);
+    return save(test::kCertificate, made.pem(), made.key_pem());
+  };
+  TlsFiles files = TlsFiles::read(save_one({})).value();
+  save_one({.ends_in_s = -60});
+  EXPECT_FALSE(files.refresh());
+  EXPECT_THAT(files.suspicion(""), testing::HasSubstr("/cert has expired"));
+  save_one({.begins_in_s = 600});
+  EXPECT_FALSE(files.refresh());
+  save_one({});
+  EXPECT_TRUE(files.refresh());
+}
+
 TEST_F(TlsFilesTest, ARenewalCountsOnceItIsWhole) {
   const std::string old = test::kCertificate;
   TlsFiles files = TlsFiles::read(save(old, old, test::kPrivateKey)).value();

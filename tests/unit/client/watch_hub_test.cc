@@ -330,6 +330,32 @@ TEST_F(WatchHubTest, DeniedWatchFailsAfterOneNewToken) {
   EXPECT_EQ(watched->notices[0].error.code, Errc::permission_denied);
 }
 
+TEST_F(WatchHubTest, DeniedWatchWithASignedTokenFailsOnlyIfAReadIsDeniedToo) {
+  open({"a:1"}, {.user = "ann", .password = "secret"});
+  const auto watched = watch("x");
+  for (int round = 0; round < 4; ++round) {
+    EXPECT_EQ(watched->count(Kind::failed), 0);
+    etcdserverpb::AuthenticateResponse reply;
+    reply.set_token("a.signed." + std::to_string(round));
+    network_.take_call().answer(reply);
+    executor_.run();
+    WatchResponse denied;
+    denied.set_watch_id(network_.stream().take<WatchRequest>().create_request().watch_id());
+    denied.set_created(true);
+    denied.set_canceled(true);
+    denied.set_cancel_reason("etcdserver: permission denied");
+    send(denied);
+    if (round == 3) {
+      network_.take_call().answer(CallStatus{7, "etcdserver: permission denied"});
+    } else if (round > 0) {
+      network_.take_call().answer(etcdserverpb::RangeResponse());
+    }
+    executor_.advance(kSecond);
+  }
+  ASSERT_EQ(watched->count(Kind::failed), 1);
+  EXPECT_EQ(watched->notices[0].error.reason, ErrorReason::missing_right);
+}
+
 TEST_F(WatchHubTest, NegativeStartIsRefusedWithoutAskingAnybody) {
   open({"a:1"});
   const auto watched = watch("x", -1);

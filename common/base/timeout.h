@@ -1,0 +1,45 @@
+#pragma once
+
+#include <chrono>
+
+#include "conclave/base/clock.h"
+
+namespace conclave {
+
+// A timeout, made from a std::chrono::duration of any unit without overflowing. A negative duration
+// counts as zero. A very long one, such as hours::max(), means no limit.
+//
+//   lock->release(std::chrono::seconds(1));
+//   mutex.try_acquire_for(std::chrono::milliseconds::max());
+class Timeout {
+ public:
+  // Stands for no limit. A few times this length can be added to a clock without an overflow.
+  static constexpr Duration kLongest = std::chrono::hours(24 * 365 * 50);
+
+  constexpr Timeout() = default;
+  template <class Rep, class Period>
+  constexpr Timeout(std::chrono::duration<Rep, Period> length) {  // NOLINT: implicit on purpose
+    const Unbounded exact = length;
+    if (exact > Unbounded(kLongest)) {
+      length_ = kLongest;
+    } else if (exact > Unbounded::zero()) {
+      length_ = std::chrono::ceil<Duration>(length);
+    }
+  }
+
+  // The time that is left until `deadline`, by the deadline's own clock.
+  template <class Clock, class Length>
+  static Timeout until(const std::chrono::time_point<Clock, Length>& deadline) {
+    return Unbounded(deadline.time_since_epoch()) - Unbounded(Clock::now().time_since_epoch());
+  }
+
+  constexpr Duration length() const { return length_; }
+  constexpr Instant deadline_from(Instant now) const { return now + length_; }
+
+ private:
+  using Unbounded = std::chrono::duration<long double, std::nano>;
+
+  Duration length_{};
+};
+
+}  // namespace conclave

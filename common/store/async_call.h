@@ -1,0 +1,47 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <utility>
+
+#include "conclave/base/result.h"
+#include "conclave/store/store.h"
+
+namespace conclave {
+
+// Runs `start(finish)` as a task, and passes the result that it gives to `finish` on to a user's
+// handler. If `stop` is requested or the executor ends first, the handler gets `if_under_way`, and
+// the result is dropped. Any thread may call it.
+template <class T, class Start>
+void call_with_handler(Executor& executor, std::stop_token stop, Errc if_under_way, Start start,
+                       Store::Done<T> done) {
+  struct Call {
+    void finish(Result<T> result) {
+      if (const Store::Done<T> handler = std::exchange(done, nullptr)) handler(std::move(result));
+    }
+
+    Store::Done<T> done;
+    std::optional<std::stop_callback<Executor::Task>> on_stop;
+    std::optional<std::stop_callback<Executor::Task>> on_shutdown;
+  };
+  if (!executor.runs_here()) return done(forked_child_error());
+  const auto call = std::make_shared<Call>();
+  call->done = std::move(done);
+  executor.post(
+      [&executor, call, stop = std::move(stop), if_under_way, start = std::move(start)]() mutable {
+        if (stop.stop_requested()) {
+          return call->finish(Error{Errc::cancelled, "stopped before it was sent"});
+        }
+        const auto give_up = [weak = std::weak_ptr(call), if_under_way] {
+          const auto waiting = weak.lock();
+          if (waiting) waiting->finish(Error{if_under_way, "stopped while waiting for the answer"});
+        };
+        call->on_stop.emplace(stop, [&executor, give_up] { executor.post(give_up); });
+        call->on_shutdown.emplace(executor.shutdown_token(), give_up);
+        start([call](Result<T> result) { call->finish(std::move(result)); });
+      });
+}
+
+}  // namespace conclave
