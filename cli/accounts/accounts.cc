@@ -66,7 +66,7 @@ Result<std::string> new_password(const Arguments& arguments, const std::string& 
   }
   const auto typed = [](const std::string& question) {
     const char* text = ::getpass(question.c_str());  // NOLINT(concurrency-mt-unsafe): one thread
-    return std::string(text != nullptr ? text : "");
+    return password_in(text != nullptr ? text : "");
   };
   const std::string password = typed("Password of " + user + ": ");
   if (password.empty()) return Error{Errc::invalid_argument, "the password is empty"};

@@ -72,16 +72,18 @@ Result<void> Arguments::read_password_files(const FileReader& read) {
     if (password.empty()) {
       return Error{Errc::io, named.origin + ": the first line of " + named.text + " is empty"};
     }
+    const std::string raw = bytes->starts_with(password + '\r') ? password + '\r' : password;
     if (prefix.empty()) {
-      values_["password"] = {.text = password, .given = true, .origin = named.origin};
+      values_["password"] = {
+          .text = password, .given = true, .origin = named.origin, .raw_text = raw};
       continue;
     }
     std::string& login = values_["dest-user"].text;
     if (login.empty() || login.find(':') != std::string::npos) {
       return Error{Errc::invalid_argument, named.origin + " needs --dest-user with a NAME alone"};
     }
+    values_["dest-user"].raw_text = login + ":" + raw;
     login += ":" + password;
-    values_["dest-user"].raw_text.reset();
   }
   return {};
 }

@@ -3,10 +3,15 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <string_view>
 #include <system_error>
 #include <utility>
+
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 namespace conclave::cli {
 namespace {
@@ -59,6 +64,20 @@ Result<std::string> read_password_file(const std::string& path) {
   if (std::ferror(file) != 0) return failure(std::generic_category().message(errno));
   if (bytes.size() > kBytesMax) return failure("it is too long for a password");
   return bytes;
+}
+
+std::string keep_password_in_memory(const std::string& password) {
+  // /proc may count processes in another namespace than getpid() does.
+  std::error_code no_proc;
+  const std::filesystem::path self = std::filesystem::canonical("/proc/self", no_proc);
+  const int file = no_proc ? -1 : ::memfd_create("password", MFD_CLOEXEC);
+  if (file < 0) return {};
+  if (::write(file, password.data(), password.size()) != std::ssize(password) ||
+      ::fchmod(file, S_IRUSR) != 0) {
+    ::close(file);
+    return {};
+  }
+  return self / "fd" / std::to_string(file);
 }
 
 }  // namespace conclave::cli

@@ -15,4 +15,8 @@ void hide_passwords(const Arguments& arguments, std::span<char* const> words);
 // The bytes of a file of 64 KiB at most; "-" is standard input. Errors: io, with the path.
 Result<std::string> read_password_file(const std::string& path);
 
+// Puts the password into a file that exists only in this process's memory, and returns a path below
+// /proc by which processes of the same user can read it until this one ends. Empty if that fails.
+std::string keep_password_in_memory(const std::string& password);
+
 }  // namespace conclave::cli

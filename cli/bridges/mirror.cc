@@ -110,9 +110,7 @@ Result<Client> connect_to(const Arguments& arguments) {
   options.tls.ca_file = arguments.text("dest-cacert");
   options.tls.cert_file = arguments.text("dest-cert");
   options.tls.key_file = arguments.text("dest-key");
-  const std::string user = arguments.text("dest-user");
-  options.user = user.substr(0, user.find(':'));
-  if (options.user != user) options.password = user.substr(options.user.size() + 1);
+  set_login(arguments, "dest-", options);
   auto client = Client::connect(std::move(options));
   const std::string to = arguments.text("to");
   if (client || to.find(':') != std::string::npos) return client;

@@ -11,7 +11,10 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/client/core/verdict.h"
 
 namespace conclave::cli {
@@ -116,34 +119,60 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   options.tls.ca_file = arguments.text("cacert");
   options.tls.cert_file = arguments.text("cert");
   options.tls.key_file = arguments.text("key");
-  options.user = arguments.text("user");
-  options.password = arguments.text("password");
-  const std::size_t colon = options.user.find(':');
-  if (colon != std::string::npos && !arguments.has("password")) {
-    options.password = options.user.substr(colon + 1);
-    options.user.resize(colon);
-  } else if (!options.user.empty() && !arguments.has("password")) {
+  set_login(arguments, "", options);
+  const bool has_password = arguments.has("password") || options.user != arguments.text("user");
+  if (!options.user.empty() && !has_password) {
     const char* typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): one thread yet
     if (typed == nullptr)
       return Error{Errc::invalid_argument, "--user needs --password or --password-file"};
-    options.password = typed;
+    // Without a terminal the answer comes from standard input, which may have Windows line ends.
+    options.password = password_in(typed);
+    options.fallback_password = typed;
   }
   return options;
+}
+
+void set_login(const Arguments& arguments, const std::string& prefix, ClientOptions& options) {
+  options.user = arguments.text(prefix + "user");
+  if (prefix.empty() && arguments.has("password")) {
+    options.password = arguments.text("password");
+    options.fallback_password = arguments.raw_text("password");
+  } else if (const std::size_t colon = options.user.find(':'); colon != std::string::npos) {
+    const std::string given = arguments.raw_text(prefix + "user");
+    options.password = options.user.substr(colon + 1);
+    options.fallback_password = given.substr(given.find(':') + 1);
+    options.user.resize(colon);
+  }
+  const std::string file = prefix + "password-file";
+  if (arguments.has(file) && can_be_read_again(arguments.text(file))) {
+    options.password_file = arguments.text(file);
+  }
+  const std::string advice = options.password_file.empty()
+                                 ? "restart with the current password"
+                                 : "write the current password into " + options.password_file;
+  options.on_login_refused = [user = printable(options.user), advice](const Error& error) {
+    say("the store refuses the login of " + user + " (" + error.message + "); " + advice);
+  };
 }
 
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments) {
   std::vector<std::pair<std::string, std::string>> variables;
   for (const char* flag : {"endpoints", "dial-timeout", "user"}) {
-    if (arguments.has(flag)) variables.emplace_back(variable_of(flag), arguments.text(flag));
+    if (arguments.has(flag)) variables.emplace_back(variable_of(flag), arguments.raw_text(flag));
   }
-  // The password stays out of the environment if the command can read its file, too. The variable
-  // that is not used is set to nothing, in case the command would inherit it.
+  // A password from a file or a pipe stays out of the environment. The variable that is not used is
+  // set to nothing, in case the command would inherit it.
   std::vector<const char*> files{"cacert", "cert", "key"};
-  if (arguments.has("password-file") && can_be_read_again(arguments.text("password-file"))) {
-    files.push_back("password-file");
+  if (arguments.has("password-file")) {
     variables.emplace_back(variable_of("password"), "");
+    if (can_be_read_again(arguments.text("password-file"))) {
+      files.push_back("password-file");
+    } else {
+      static const std::string kept = keep_password_in_memory(arguments.raw_text("password"));
+      variables.emplace_back(variable_of("password-file"), kept);
+    }
   } else if (arguments.has("user")) {
-    variables.emplace_back(variable_of("password"), arguments.text("password"));
+    variables.emplace_back(variable_of("password"), arguments.raw_text("password"));
     variables.emplace_back(variable_of("password-file"), "");
   }
   for (const char* flag : files) {

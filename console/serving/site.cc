@@ -169,6 +169,10 @@ Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::st
   ClientOptions store = options_.store;
   store.user = user;
   store.password = password;
+  // A visitor must never be let in by the operator's password.
+  store.fallback_password.clear();
+  store.password_file.clear();
+  store.on_login_refused = nullptr;
   Result<Client> client = Client::connect(std::move(store));
   if (!client) return client.error();
   const auto wake = [this] {

@@ -41,6 +41,15 @@ class AccountsTest : public CommandTest {
     return run(std::move(words));
   }
   Ended as_root(Words words) { return as("root:r", std::move(words)); }
+  // Runs the command without a terminal, and pipes the output of printf `format` to it.
+  Ended piped(const std::string& format, Words words) {
+    std::ofstream(file("piped")) << "#!/bin/sh\nprintf '" << format
+                                 << "' | setsid -w " CONCLAVE_COMMAND " \"$@\"";
+    std::filesystem::permissions(file("piped"), std::filesystem::perms::owner_all);
+    Process& process = start(file("piped"), std::move(words));
+    const int status = status_of(process);
+    return {status, process.output()};
+  }
 };
 
 TEST_F(AccountsTest, ARecipeSaysWhichRightIsMissing) {
@@ -73,6 +82,45 @@ TEST_F(AccountsTest, AFileThatSetsAPasswordAlsoLogsIn) {
   EXPECT_EQ(set_password("p\xe4ss\n"), 123) << "Latin-1";
   ASSERT_EQ(set_password("\xff\xfe\x0a\x4e\x0b\x4e"), 0) << "two Chinese letters in UTF-16";
   EXPECT_EQ(as("ann", {"--password-file", file("password"), "get", name_ + "/a"}).status, 0);
+}
+
+TEST_F(AccountsTest, ALoginTriesThePasswordWithoutItsLineEndAndThenAsGiven) {
+  EXPECT_EQ(as("ann:secret\r", {"get", name_ + "/a"}).status, 0);
+  EXPECT_EQ(piped("secret\\r\\n", {"--user", "ann", "get", name_ + "/a"}).status, 0);
+  etcdctl({"--user", "root:r", "user", "add", "bo :old\r"});
+  const Words show{"user", "get", "bo "};
+  EXPECT_EQ(as("bo :old\r", show).status, 0);
+  EXPECT_EQ(as("bo ", {"--password", "old\r", "user", "get", "bo "}).status, 0);
+  EXPECT_EQ(piped("old\\r\\n", {"--user", "bo ", "--password-file=-", "user", "get", "bo "}).status,
+            0);
+  EXPECT_THAT(as("bo :old", show).output, HasSubstr("invalid user ID or password"));
+  EXPECT_EQ(as_root({"user", "delete", "bo "}).status, 0);
+}
+
+TEST_F(AccountsTest, ACommandCanUseAPipedPasswordButItsEnvironmentLacksIt) {
+  as_root({"role", "grant-permission", "deployer", "readwrite", "+sem/" + name_ + "/", "--prefix"});
+  const Ended ended =
+      piped("secret\\n",
+            {"--user", "ann", "--password-file=-", "semaphore", name_, "--limit", "1", "--id", "a",
+             "--", "sh", "-c", "env | grep ^CONCLAVE && " CONCLAVE_COMMAND " checkpoint put half"});
+  EXPECT_EQ(ended.status, 0) << ended.output;
+  EXPECT_THAT(ended.output, HasSubstr("CONCLAVE_USER=ann"));
+  EXPECT_THAT(ended.output, Not(HasSubstr("secret")));
+}
+
+TEST_F(AccountsTest, AHolderLogsInWithTheNewPasswordInItsFile) {
+  std::ofstream(file("password")) << "secret\n";
+  Process& holder = conclave({"--user", "ann", "--password-file", file("password"), "lock", name_,
+                              "--ttl", "20s", "--", "sh", "-c",
+                              "echo held; until [ -e " + file("end") + " ]; do sleep 0.1; done"});
+  ASSERT_TRUE(wait_until([&] { return holder.output().find("held") != std::string::npos; }));
+  std::ofstream(file("password")) << "second\n";
+  ASSERT_EQ(piped("second\\n", {"--user", "root:r", "user", "passwd", "ann", "--interactive=false"})
+                .status,
+            0);
+  std::ofstream(file("end")) << "";
+  EXPECT_EQ(status_of(holder), 0) << holder.output();
+  EXPECT_EQ(as_root({"get", name_ + "/", "--prefix"}).output, "") << "the release needs a login";
 }
 
 TEST_F(AccountsTest, NoProcessListShowsThePassword) {
