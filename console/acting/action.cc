@@ -119,34 +119,34 @@ std::vector<std::string> prefixes_of(const Action& action) {
   return {registry::instance_prefix(action.name, action.target)};
 }
 
-std::vector<std::int64_t> seen_in(const KeyCache& copy, const Action& action) {
+std::vector<std::int64_t> seen_in(const KeyCache& cached, const Action& action) {
   const std::vector<std::string> keys = guarded_keys(action);
   std::vector<std::int64_t> seen(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto found = copy.values.find(keys[i]);
-    if (found == copy.values.end()) continue;
+    const auto found = cached.values.find(keys[i]);
+    if (found == cached.values.end()) continue;
     seen[i] = is_about_turn(action) ? found->second.create_revision : found->second.mod_revision;
   }
   return seen;
 }
 
-std::vector<Compare> guard_of_host(const KeyCache& copy,
+std::vector<Compare> guard_of_host(const KeyCache& cached,
                                    const std::vector<InstancePointer>& instances) {
   std::vector<Compare> guard;
   guard.reserve(2 * instances.size());
   for (const InstancePointer& one : instances) {
     const Action drain{ActionKind::drain, one->instance.service, one->instance.id};
     for (const std::string& key : guarded_keys(drain)) {
-      guard.push_back(modified_at(key, copy.mod_revision(key)));
+      guard.push_back(modified_at(key, cached.mod_revision(key)));
     }
   }
   return guard;
 }
 
-std::vector<std::int64_t> seen_of_host(const KeyCache& copy,
+std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
                                        const std::vector<InstancePointer>& instances) {
   std::string all;
-  for (const Compare& compare : guard_of_host(copy, instances)) {
+  for (const Compare& compare : guard_of_host(cached, instances)) {
     all.append(compare.key).append(std::to_string(compare.number)).push_back(' ');
   }
   return {static_cast<std::int64_t>(std::hash<std::string>()(all) >> 1)};

@@ -59,12 +59,12 @@ std::vector<std::string> prefixes_of(const Action& action);
 
 // The revisions of the keys on which the decision for this action rests. `value`, `reason` and
 // `seen` do not matter.
-std::vector<std::int64_t> seen_in(const KeyCache& copy, const Action& action);
-// The compares that hold while these instances and their overrides are as the copy has them.
-std::vector<Compare> guard_of_host(const KeyCache& copy,
+std::vector<std::int64_t> seen_in(const KeyCache& cached, const Action& action);
+// The compares that hold while these instances and their overrides are as the cache has them.
+std::vector<Compare> guard_of_host(const KeyCache& cached,
                                    const std::vector<InstancePointer>& instances);
 // As seen_in() for an action on a host, whose revisions are too many to send: one digest of them.
-std::vector<std::int64_t> seen_of_host(const KeyCache& copy,
+std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
                                        const std::vector<InstancePointer>& instances);
 std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host);
 

@@ -60,15 +60,17 @@ std::int64_t KeyCache::mod_revision(std::string_view key) const {
   return found == values.end() ? 0 : found->second.mod_revision;
 }
 
-CachedStore::CachedStore(const KeyCache& copy, std::string leased_prefix)
-    : PartialStore(immediate_executor()), copy_(copy), leased_prefix_(std::move(leased_prefix)) {}
+CachedStore::CachedStore(const KeyCache& cached, std::string leased_prefix)
+    : PartialStore(immediate_executor()),
+      cached_(cached),
+      leased_prefix_(std::move(leased_prefix)) {}
 
 GetResult CachedStore::read(const Get& get) const {
   const KeyRange range = KeyRange::of_request(get.key, get.range_end);
   GetResult result;
-  result.revision = copy_.revision;
-  for (auto each = copy_.values.lower_bound(range.begin);
-       each != copy_.values.end() && range.is_before_end(each->first); ++each) {
+  result.revision = cached_.revision;
+  for (auto each = cached_.values.lower_bound(range.begin);
+       each != cached_.values.end() && range.is_before_end(each->first); ++each) {
     result.kvs.push_back(each->second);
   }
   if (get.sort_target == SortTarget::create_revision) {
@@ -87,7 +89,7 @@ void CachedStore::get(Get get, Instant /*deadline*/, Done<GetResult> done) {
 
 void CachedStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
   if (!txn.compares.empty()) return refuse(std::move(done));
-  TxnResult result{.revision = copy_.revision, .succeeded = true, .results = {}};
+  TxnResult result{.revision = cached_.revision, .succeeded = true, .results = {}};
   result.results.reserve(txn.success.size());
   for (const Op& op : txn.success) {
     const Get* get = std::get_if<Get>(&op);
@@ -99,8 +101,8 @@ void CachedStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
 
 void CachedStore::leases(Instant /*deadline*/, Done<std::vector<LeaseId>> done) {
   std::vector<LeaseId> ids;
-  for (auto each = copy_.values.lower_bound(leased_prefix_);
-       each != copy_.values.end() && each->first.starts_with(leased_prefix_); ++each) {
+  for (auto each = cached_.values.lower_bound(leased_prefix_);
+       each != cached_.values.end() && each->first.starts_with(leased_prefix_); ++each) {
     ids.push_back(each->second.lease);
   }
   done(std::move(ids));

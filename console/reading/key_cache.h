@@ -37,7 +37,7 @@ struct KeyCache {
 // return at once. leases() lists those of the keys below `leased_prefix`.
 class CachedStore final : public PartialStore {
  public:
-  explicit CachedStore(const KeyCache& copy, std::string leased_prefix = {});
+  explicit CachedStore(const KeyCache& cached, std::string leased_prefix = {});
 
   void get(Get get, Instant deadline, Done<GetResult> done) override;
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override;
@@ -46,7 +46,7 @@ class CachedStore final : public PartialStore {
  private:
   GetResult read(const Get& get) const;
 
-  const KeyCache& copy_;
+  const KeyCache& cached_;
   std::string leased_prefix_;
 };
 

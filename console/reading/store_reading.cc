@@ -64,16 +64,16 @@ Result<Rights> rights_by_trial(Client& client, const Scope& scope, const CallOpt
 
 // list_locks() walks all names, and fetches the contenders. This store confines it to one range and
 // one revision, and keeps what passes, so that the names are walked only once.
-class CopyingStore final : public PartialStore {
+class CachingStore final : public PartialStore {
  public:
-  CopyingStore(Store& store, const KeyRange& range, KeyCache& copy)
-      : PartialStore(store.executor()), store_(store), range_(range), copy_(copy) {}
+  CachingStore(Store& store, const KeyRange& range, KeyCache& cached)
+      : PartialStore(store.executor()), store_(store), range_(range), cached_(cached) {}
 
   void get(Get get, Instant deadline, Done<GetResult> done) override {
     const KeyRange range = range_.intersection(KeyRange::of_request(get.key, get.range_end));
     get.key = range.request_key();
     get.range_end = range.request_end();
-    get.revision = copy_.revision;
+    get.revision = cached_.revision;
     const bool keys_only = get.keys_only;
     store_.get(std::move(get), deadline,
                [this, keys_only, done = std::move(done)](Result<GetResult> read) {
@@ -87,7 +87,7 @@ class CopyingStore final : public PartialStore {
 
   void take_values(const std::vector<KeyValue>& kvs) {
     for (const KeyValue& kv : kvs) {
-      if (owner_of(kv)) copy_.values.emplace_hint(copy_.values.end(), kv.key, kv);
+      if (owner_of(kv)) cached_.values.emplace_hint(cached_.values.end(), kv.key, kv);
     }
   }
   // Ranges that have all keys of the recipes, and no others.
@@ -107,7 +107,7 @@ class CopyingStore final : public PartialStore {
 
   Store& store_;
   const KeyRange& range_;
-  KeyCache& copy_;
+  KeyCache& cached_;
   std::vector<KeyRange> recipe_ranges_;
   std::size_t in_last_range_ = 0;
 };
@@ -115,7 +115,7 @@ class CopyingStore final : public PartialStore {
 Result<void> walk(Client& client, const KeyRanges& ranges, KeyCache& keys,
                   const std::stop_token& stop) {
   for (const KeyRange& range : ranges) {
-    CopyingStore store(client, range, keys);
+    CachingStore store(client, range, keys);
     if (const Result<LockList> list = list_locks(store); !list) return list.error();
     for (const KeyRange& part : store.recipe_ranges()) {
       const Result<GetResult> read = client.get(

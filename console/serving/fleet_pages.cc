@@ -212,16 +212,16 @@ Json service_page(const Model& model, const PageQuery& query) {
 }
 
 Json host_page(const Model& model, const PageQuery& query) {
-  const KeyCache& copy = model.cache.keys();
+  const KeyCache& cached = model.cache.keys();
   const std::vector<InstancePointer> all = instances_on(model.cache.state(), query.name);
   const bool is_drained = std::ranges::any_of(all, [&](const InstancePointer& one) {
     const auto kv =
-        copy.values.find(registry::override_key(one->instance.service, one->instance.id));
-    return kv != copy.values.end() && !registry::host_mark_of(kv->second).host.empty();
+        cached.values.find(registry::override_key(one->instance.service, one->instance.id));
+    return kv != cached.values.end() && !registry::host_mark_of(kv->second).host.empty();
   });
   Json out = {{"name", page_text(query.name)},
               {"may", may_do(model, {Action::Kind::drain_host, query.name})},
-              {"seen", seen_json(seen_of_host(copy, all))},
+              {"seen", seen_json(seen_of_host(cached, all))},
               {"drained", is_drained},
               {"total", all.size()}};
   out["instances"] = first_of(

@@ -97,12 +97,12 @@ Json election_json(const Model& model, const std::string& name, const ElectionRe
   return out;
 }
 
-Json permits_json(const KeyCache& copy, const std::string& name, const SemaphoreState& state,
+Json permits_json(const KeyCache& cached, const std::string& name, const SemaphoreState& state,
                   std::size_t rows) {
   const semaphore::Keys keys(name);
   std::map<std::string, const KeyValue*> stored;  // by id
-  for (auto each = copy.values.lower_bound(keys.holders);
-       each != copy.values.end() && each->first.starts_with(keys.holders); ++each) {
+  for (auto each = cached.values.lower_bound(keys.holders);
+       each != cached.values.end() && each->first.starts_with(keys.holders); ++each) {
     if (const auto holder = semaphore::Holder::decode(keys, each->second)) {
       stored.emplace(holder->run, &each->second);
     }
@@ -119,7 +119,7 @@ Json permits_json(const KeyCache& copy, const std::string& name, const Semaphore
     out["deadline_ms"] = holder.deadline_ms;
     const std::string key = stored.contains(holder.id) ? stored[holder.id]->key : "";
     out["key"] = page_text(key);
-    out["seen"] = seen_json(seen_in(copy, {Action::Kind::release, name, holder.id, key}));
+    out["seen"] = seen_json(seen_in(cached, {Action::Kind::release, name, holder.id, key}));
     return out;
   });
 }

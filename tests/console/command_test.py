@@ -187,6 +187,14 @@ class Command(ConsoleRig):
             self.store_call("lease/grant", {"TTL": 600, "ID": lease})
         self.assertTrue(self.item("locks", "deploy"))
 
+    def test_a_user_with_few_rights_finds_locks_whose_lease_has_other_keys(self) -> None:
+        lease = int(self.store_call("lease/grant", {"TTL": 600})["ID"])
+        self.put_all({f"{owner}/deploy/{lease:x}": "" for owner in ["ours", "theirs"]}, lease=lease)
+        for line in ["user add root:secret", "user add ann:hidden", "role add ops", "user grant-role ann ops",
+                     "role grant-permission ops read ours/ --prefix", "auth enable"]:
+            self.do(*line.split())
+        self.assertEqual([one["name"] for one in self.status("--user", "ann:hidden")[1]["locks"]], ["ours/deploy"])
+
     def test_a_logout_ends_the_watch_of_the_last_session(self) -> None:
         def watches() -> int:
             metrics = ask(next(iter(self.members)), "/metrics")[1]
@@ -257,18 +265,34 @@ class Command(ConsoleRig):
 
 
 class WithCertificate(Rig):
-    """A store that has no users, and admits whoever has a certificate."""
+    """A store that has no users, and admits whoever has a certificate. Its own expires in two days."""
+    admin = ["--cacert", "cert", "--cert", "cert", "--key", "key"]
 
-    def test_visitors_see_only_what_they_are_meant_to(self) -> None:
-        self.assertEqual(self.start(
-            "/usr/bin/openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
-            "/CN=admin", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "key", "-out", "cert").wait(), 0, self.recent())
+    def setUp(self) -> None:
+        super().setUp()
+        (self.folder / "index").touch()
+        (self.folder / "ca.conf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\nserial=serial\nnew_certs_dir=.\n"
+                                             "default_md=sha256\ncopy_extensions=copy\npolicy=names\n[names]\nCN=supplied\n")
+        for line in ["req -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=admin -keyout key -out request "
+                     "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:TRUE",
+                     "ca -batch -notext -config ca.conf -selfsign -create_serial -keyfile key -in request -out cert "
+                     "-startdate 20200101000000Z -days 2"]:
+            self.assertEqual(self.start("/usr/bin/openssl", *line.split()).wait(), 0, self.recent())
         self.endpoints = f"https://127.0.0.1:{self.port()}"
         self.start(BIN / "conclaved", "--listen-client-urls", self.endpoints, "--advertise-client-urls", self.endpoints,
                    "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--cert-file", "cert", "--key-file", "key",
                    "--client-cert-auth", "--trusted-ca-file", "cert")
-        admin = ["--cacert", "cert", "--cert", "cert", "--key", "key"]
-        self.until("a store", lambda: self.conclave(*admin, "rollout", "start", "os").wait() == 0)
+        self.until("a store", lambda: self.conclave(*self.admin, "rollout", "start", "os").wait() == 0)
+
+    def test_a_certificate_that_expires_soon_is_a_problem(self) -> None:
+        self.assertEqual(self.conclave(*self.admin, "status").wait(), 2)
+        self.assertRegex(self.recent(), "! member default +warns that the certificate in --cert-file expires at")
+        port = self.port()
+        self.conclave(*self.admin, "console", "--listen", f"127.0.0.1:{port}")
+        self.until("the problem", lambda: "--cert-file expires at" in ask(port, "/api/page?view=overview")[1])
+
+    def test_visitors_see_only_what_they_are_meant_to(self) -> None:
+        admin = self.admin
         lease = self.output(*admin, "lease", "grant", 600).split()[1]
         self.do(*admin, "put", "config/a", "public")
         written = self.output(*admin, "put", "secret/a", "hidden", "--lease", lease, "-w", "json")

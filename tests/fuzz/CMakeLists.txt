@@ -1,4 +1,4 @@
-# What strangers can send to the clients' port. The fuzzer needs clang: scripts/fuzz.sh builds it. Its corpus is also a test.
+# The parsers of untrusted input. The fuzzer needs clang: scripts/fuzz.sh builds it. Its corpus is also a test.
 conclave_test(corpus_test
   SOURCES bridge_requests.cc calls.cc corpus_test.cc etcd_snapshot.cc sessions.cc values.cc
   LINKS conclave_etcd_snapshot conclave_front conclave_http)

@@ -4,7 +4,7 @@
 
 namespace conclave::fuzz {
 
-// What strangers can send to the clients' port, by who reads it. Each function takes any bytes, and
+// The parsers of untrusted input, mostly from the clients' port. Each function takes any bytes, and
 // aborts if a promise is broken: whatever comes, each complete request is answered or the
 // connection ends, each request that was opened is closed, the answer does not depend on the
 // pieces in which the bytes come, and it is not much longer than what was asked.
