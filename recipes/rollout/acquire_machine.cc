@@ -7,7 +7,7 @@
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/semaphore/entries.h"
-#include "conclave/semaphore/hold_back.h"
+#include "conclave/semaphore/permit_keeper.h"
 
 namespace conclave::rollout {
 namespace {
@@ -92,7 +92,7 @@ void AcquireMachine::on_read(machine::Clocks clocks, const TxnResult& answer) {
   if (!snapshot) return end(clocks, snapshot.error());
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
-    holders_first_until_ = clocks.now + semaphore::kHoldersFirst;
+    grace_until_ = clocks.now + semaphore::kReinstatementGrace;
   }
   const auto place = [&answer](std::size_t from_end, const std::string& key) {
     Place found;
@@ -136,7 +136,7 @@ void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
   reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms);
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
   if (lease_ == 0 && alone && reading.obstacles.empty() && !(raced_ && waits_) &&
-      clocks.now >= holders_first_until_) {
+      clocks.now >= grace_until_) {
     return admit(clocks, snapshot);
   }
   if (!waits_) {
@@ -193,7 +193,7 @@ void AcquireMachine::queue_up(machine::Clocks clocks, const Reading& reading) {
     return send(clocks, Request::update, std::move(txn));
   }
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  if (!reading.obstacles.empty() || clocks.now < holders_first_until_) {
+  if (!reading.obstacles.empty() || clocks.now < grace_until_) {
     return wait(clocks, reading, keys_.shared, true);
   }
   admit(clocks, snapshot);
@@ -223,9 +223,9 @@ void AcquireMachine::admit(machine::Clocks clocks, const Snapshot& snapshot) {
 
 void AcquireMachine::report_waiting(machine::Clocks clocks, const Reading& reading) {
   RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
-  if (clocks.now < holders_first_until_) {
+  if (clocks.now < grace_until_) {
     refusal.text = "after an outage, hosts at work have " +
-                   std::to_string(semaphore::kHoldersFirst.count()) +
+                   std::to_string(semaphore::kReinstatementGrace.count()) +
                    " s to put their permits back";
   }
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
@@ -256,7 +256,7 @@ void AcquireMachine::wait(machine::Clocks clocks, const Reading& reading,
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
   read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
-  if (clocks.now < holders_first_until_) read_at_ = std::min(read_at_, holders_first_until_);
+  if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
   clock_check_at_ = wake_ms_ == 0 ? Instant::max() : clocks.now;
 }
 

@@ -112,9 +112,9 @@ class AcquireMachine {
   std::optional<RolloutRefusal> refusal_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
-  // Since the latest read the store was away or has lost our lease, and perhaps permits, too.
+  // Since the latest read the store was unreachable or has lost our lease, and perhaps permits.
   bool had_outage_ = false;
-  Instant holders_first_until_ = Instant::min();
+  Instant grace_until_ = Instant::min();  // see kReinstatementGrace
 
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;

@@ -14,6 +14,9 @@
 
 namespace conclave::semaphore {
 
+// After an outage, waiters wait this long, so that hosts at work can write their permits back.
+inline constexpr std::chrono::seconds kReinstatementGrace{5};
+
 // Keeps the store in step with a permit that is pinned to a host. It needs no lease, and no outage
 // ends it. Semaphores and rollouts store their permits under different keys, so each has a subclass
 // that reads and writes them. This is an operation; see machine/operation.h.
@@ -120,7 +123,7 @@ class PermitKeeper {
   bool ended_ = false;
   std::string watched_{};
   std::optional<Error> outage_{};
-  // Short, because waiters hold back only for kHoldersFirst after an outage.
+  // Short, so that the permit is back within kReinstatementGrace.
   Backoff backoff_{kPollInterval / 10, kPollInterval / 2};
   Instant read_at_ = Instant::max();
   std::stop_source lost_{};

@@ -9,7 +9,7 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/semaphore/admission.h"
-#include "conclave/semaphore/hold_back.h"
+#include "conclave/semaphore/permit_keeper.h"
 #include "conclave/semaphore/semaphore_calls.h"
 
 namespace conclave::runner {
@@ -164,7 +164,7 @@ Result<std::unique_ptr<CommandPermit>> PermitAcquirer::wait_pinned(const Attempt
     run->endpoints = options_.endpoints;
     if (run->holder.key.empty()) {
       if (terms.after_outage && !terms.only_if_free) {
-        const Duration rest = terms.opened_at + semaphore::kHoldersFirst - BootClock::now();
+        const Duration rest = terms.opened_at + semaphore::kReinstatementGrace - BootClock::now();
         if (Result<void> paused = terms.pause(rest); !paused) return paused.error();
       }
       permit_.pin = run->holder.pin;

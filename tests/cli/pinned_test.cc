@@ -149,6 +149,16 @@ TEST_F(PinnedTest, AnOperatorTakesItForGood) {
   EXPECT_EQ(status_of(on("a", "exit 9", {"--resume"})), 120);
 }
 
+// A read of a FIFO blocks until its writer has ended.
+TEST_F(PinnedTest, ARevocationKillsTheCommandWhileTheDiskHangs) {
+  Process& host = on("a",
+                     "f=$CONCLAVE_CHECKPOINT_FILE; mkfifo $f; exec 3>$f; rm $f; touch began; "
+                     "exec sleep 1000");
+  ASSERT_TRUE(appears("began")) << host.output();
+  ASSERT_EQ(run({"semaphore", name_, "--release", "web"}).status, 0);
+  EXPECT_EQ(status_of(host), 121) << host.output();
+}
+
 TEST_F(PinnedTest, OnlyTheCommandsOwnEndFreesADurablePermit) {
   Process& host = on("", "trap 'touch told; exit 1' TERM; touch began; sleep 1000 & wait");
   ASSERT_TRUE(appears("began")) << host.output();
