@@ -182,7 +182,7 @@ void CandidateMachine::on_watch(Moment moment, machine::WatchId watch, const Wat
   } else {
     const Result<void> taken = context_.reader.on_watch(moment.now, watch, notice);
     if (!taken) context_.on_refused(taken.error());
-    if (notice.kind == WatchNotice::Kind::compacted) session_.invalidate();
+    if (notice.kind == WatchNotice::Kind::compacted) session_.on_history_lost(notice.error);
   }
   advance(moment);
 }

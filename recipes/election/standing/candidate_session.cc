@@ -59,6 +59,13 @@ void CandidateSession::on_snapshot(const Snapshot& snapshot) {
   }
 }
 
+void CandidateSession::on_history_lost(const Error& cause) {
+  invalidate();
+  // A watch may have reached a later revision than the last snapshot, so that the next snapshot
+  // alone would not show that the store has gone back.
+  if (is_open() && cause.reason == ErrorReason::store_replaced) on_revision_went_back();
+}
+
 void CandidateSession::on_revision_went_back() {
   // A session that belongs to the user is not the candidate's to close.
   if (context_.config.opens_sessions) phase_ = Phase::rolled_back;

@@ -33,6 +33,8 @@ class CandidateSession {
   void on_opened(Instant now, const Result<Link>& link);
   void on_lost(Instant now, const Error& reason);
   void on_snapshot(const Snapshot& snapshot);
+  // A watch has ended because the store lacks its revisions.
+  void on_history_lost(const Error& cause);
   // Ignores the answers to requests of others.
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_announcement_watch(const WatchNotice& notice);

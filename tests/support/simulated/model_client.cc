@@ -346,7 +346,7 @@ void ModelClient::deliver(const std::shared_ptr<WatchState>& state) {
   if (has_gone_back(*state)) {
     notice.kind = WatchNotice::Kind::compacted;
     notice.compact_revision = store.revision();
-    notice.error = {Errc::compacted, "another cluster answers"};
+    notice.error = {Errc::compacted, "another cluster answers", ErrorReason::store_replaced};
   } else if (state->next < store.compact_revision()) {
     notice.kind = WatchNotice::Kind::compacted;
     notice.compact_revision = store.compact_revision();

@@ -1,10 +1,13 @@
 #include "conclave/election/candidate.h"
 
+#include <algorithm>
 #include <atomic>
 #include <string>
+#include <variant>
 
 #include <gtest/gtest.h>
 
+#include "conclave/election/standing/candidate_machine.h"
 #include "conclave/election/standing/entries.h"
 #include "conclave/session/store_calls.h"
 
@@ -112,6 +115,21 @@ TEST_F(CandidateTest, OnlyATermFromStandIsHandedOver) {
   EXPECT_TRUE(term.hand_over("c"));
   EXPECT_FALSE(term.valid());
   EXPECT_TRUE(comes_to_lead(c));
+}
+
+// The backup has the cluster's id and the session's lease, so only the watch can tell.
+TEST(CandidateMachine, ClosesItsSessionWhenAWatchFindsTheStoreRestored) {
+  for (const ErrorReason reason : {ErrorReason::store_replaced, ErrorReason::none}) {
+    election::CandidateMachine candidate({.name = "db", .value = "a", .follows = true});
+    candidate.on_timer({});
+    candidate.on_opened({}, election::CandidateMachine::Link{.lease = 7, .id = 1});
+    candidate.on_watch(
+        {}, {}, {.kind = WatchNotice::Kind::compacted, .error = {Errc::compacted, "", reason}});
+    const bool closes = std::ranges::any_of(candidate.take_actions(), [](const auto& action) {
+      return std::holds_alternative<election::CloseSession>(action);
+    });
+    EXPECT_EQ(closes, reason == ErrorReason::store_replaced);
+  }
 }
 
 }  // namespace
