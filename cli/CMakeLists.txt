@@ -14,7 +14,7 @@ cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.c
 
 cli_folder(verbs context.cc recipe_rights.cc serving.cc verb_table.cc)
 
-cli_folder(keys key_verbs.cc kv.cc lease.cc watch.cc watch_handler.cc)
+cli_folder(keys key_verbs.cc kv.cc lease.cc watch.cc)
 
 cli_folder(cluster alarm.cc cluster.cc cluster_verbs.cc hash_agreement.cc leader.cc member.cc snapshot.cc
   snapshot_file.cc snapshot_restore.cc progress_bar.cc)
@@ -38,8 +38,8 @@ cli_folder(rollout plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status
 
 cli_folder(registry check_flags.cc discover.cc register.cc registry_text.cc registry_verbs.cc)
 
-cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc render_source.cc rendered_file.cc
-  catalog.cc fleetlock.cc file_access.cc xds.cc)
+cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc
+  catalog.cc fleetlock.cc xds.cc)
 
 cli_folder(status status.cc status_json.cc status_text.cc)
 

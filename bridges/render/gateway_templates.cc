@@ -1,4 +1,4 @@
-#include "conclave/render/render_text.h"
+#include "conclave/render/gateway_templates.h"
 
 namespace conclave::render {
 namespace {
@@ -126,15 +126,25 @@ constexpr std::string_view kCaddyUpstreams =
 {{/services}}
 )";
 
+constexpr BuiltInTemplate kBuiltIn[] = {
+    {"nginx-upstreams", kNginxUpstreams, "--check-installed 'nginx -t'"},
+    {"haproxy-backends", kHaproxyBackends, "--check 'haproxy -c -f MAIN -f $CONCLAVE_FILE'"},
+    {"caddy-upstreams", kCaddyUpstreams, "--check-installed 'caddy validate --config MAIN'"},
+    {"nginx", kNginx, "--check 'nginx -t -c $CONCLAVE_FILE'"},
+    {"haproxy", kHaproxy, "--check 'haproxy -c -f $CONCLAVE_FILE'"},
+    {"caddy", kCaddy, "--check 'caddy validate --adapter caddyfile --config $CONCLAVE_FILE'"},
+};
+
 }  // namespace
 
+std::span<const BuiltInTemplate> built_in_templates() {
+  return kBuiltIn;
+}
+
 std::optional<std::string_view> built_in_template(std::string_view name) {
-  if (name == "nginx") return kNginx;
-  if (name == "haproxy") return kHaproxy;
-  if (name == "caddy") return kCaddy;
-  if (name == "nginx-upstreams") return kNginxUpstreams;
-  if (name == "haproxy-backends") return kHaproxyBackends;
-  if (name == "caddy-upstreams") return kCaddyUpstreams;
+  for (const BuiltInTemplate& each : kBuiltIn) {
+    if (each.name == name) return each.text;
+  }
   return std::nullopt;
 }
 

@@ -55,9 +55,4 @@ class LastInstances {
   DirectoryView::Services last_{};  // as last written with `min_` available instances or more
 };
 
-// "nginx", "haproxy" and "caddy" are whole configurations, in which the path /<label>/… leads to
-// the service. "nginx-upstreams", "haproxy-backends" and "caddy-upstreams" have only the services,
-// for a configuration that includes them. nullopt: there is no such template.
-std::optional<std::string_view> built_in_template(std::string_view name);
-
 }  // namespace conclave::render

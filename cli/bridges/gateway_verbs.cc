@@ -1,9 +1,11 @@
+#include <string>
 #include <string_view>
 
 #include "conclave/cli/registry/directory_flags.h"
 #include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/render/gateway_templates.h"
 
 namespace conclave::cli {
 
@@ -32,8 +34,14 @@ constexpr Flag kRenderFlags[] = {
      .help = "least number of instances that a service keeps in FILE, or of keys"},
     {.name = "allow-missing",
      .help = "write FILE although a value.NAME, a service or the keys that it had are missing"},
-    {.name = "owner", .kind = FlagKind::text, .help = "USER, USER:GROUP or :GROUP for a new FILE"},
-    {.name = "mode", .kind = FlagKind::text, .help = "permissions for a new FILE, as 640"},
+    {.name = "owner",
+     .kind = FlagKind::text,
+     .help = "USER, USER:GROUP or :GROUP for a new FILE",
+     .input = InputKind::word},
+    {.name = "mode",
+     .kind = FlagKind::text,
+     .help = "permissions for a new FILE, as 640",
+     .input = InputKind::word},
     {.name = "check",
      .kind = FlagKind::text,
      .help = "shell line that must accept the new file, $CONCLAVE_FILE",
@@ -69,9 +77,10 @@ constexpr std::string_view kRenderDetails =
     "whenever instances come, go or change, it replaces FILE as a whole. SIGHUP reads TEMPLATE\n"
     "again. If TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
     "\n"
-    "TEMPLATE is a file, or a built-in template. nginx-upstreams, haproxy-backends and\n"
-    "caddy-upstreams have only the services, for a configuration of yours that includes FILE;\n"
-    "nginx, haproxy and caddy are whole configurations.\n"
+    "TEMPLATE is a file, or one of the built-in templates that are listed below. Those with a "
+    "\"-\"\n"
+    "have only the services, for a configuration of yours that includes FILE; the others are\n"
+    "whole configurations.\n"
     "\n"
     "A text in FILE that render did not write is first saved beside it, as .FILE.saved-1, -2, …;\n"
     ".FILE.conclave records what it wrote. FILE keeps its owner, mode and ACL. If it is a link,\n"
@@ -105,14 +114,17 @@ constexpr std::string_view kRenderDetails =
     "  {{zone}}{{^zone}}anywhere{{/zone}}\n"
     "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
     "\n"
-    "Checks, where MAIN is your own configuration:\n"
-    "  nginx-upstreams    --check-installed 'nginx -t'\n"
-    "  haproxy-backends   --check 'haproxy -c -f MAIN -f $CONCLAVE_FILE'\n"
-    "  caddy-upstreams    --check-installed 'caddy validate --config MAIN'\n"
-    "  nginx              --check 'nginx -t -c $CONCLAVE_FILE'\n"
-    "  haproxy            --check 'haproxy -c -f $CONCLAVE_FILE'\n"
-    "  caddy              --check 'caddy validate --adapter caddyfile --config $CONCLAVE_FILE'\n"
-    "For --exec: nginx -s reload, systemctl reload haproxy, systemctl reload caddy";
+    "Built-in templates with their checks, where MAIN is your own configuration:\n";
+
+std::string render_details() {
+  constexpr std::size_t kColumn = 19;
+  std::string text(kRenderDetails);
+  for (const render::BuiltInTemplate& each : render::built_in_templates()) {
+    text.append("  ").append(each.name).append(kColumn - each.name.size(), ' ');
+    text.append(each.check).append("\n");
+  }
+  return text + "For --exec: nginx -s reload, systemctl reload haproxy, systemctl reload caddy";
+}
 
 constexpr Flag kDnsFlags[] = {
     {.name = "listen",
@@ -168,33 +180,33 @@ constexpr std::string_view kDnsDetails =
     "If several services get the same name (my-app, my_app), it stands for the one that is\n"
     "spelled so, or else for the first in byte order.";
 
-constexpr VerbRow kGatewayRows[] = {
-    {{.name = "render",
-      .operands = "TEMPLATE FILE",
-      .operands_min = 1,
-      .operands_max = 2,
-      .operand_inputs = {InputKind::path, InputKind::path},
-      .summary = "keep a configuration file up to date with services or keys",
-      .details = kRenderDetails,
-      .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
-                 "    --service web --min 1 --exec ./reload\n"
-                 "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
-                 "  conclave render nginx --show",
-      .flags = kRenderFlags},
-     run_render},
-    {{.name = "dns",
-      .summary = "answer DNS queries for the services",
-      .details = kDnsDetails,
-      .example = "  conclave dns --listen 10.0.0.2:53 --domain example.internal\n"
-                 "  dig -p 5300 @127.0.0.1 web.conclave.internal SRV",
-      .flags = kDnsFlags},
-     run_dns},
-};
-
 }  // namespace
 
 std::span<const VerbRow> gateway_verbs() {
-  return kGatewayRows;
+  static const std::string details = render_details();
+  static const VerbRow rows[] = {
+      {{.name = "render",
+        .operands = "TEMPLATE FILE",
+        .operands_min = 1,
+        .operands_max = 2,
+        .operand_inputs = {InputKind::path, InputKind::path},
+        .summary = "keep a configuration file up to date with services or keys",
+        .details = details,
+        .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
+                   "    --service web --min 1 --exec ./reload\n"
+                   "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
+                   "  conclave render nginx --show",
+        .flags = kRenderFlags},
+       run_render},
+      {{.name = "dns",
+        .summary = "answer DNS queries for the services",
+        .details = kDnsDetails,
+        .example = "  conclave dns --listen 10.0.0.2:53 --domain example.internal\n"
+                   "  dig -p 5300 @127.0.0.1 web.conclave.internal SRV",
+        .flags = kDnsFlags},
+       run_dns},
+  };
+  return rows;
 }
 
 }  // namespace conclave::cli

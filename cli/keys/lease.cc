@@ -2,10 +2,10 @@
 #include <chrono>
 #include <cstdio>
 #include <optional>
-#include <thread>
 
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/client/keep_alive.h"
 
 namespace conclave::cli {
 namespace {
@@ -101,27 +101,17 @@ int run_lease_keep_alive(const Invocation& invocation) {
   if (!lease) return fail(lease.error());
   auto tools = tools_of(arguments);
   if (!tools) return fail(tools.error());
-  // If the store cannot be reached, a renewal is repeated until the lease may have expired.
-  std::chrono::milliseconds timeout = arguments.duration("command-timeout");
-  for (bool renewed = false;;) {
-    const auto renewal = tools->client.renew(*lease, {.timeout = timeout});
-    if (!renewal && (renewal.error().code != Errc::not_found || !renewed)) {
-      return fail(of_store(renewal.error()));
-    }
-    if (!renewal) {
-      std::printf("lease %016lx expired or revoked.\n", static_cast<unsigned long>(*lease));
-      return static_cast<int>(ExitStatus::success);
-    }
-    renewed = true;
-    if (const int status = print(tools->printer->keep_alive(reply_of(*lease, *renewal)));
-        status != 0) {
-      return status;
-    }
-    if (arguments.is_set("once")) return static_cast<int>(ExitStatus::success);
-    const Instant next_at = renewal->sent_at + renewal->ttl / 3;
-    timeout = std::chrono::ceil<std::chrono::milliseconds>(renewal->ttl - renewal->ttl / 3);
-    std::this_thread::sleep_for(next_at - BootClock::now());
-  }
+  const bool once = arguments.is_set("once");
+  std::optional<int> status;  // of printing the last renewal
+  const Result<void> kept = client::keep_alive(
+      tools->client, *lease, arguments.duration("command-timeout"), [&](const Renewal& renewal) {
+        status = print(tools->printer->keep_alive(reply_of(*lease, renewal)));
+        return status == 0 && !once;
+      });
+  if (kept) return status.value_or(0);
+  if (kept.error().code != Errc::not_found || !status) return fail(of_store(kept.error()));
+  std::printf("lease %016lx expired or revoked.\n", static_cast<unsigned long>(*lease));
+  return static_cast<int>(ExitStatus::success);
 }
 
 }  // namespace conclave::cli

@@ -2,17 +2,54 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "conclave/cli/args/requests.h"
-#include "conclave/cli/keys/watch_handler.h"
-#include "conclave/cli/signals.h"
+#include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/until_signal.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::cli {
 namespace {
 
 using etcdserverpb::WatchResponse;
+
+struct WatchFlags {
+  Watch request{};
+  std::chrono::milliseconds confirmation_timeout{};
+};
+
+WatchFlags watch_flags(const Arguments& arguments) {
+  const KeyRange range = key_range(arguments);
+  return {{.key = range.key,
+           .range_end = range.range_end,
+           .start_revision = arguments.number("rev"),
+           .prev_kv = arguments.is_set("prev-kv"),
+           .progress_notify = arguments.is_set("progress-notify")},
+          arguments.duration("command-timeout")};
+}
+
+// The command that runs for each event, one after the other.
+struct WatchHandler {
+  GuardedCommand command;
+  std::string name;
+
+  // Blocks until the command has ended; a stop request ends it. Errors: io: it cannot be run.
+  Result<void> run(std::int64_t revision, const mvccpb::Event& event, const std::stop_token& stop) {
+    const CommandEnd end = run_once(
+        command,
+        {{"ETCD_WATCH_REVISION", std::to_string(revision)},
+         {"ETCD_WATCH_EVENT_TYPE", event.type() == mvccpb::Event::PUT ? "\"PUT\"" : "\"DELETE\""},
+         {"ETCD_WATCH_KEY", go_quoted(event.kv().key())},
+         {"ETCD_WATCH_VALUE", go_quoted(event.kv().value())}},
+        stop);
+    if (end.started) return {};
+    return Error{Errc::io, "cannot run \"" + name +
+                               "\": " + std::generic_category().message(end.error_number)};
+  }
+};
 
 void set_key_value(mvccpb::KeyValue& out, const KeyValue& kv) {
   out.set_key(kv.key);
@@ -38,15 +75,15 @@ WatchResponse reply_of(const WatchNotice& notice) {
 
 // Waits for the first notice, with which the store confirms the watch. Until then an unreachable
 // store is an error; afterwards the watch waits for its return.
-Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const Arguments& arguments,
-                                  const std::string& key, const std::stop_token& stop) {
-  const auto confirmed = watcher.next(stop, arguments.duration("command-timeout"));
+Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const WatchFlags& flags,
+                                  const std::stop_token& stop) {
+  const auto confirmed = watcher.next(stop, flags.confirmation_timeout);
   if (confirmed || confirmed.error().code != Errc::timed_out) {
     return confirmed ? Result<void>() : confirmed.error();
   }
   // A watch that gets no answer has no error to report; a read returns one.
-  const auto read =
-      client.get(Get{.key = key, .count_only = true}, {.timeout = std::chrono::milliseconds(100)});
+  const auto read = client.get(Get{.key = flags.request.key, .count_only = true},
+                               {.timeout = std::chrono::milliseconds(100)});
   if (!read) return read.error();
   return Error{Errc::timed_out, "the store has not confirmed the watch within --command-timeout"};
 }
@@ -74,14 +111,10 @@ std::optional<int> take(const WatchNotice& notice, const Printer& printer, Watch
 }
 
 // Returns the exit status, which means nothing if `stop` was requested.
-int watch(Client& client, const Arguments& arguments, const KeyRange& range, const Printer& printer,
-          WatchHandler* handler, const std::stop_token& stop) {
-  Watcher watcher = client.watch({.key = range.key,
-                                  .range_end = range.range_end,
-                                  .start_revision = arguments.number("rev"),
-                                  .prev_kv = arguments.is_set("prev-kv"),
-                                  .progress_notify = arguments.is_set("progress-notify")});
-  const auto confirmed = wait_until_confirmed(client, watcher, arguments, range.key, stop);
+int watch(Client& client, const WatchFlags& flags, const Printer& printer, WatchHandler* handler,
+          const std::stop_token& stop) {
+  Watcher watcher = client.watch(flags.request);
+  const auto confirmed = wait_until_confirmed(client, watcher, flags, stop);
   if (!confirmed) return stop.stop_requested() ? 0 : fail(of_store(confirmed.error()));
   for (;;) {
     const auto notice = watcher.next(stop);
@@ -95,25 +128,23 @@ int watch(Client& client, const Arguments& arguments, const KeyRange& range, con
 
 int run_watch(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const KeyRange range = key_range(arguments);
+  const WatchFlags flags = watch_flags(arguments);
   auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
   if (arguments.command.empty()) {
     auto client = connect(arguments);
     if (!client) return fail(client.error());
-    return watch(*client, arguments, range, **printer, nullptr, {});
+    return watch(*client, flags, **printer, nullptr, {});
   }
-  auto handler = WatchHandler::prepare(invocation);
-  if (!handler) return fail(handler.error());
-  auto options = client_options(arguments);
-  if (!options) return fail(options.error());
-  const Signals signals(/*with_command=*/false);
-  StopOnSignal stop(signals);
-  auto client = Client::connect(std::move(*options));
-  if (!client) return fail(client.error());
-  const int status = watch(*client, arguments, range, **printer, &*handler, stop.token());
-  if (const auto signal = stop.finish()) die_by(*signal);
-  return status;
+  auto command = prepare_repeated(arguments.command, invocation.command_line);
+  if (!command) return fail(command.error());
+  WatchHandler handler{std::move(*command), arguments.command.front()};
+  int watched = 0;
+  const int status = run_until_signal(arguments, [&](Client& client, const std::stop_token& stop) {
+    watched = watch(client, flags, **printer, &handler, stop);
+    return Result<void>();
+  });
+  return status != 0 ? status : watched;
 }
 
 }  // namespace conclave::cli

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -9,6 +10,13 @@
 #include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave {
+
+// Prepares a command for run_once(). Processes that a run leaves behind, such as a gateway, run on.
+// Call this while the process has only one thread: it forks. Errors: io: the kernel refuses.
+inline Result<GuardedCommand> prepare_repeated(const std::vector<std::string>& words,
+                                               std::span<char> command_line) {
+  return GuardedCommand::prepare(words, {.leave_running = true, .repeated = true}, command_line);
+}
 
 // Runs a command that was prepared with GuardOptions::repeated once, and blocks until it has ended.
 // On a stop request or at `deadline` the command is ended: SIGTERM and, after 2 s, SIGKILL.

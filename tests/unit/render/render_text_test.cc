@@ -13,6 +13,7 @@
 #include <gtest/gtest.h>
 #include <kainjow/mustache.hpp>
 
+#include "conclave/render/gateway_templates.h"
 #include "conclave/render/names.h"
 #include "conclave/render/rules.h"
 #include "conclave/render/template.h"
@@ -165,7 +166,7 @@ TEST(RenderText, TheGatewaysGetWhoGetsRequests) {
 }
 
 TEST(RenderText, NothingInTheStoreAddsADirective) {
-  const auto text_with = [](const char* name, const std::string& word) {
+  const auto text_with = [](std::string_view name, const std::string& word) {
     DirectoryView::Services services;
     const Instance instance{
         .id = word, .address = "h:1", .zone = word, .version = word, .metadata = {{word, word}}};
@@ -179,8 +180,8 @@ TEST(RenderText, NothingInTheStoreAddsADirective) {
         text, [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.'; });
     return text;
   };
-  for (const char* name :
-       {"nginx", "haproxy", "caddy", "nginx-upstreams", "haproxy-backends", "caddy-upstreams"}) {
+  for (const BuiltInTemplate& each : built_in_templates()) {
+    const std::string_view name = each.name;
     const std::string plain = text_with(name, "a");
     EXPECT_NE(plain, "");
     for (const char c : std::string(" \t\r\n;{}#\"'\\$%*()[]<>`~=,|&@/\x85")) {

@@ -4,18 +4,28 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <utility>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/result.h"
-#include "conclave/cli/bridges/file_access.h"
-#include "conclave/cli/verbs/context.h"
+#include "conclave/render/driver/file_access.h"
 #include "conclave/render/renderer.h"
 #include "conclave/runner/guardian/guarded_command.h"
 
-namespace conclave::cli {
+namespace conclave::render {
+
+struct FileOptions {
+  std::string path{};
+  FileAccess access{};
+  // Shell lines.
+  std::optional<std::string> check{};
+  std::optional<std::string> check_installed{};
+  std::optional<std::string> exec{};
+  std::chrono::milliseconds exec_timeout{};  // for each of them; 0: none
+};
 
 // The file that `conclave render` keeps up to date. A new text is written to a file beside it,
 // which is then renamed over the old one; who may read it stays the same. If the path is a symbolic
@@ -25,13 +35,13 @@ namespace conclave::cli {
 // The record, the fallback, the mark and the copies are hidden files beside it, so that no
 // `include *` takes them. If a mount point lies in a folder that cannot be written to, they are in
 // one below $TMPDIR.
-class RenderedFile final : public render::Place {
+class RenderedFile final : public Place {
  public:
   // Call this while the process has only one thread: it forks a process for each shell line.
   // Errors: io: the path is a directory, the file's folder cannot be written to, or the kernel
   // refuses; invalid_argument: a check needs a file that can be replaced.
-  static Result<std::unique_ptr<RenderedFile>> open(const Invocation& invocation,
-                                                    const std::string& path);
+  static Result<std::unique_ptr<RenderedFile>> open(const FileOptions& options,
+                                                    std::span<char> command_line);
 
   explicit RenderedFile(std::string path) : path_(std::move(path)) {}
   RenderedFile(const RenderedFile&) = delete;
@@ -82,4 +92,4 @@ class RenderedFile final : public render::Place {
   std::string record_{};
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::render

@@ -7,9 +7,8 @@
 #include <sys/types.h>
 
 #include "conclave/base/result.h"
-#include "conclave/cli/args/parse.h"
 
-namespace conclave::cli {
+namespace conclave::render {
 
 // --owner and --mode: who may read a file that replaces none.
 struct FileAccess {
@@ -17,8 +16,9 @@ struct FileAccess {
   std::optional<gid_t> group{};
   std::optional<mode_t> mode{};
 
-  // Errors: invalid_argument, naming the flag.
-  static Result<FileAccess> of(const Arguments& arguments);
+  // `owner` is USER, USER:GROUP or :GROUP. Errors: invalid_argument, naming the flag.
+  static Result<FileAccess> parse(const std::optional<std::string>& owner,
+                                  const std::optional<std::string>& mode);
 
   bool is_given() const { return user || group || mode; }
   // Makes the file and syncs it. At no time can others open it than those who may in the end.
@@ -26,4 +26,4 @@ struct FileAccess {
   Result<void> create(const std::filesystem::path& path, const std::string& text) const;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::render

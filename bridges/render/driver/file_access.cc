@@ -1,4 +1,4 @@
-#include "conclave/cli/bridges/file_access.h"
+#include "conclave/render/driver/file_access.h"
 
 #include <cerrno>
 #include <charconv>
@@ -12,9 +12,8 @@
 #include <unistd.h>
 
 #include "conclave/base/os/unique_fd.h"
-#include "conclave/base/text/text.h"
 
-namespace conclave::cli {
+namespace conclave::render {
 namespace {
 
 std::optional<unsigned> whole_number_in(std::string_view text, int base) {
@@ -37,25 +36,25 @@ std::optional<unsigned> account_id(const std::string& name, Find find, unsigned 
 
 }  // namespace
 
-Result<FileAccess> FileAccess::of(const Arguments& arguments) {
+Result<FileAccess> FileAccess::parse(const std::optional<std::string>& owner,
+                                     const std::optional<std::string>& mode) {
   const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
   FileAccess access;
-  if (arguments.has("mode")) {
-    access.mode = whole_number_in(trimmed(arguments.text("mode")), 8);
+  if (mode) {
+    access.mode = whole_number_in(*mode, 8);
     if (!access.mode || *access.mode > 0777) {
-      return wrong("--mode takes three octal digits, as 640, not " + arguments.text("mode"));
+      return wrong("--mode takes three octal digits, as 640, not " + *mode);
     }
   }
-  if (!arguments.has("owner")) return access;
-  const std::string owner(trimmed(arguments.text("owner")));
-  const std::size_t colon = owner.find(':');
+  if (!owner) return access;
+  const std::size_t colon = owner->find(':');
   if (colon != 0) {
-    const std::string name = owner.substr(0, colon);
+    const std::string name = owner->substr(0, colon);
     access.user = account_id(name, ::getpwnam_r, &passwd::pw_uid);
     if (!access.user) return wrong("--owner: there is no user \"" + name + "\"");
   }
   if (colon != std::string::npos) {
-    const std::string name = owner.substr(colon + 1);
+    const std::string name = owner->substr(colon + 1);
     access.group = account_id(name, ::getgrnam_r, &::group::gr_gid);
     if (!access.group) return wrong("--owner: there is no group \"" + name + "\"");
   }
@@ -84,4 +83,4 @@ Result<void> FileAccess::create(const std::filesystem::path& path, const std::st
   return {};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::render

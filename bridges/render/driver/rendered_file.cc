@@ -1,4 +1,4 @@
-#include "conclave/cli/bridges/rendered_file.h"
+#include "conclave/render/driver/rendered_file.h"
 
 #include <cerrno>
 #include <chrono>
@@ -18,9 +18,9 @@
 #include "conclave/base/digest.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/unique_fd.h"
-#include "conclave/cli/verbs/repeated_command.h"
+#include "conclave/runner/guardian/repeated_command.h"
 
-namespace conclave::cli {
+namespace conclave::render {
 namespace {
 
 Error cannot_write(const std::string& path) {
@@ -121,9 +121,9 @@ constexpr char kReloadEnding[] = ".conclave-reload";
 
 }  // namespace
 
-Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const Invocation& invocation,
-                                                         const std::string& path) {
-  const Arguments& arguments = invocation.arguments;
+Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const FileOptions& options,
+                                                         std::span<char> command_line) {
+  const std::string& path = options.path;
   // Absolute, because the shell lines get this path and may change their directory.
   std::error_code unknown;  // the path then stays relative
   const auto whole = std::filesystem::absolute(path, unknown);
@@ -131,24 +131,19 @@ Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const Invocation& invoc
   const Result<FilePlace> place = find_place(file->path_);
   if (!place) return place.error();
   file->place_ = *place;
-  const Result<FileAccess> access = FileAccess::of(arguments);
-  if (!access) return access.error();
-  file->access_ = *access;
-  if (place->in_place && (arguments.has("check") || arguments.has("check-installed"))) {
+  file->access_ = options.access;
+  if (place->in_place && (options.check || options.check_installed)) {
     return Error{Errc::invalid_argument,
                  "--check needs a file that can be replaced, and " + path + " is none"};
   }
   // An unwritable path is fatal only at startup. Later, `render` retries failed writes.
   if (Result<void> good = file->check_writable(); !good) return good.error();
-  file->timeout_ = arguments.duration("exec-timeout");
-  for (const auto& [flag, line] :
-       {std::pair("check", &file->check_), std::pair("check-installed", &file->check_installed_),
-        std::pair("exec", &file->exec_)}) {
-    if (!arguments.has(flag)) continue;
-    // Processes that the shell lines leave behind, such as a gateway, run on.
-    auto prepared =
-        GuardedCommand::prepare({"/bin/sh", "-c", arguments.text(flag)},
-                                {.leave_running = true, .repeated = true}, invocation.command_line);
+  file->timeout_ = options.exec_timeout;
+  for (const auto& [text, line] : {std::pair(options.check, &file->check_),
+                                   std::pair(options.check_installed, &file->check_installed_),
+                                   std::pair(options.exec, &file->exec_)}) {
+    if (!text) continue;
+    auto prepared = prepare_repeated({"/bin/sh", "-c", *text}, command_line);
     if (!prepared) return prepared.error();
     line->emplace(std::move(*prepared));
   }
@@ -312,4 +307,4 @@ bool RenderedFile::has_reload_mark() {
   return !place_.in_place && exec_ && std::filesystem::exists(beside(kReloadEnding), unknown);
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::render

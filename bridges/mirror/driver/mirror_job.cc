@@ -1,0 +1,109 @@
+#include "conclave/mirror/driver/mirror_job.h"
+
+#include <chrono>
+#include <cstdint>
+#include <random>
+#include <utility>
+
+#include "conclave/base/os/stop.h"
+#include "conclave/mirror/cluster_target.h"
+#include "conclave/mirror/directory_target.h"
+#include "conclave/session/await.h"
+
+namespace conclave::mirror {
+namespace {
+
+class ClientLink final : public Link {
+ public:
+  ClientLink(Client& client, std::stop_token stop) : client_(client), stop_(std::move(stop)) {}
+
+  std::uint64_t cluster_id() override {
+    Store& store = client_.store();
+    const auto id = session::await<Result<std::uint64_t>>(
+        store.executor(), [&store](const auto& set) { set(store.cluster_id()); });
+    return id ? *id : 0;
+  }
+  Result<GetResult> get(const Get& get, Duration timeout) override {
+    return client_.get(get, within(timeout));
+  }
+  Result<PutResult> put(const Put& put, Duration timeout) override {
+    return client_.put(put, within(timeout));
+  }
+  Result<TxnResult> txn(const Txn& txn, Duration timeout) override {
+    return client_.txn(txn, within(timeout));
+  }
+  Result<Grant> grant(LeaseId id, Duration ttl, Duration timeout) override {
+    return client_.grant(ttl, id, within(timeout));
+  }
+  Result<Renewal> renew(LeaseId id, Duration timeout) override {
+    return client_.renew(id, within(timeout));
+  }
+  Result<LeaseInfo> lease_info(LeaseId id, Duration timeout) override {
+    return client_.lease_info(id, false, within(timeout));
+  }
+  void watch(const std::optional<Watch>& watch) override {
+    watcher_.reset();
+    if (watch) watcher_.emplace(client_.watch(*watch));
+  }
+  Result<WatchNotice> next(Duration timeout) override {
+    if (!watcher_) return Error{Errc::unavailable, "there is no watch"};
+    return watcher_->next(stop_, within(timeout).timeout);
+  }
+
+ private:
+  CallOptions within(Duration timeout) const {
+    return {.timeout = std::chrono::ceil<std::chrono::milliseconds>(timeout), .stop = stop_};
+  }
+
+  Client& client_;
+  std::stop_token stop_;
+  std::optional<Watcher> watcher_;
+};
+
+class RealProcess final : public Process {
+ public:
+  RealProcess(std::stop_token stop, std::function<void(const std::string&)> tell, bool quiet)
+      : stop_(std::move(stop)), tell_(std::move(tell)), quiet_(quiet) {}
+
+  Instant now() override { return BootClock::now(); }
+  bool is_stopped() override { return stop_.stop_requested(); }
+  void pause(Duration time) override { sleep_for(time, stop_); }
+  void warn(const std::string& line) override { tell_(line); }
+  void inform(const std::string& line) override {
+    if (!quiet_) tell_(line);
+  }
+
+ private:
+  std::stop_token stop_;
+  std::function<void(const std::string&)> tell_;
+  bool quiet_;
+};
+
+std::uint64_t random_nonce() {
+  std::random_device device;
+  return (static_cast<std::uint64_t>(device()) << 32) | device();
+}
+
+}  // namespace
+
+Result<void> run_job(const JobOptions& options, Client& source, std::optional<Client> destination,
+                     const std::function<void(const std::string&)>& tell,
+                     const std::stop_token& stop) {
+  const auto& [prefix, once, replaces] = options.copier;
+  RealProcess process(stop, tell, options.quiet);
+  ClientLink source_link(source, stop);
+  Peer from(source_link, process, {"the source", prefix, options.timeout, once});
+  if (!destination) {
+    DirectoryTarget target(process, options.directory, replaces);
+    return Copier(from, target, options.copier).run();
+  }
+  ClientLink destination_link(*destination, stop);
+  Peer to(destination_link, process, {"--to", options.dest_prefix, options.timeout, once});
+  ClusterTarget target(to, from, {options.dest_prefix, replaces, !once, random_nonce()});
+  Copier copier(from, target, options.copier);
+  from.while_waiting = [&target] { target.keep_leases(); };
+  to.while_waiting = [&copier] { copier.drop_watch(); };
+  return copier.run();
+}
+
+}  // namespace conclave::mirror

@@ -1,0 +1,29 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/client/client.h"
+#include "conclave/mirror/copier.h"
+
+namespace conclave::mirror {
+
+struct JobOptions {
+  CopierOptions copier{};
+  std::string directory{};    // to copy to, unless there is a destination cluster
+  std::string dest_prefix{};  // in the destination cluster
+  Duration timeout{};         // of a small request
+  bool quiet = false;
+};
+
+// Runs a Copier on real clients, until `stop` is requested or, with `once`, until the copy is made.
+// Without `destination` it copies to the directory. Errors: those of Copier::run().
+Result<void> run_job(const JobOptions& options, Client& source, std::optional<Client> destination,
+                     const std::function<void(const std::string&)>& tell,
+                     const std::stop_token& stop);
+
+}  // namespace conclave::mirror

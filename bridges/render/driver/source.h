@@ -1,0 +1,86 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/client/client.h"
+#include "conclave/machine/blocking_follower.h"
+#include "conclave/registry/directory.h"
+#include "conclave/registry/following/outage_report.h"
+#include "conclave/render/template.h"
+
+namespace conclave::render {
+
+struct SourceOptions {
+  std::vector<std::string> services{};  // empty: all
+  // Its publish_interval is also the time for which changes of the keys are collected.
+  DirectoryOptions directory{};
+  std::string selection{};  // as in RenderInput
+  std::optional<std::string> prefix{};
+  bool once = false;  // the keys are read but not followed, and an unreachable store is an error
+};
+
+// Follows the services and the keys that a template shows. While the store is unreachable, the last
+// values remain, and the operator is told.
+//
+// Threads: one. Lifetime: the client must outlive it.
+class Source {
+ public:
+  Source(Client& client, SourceOptions options, TellOperator tell);
+
+  // Blocks until the store has answered, or `stop` is requested. Errors: those of Directory::open()
+  // or of reading the keys.
+  Result<void> open(Template::Data data, const std::stop_token& stop);
+  // Valid until the next wait().
+  RenderInput input() const;
+  // Blocks until the values may have changed, `deadline` has passed or `stop` is requested.
+  void wait(const std::stop_token& stop, Instant deadline);
+
+ private:
+  // What the follower has reported since it was last applied to `keys_`.
+  struct Pending {
+    bool replaces_all = false;
+    std::map<std::string, std::optional<std::string>> changes{};  // nullopt: deleted
+    std::optional<Error> problem{};  // stays until the store answers again
+
+    bool has_keys() const { return replaces_all || !changes.empty(); }
+  };
+
+  Result<void> open_services(const std::stop_token& stop);
+  Result<void> read_keys(const std::stop_token& stop);
+  Result<void> follow_keys(const std::stop_token& stop);
+  // Runs on the client's executor.
+  void collect(machine::FollowUpdate update);
+  void apply_pending();
+  // Blocks until the follower has news, or until `wait` returns by itself. Returns the follower's
+  // problem, and whether it has keys.
+  template <class Wait>
+  std::pair<std::optional<Error>, bool> until_news(const std::stop_token& stop, const Wait& wait);
+  // Returns whether a service that is shown has changed.
+  bool wait_for_services(const std::stop_token& stop, Instant deadline);
+
+  Client& client_;
+  const SourceOptions options_;
+  const TellOperator tell_;
+
+  std::optional<Directory> directory_;
+  std::shared_ptr<const DirectoryView> view_;
+  std::optional<OutageWatch> outage_watch_;
+
+  Values keys_;
+  bool has_reported_problem_ = false;
+  std::mutex mutex_;
+  Pending pending_;        // under mutex_
+  std::stop_source news_;  // under mutex_; stopped when the follower reports something
+  std::optional<machine::AsyncFollower> follower_;  // last, since it calls collect()
+};
+
+}  // namespace conclave::render
