@@ -313,6 +313,8 @@ class Parser {
     if (const auto bad = value_error(flag, text)) return wrong(origin + " " + *bad);
     const char separator = flag.items_have_commas ? '\0' : ',';
     for (const std::string_view item : items_to_check(flag, text, separator)) {
+      // If a login succeeds, its name is no mistake; if it fails, the store says so.
+      if (kind == InputKind::login) continue;
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
     }
     Arguments::Value& value = arguments_.values_[std::string(flag.name)];

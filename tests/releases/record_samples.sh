@@ -87,11 +87,11 @@ store_recipes_of_0_2() {
     sh -c 'conclave checkpoint put pinned-step && touch pinned.ready && sleep 60' &
   await test -e pinned.ready
 
-  conclave rollout start upgrades --version v1 --fleet 7 --limit 3 --canary done --failure-budget 3 \
+  conclave rollout start upgrades --version v1 --fleet 7 --limit 3 --canary 'done' --failure-budget 3 \
     --window 'daily 00:00-24:00'
   echo before > boot-id
   local run=(conclave rollout run upgrades --state-dir host --boot-id-file boot-id)
-  "${run[@]}" --id done -- true
+  "${run[@]}" --id 'done' -- true
   "${run[@]}" --id failed -- false || true
   "${run[@]}" --id rebooting --zone rack-1 --reboot -- true
   "${run[@]}" --id interrupted -- sh -c 'conclave checkpoint put half-way && touch rollout.ready && sleep 60' &

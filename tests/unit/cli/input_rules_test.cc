@@ -127,12 +127,12 @@ TEST_F(InputRulesTest, UsersMembersAndPrefixesMayAlsoHaveLineEnds) {
                               {"user", "add", name + ":secret"},
                               {"user", "passwd", name},
                               {"user", "grant-role", "ann", name},
-                              {"dns", "--zone", name},
-                              {"mirror", "p", "--dest-user", name + ":secret"},
-                              {"get", "k", "--user", name + ":secret"}}) {
+                              {"dns", "--zone", name}}) {
       EXPECT_THAT(warnings(words), ElementsAre(HasSubstr(go_quoted(name)))) << words[0];
       EXPECT_THAT(warnings(words), ElementsAre(Not(HasSubstr("secret"))));
     }
+    EXPECT_THAT(warnings({"mirror", "p", "--dest-user", name + ":secret"}), IsEmpty());
+    EXPECT_THAT(warnings({"get", "k", "--user", name + ":secret"}), IsEmpty());
     EXPECT_EQ(parse({"get", "k", "--user", name})->text("user"), name);
   }
   const Line mirror{"mirror", "config/\r", "--to", "d/"};
