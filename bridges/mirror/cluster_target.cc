@@ -15,7 +15,7 @@ namespace conclave::mirror {
 namespace {
 
 // A running mirror looks at its source each second, so a nonce goes round three clusters in time.
-constexpr Duration kEchoTime = std::chrono::seconds(4);
+constexpr Duration kNonceRoundTrip = std::chrono::seconds(4);
 // Leaves the time to start a mirror again before its leases expire.
 constexpr std::chrono::seconds kShortestTtl(60);
 // The lower half of a lease's id is its TTL in seconds.
@@ -46,7 +46,7 @@ Result<MirrorState> ClusterTarget::open(const MirrorOrigin& origin) {
   Result<void> taken = commit(*state);
   if (taken) {
     was_open_ = true;
-    taken = wait_for_echo();
+    taken = wait_for_own_nonce();
   }
   if (!taken) return taken.error();
   return state;
@@ -142,9 +142,9 @@ void ClusterTarget::remove_many_others() {
 
 // A mirror that closes a circle is the one to end. So it copies nothing, and passes on no nonces of
 // others, until its own has had the time to come back.
-Result<void> ClusterTarget::wait_for_echo() {
+Result<void> ClusterTarget::wait_for_own_nonce() {
   Process& process = source_.process();
-  const Instant end = process.now() + kEchoTime;
+  const Instant end = process.now() + kNonceRoundTrip;
   Result<void> good = check_circle();
   while (good && !tells_via_ && !via_.empty() && process.now() < end) {
     process.pause(std::chrono::milliseconds(200));
@@ -154,7 +154,7 @@ Result<void> ClusterTarget::wait_for_echo() {
   return good;
 }
 
-Result<std::vector<MirrorState>> ClusterTarget::feeders() {
+Result<std::vector<MirrorState>> ClusterTarget::upstream_states() {
   Result<GetResult> got = GetResult();
   const std::string prefix = state_.origin.prefix.value_or("");
   if (may_read_states_) {
@@ -179,7 +179,7 @@ Result<std::vector<MirrorState>> ClusterTarget::feeders() {
 // Cluster ids cannot tell a circle, since different clusters may have the same id. Nor can a state
 // by itself, since its mirror may have ended long ago.
 Result<void> ClusterTarget::check_circle() {
-  const Result<std::vector<MirrorState>> states = feeders();
+  const Result<std::vector<MirrorState>> states = upstream_states();
   if (!states) return states.error();
   const bool is_same_cluster = std::ranges::any_of(
       *states, [this](const MirrorState& state) { return state.nonce() == options_.nonce; });
@@ -219,7 +219,7 @@ Result<std::int64_t> ClusterTarget::count_keys() {
   return count(0) - (got->results.size() > 1 ? count(1) : 0);
 }
 
-Held ClusterTarget::held_of(const KeyValue& kv, Author author) const {
+CopiedKey ClusterTarget::copied_key_of(const KeyValue& kv, Author author) const {
   if (kv.lease != 0) {
     const bool is_ours = (kv.lease & ~kTtlBits) == (lease_for(kShortestTtl) & ~kTtlBits);
     if (!is_ours) author = Author::other;
@@ -228,9 +228,9 @@ Held ClusterTarget::held_of(const KeyValue& kv, Author author) const {
   return {digest_of(kv.value), kv.mod_revision, author, kv.lease != 0};
 }
 
-Result<Holdings> ClusterTarget::list(const Progress& progress) {
+Result<CopiedKeys> ClusterTarget::list(const Progress& progress) {
   listed_at_ = stored_at_;
-  Holdings copy;
+  CopiedKeys copy;
   Get range = range_of(options_.prefix);
   const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {
     if (!is_copied(kv.key)) return;
@@ -238,9 +238,9 @@ Result<Holdings> ClusterTarget::list(const Progress& progress) {
     if (!state_.own_sum) {
       author = kv.mod_revision <= state_.written_at ? Author::probably_mirror : Author::other;
     }
-    const Held held = held_of(kv, author);
-    if (held.is_leased && held.author == Author::mirror) renewals_.emplace(kv.lease, Instant());
-    copy.emplace(kv.key.substr(options_.prefix.size()), held);
+    const CopiedKey copied = copied_key_of(kv, author);
+    if (copied.is_leased && copied.author == Author::mirror) renewals_.emplace(kv.lease, Instant());
+    copy.emplace(kv.key.substr(options_.prefix.size()), copied);
   });
   if (!read) return read.error();
   keys_ = std::ssize(copy);
@@ -361,7 +361,7 @@ Result<Written> ClusterTarget::write_together(std::span<const Change> changes,
   const auto done = commit(std::move(*txn), state);
   if (!done) return done.error();
   const std::optional<std::int64_t> revision = *done;
-  if (!revision) return look_again(changes);
+  if (!revision) return reread(changes);
   return Written{.stamp = *revision};
 }
 
@@ -376,12 +376,12 @@ Result<Written> ClusterTarget::write_alone(const Change& change, const MirrorSta
   Written written;
   if (answer) {
     // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
-    if (!answer->succeeded) return look_again({&change, 1});
+    if (!answer->succeeded) return reread({&change, 1});
     written.stamp = answer->revision;
   } else {
     if (!exceeds_limit(answer.error()) || !change.value) return answer.error();
     // Not even the compare fits. A plain put is no larger than the one that the source has taken.
-    Result<Written> seen = look_again({&change, 1});
+    Result<Written> seen = reread({&change, 1});
     if (!seen || !seen->found.empty()) return seen;
     const Result<PutResult> put = target_.call(Peer::Size::large, [&](Duration timeout) {
       return target_.link().put(std::get<Put>(txn->success.front()), timeout);
@@ -393,15 +393,15 @@ Result<Written> ClusterTarget::write_alone(const Change& change, const MirrorSta
   return written;
 }
 
-Result<Written> ClusterTarget::look_again(std::span<const Change> changes) {
+Result<Written> ClusterTarget::reread(std::span<const Change> changes) {
   Written written{Written::Outcome::unexpected};
   for (const Change& change : changes) {
     const auto got = target_.get({.key = options_.prefix + change.name}, Peer::Size::large);
     if (!got) return got.error();
     const std::int64_t stamp = got->kvs.empty() ? 0 : got->kvs.front().mod_revision;
     if (stamp == (change.expected ? change.expected->stamp : 0)) continue;
-    std::optional<Held>& found = written.found[change.name];
-    if (stamp != 0) found = held_of(got->kvs.front(), Author::other);
+    std::optional<CopiedKey>& found = written.found[change.name];
+    if (stamp != 0) found = copied_key_of(got->kvs.front(), Author::other);
     keys_ += (found ? 1 : 0) - (change.expected ? 1 : 0);
   }
   return written;

@@ -32,7 +32,7 @@ class ClusterTarget final : public MirrorTarget {
   ClusterTarget(Peer& target, Peer& source, ClusterTargetOptions options);
 
   Result<MirrorState> open(const MirrorOrigin& origin) override;
-  Result<Holdings> list(const Progress& progress) override;
+  Result<CopiedKeys> list(const Progress& progress) override;
   std::int64_t listed_at() const override { return listed_at_; }
   Result<Written> write(std::span<const Change> changes, const MirrorState& state) override;
   Result<void> check(bool counts) override;
@@ -45,9 +45,9 @@ class ClusterTarget final : public MirrorTarget {
 
  private:
   Result<MirrorState> state_to_begin_with(const MirrorOrigin& origin);
-  Result<void> wait_for_echo();
+  Result<void> wait_for_own_nonce();
   // The states of the mirrors that write to the source's prefix.
-  Result<std::vector<MirrorState>> feeders();
+  Result<std::vector<MirrorState>> upstream_states();
   // Without the mirrors' own keys.
   Result<std::int64_t> count_keys();
 
@@ -62,8 +62,8 @@ class ClusterTarget final : public MirrorTarget {
   Result<Txn> txn_of(std::span<const Change> changes);
   Result<Written> write_together(std::span<const Change> changes, const MirrorState& state);
   Result<Written> write_alone(const Change& change, const MirrorState& state);
-  Result<Written> look_again(std::span<const Change> changes);
-  Held held_of(const KeyValue& kv, Author author) const;
+  Result<Written> reread(std::span<const Change> changes);
+  CopiedKey copied_key_of(const KeyValue& kv, Author author) const;
 
   LeaseId lease_for(std::chrono::seconds ttl) const;
   Result<void> grant(LeaseId lease);

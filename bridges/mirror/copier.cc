@@ -10,14 +10,14 @@
 namespace conclave::mirror {
 namespace {
 
-constexpr Duration kLookInterval = std::chrono::seconds(1);
+constexpr Duration kProbeInterval = std::chrono::seconds(1);
 constexpr Duration kCountInterval = std::chrono::seconds(5);
 constexpr Duration kProgressInterval = std::chrono::seconds(5);
 // What fits into one request of etcd, unless it is configured otherwise.
 constexpr std::size_t kRequestBytes = 1'500'000;
 // When so much waits in memory, the watch pauses until it is copied.
 constexpr std::size_t kBacklogBytes = 32'000'000;
-constexpr std::size_t kBytesBesides = 100;  // of a change or an event, besides key and value
+constexpr std::size_t kOverheadBytes = 100;  // of a change or an event, besides key and value
 // Of MirrorState::behind: twice the puts that one revision of an etcd usually can have.
 constexpr std::size_t kBehindMax = 256;
 // The state is written with each change, so it has few witnesses. They matter only after a
@@ -25,7 +25,7 @@ constexpr std::size_t kBehindMax = 256;
 constexpr std::size_t kWitnessesOfOnce = 64;
 constexpr std::size_t kWitnesses = 4;
 
-Error doubt(const std::string& why) {
+Error mismatch_error(const std::string& why) {
   return {Errc::mismatch, why};
 }
 
@@ -57,7 +57,7 @@ Result<void> Copier::run() {
     if (!error.message.empty() && std::exchange(told, error.message) != error.message) {
       process_.warn(error.message + (may_pass ? "; trying again" : "; comparing all keys"));
     }
-    if (!error.message.empty()) process_.pause(may_pass ? kCountInterval : kLookInterval / 5);
+    if (!error.message.empty()) process_.pause(may_pass ? kCountInterval : kProbeInterval / 5);
   }
   const auto lacking =
       too_large_.names.size() +
@@ -91,24 +91,24 @@ Result<void> Copier::compare() {
   if (!now) return now.error();
   Result<std::optional<Snapshot>> read = read_past(*now);
   if (!read) return read.error();
-  if (source_.link().cluster_id() != origin.cluster_id) return doubt("");
+  if (source_.link().cluster_id() != origin.cluster_id) return mismatch_error("");
   std::optional<Snapshot>& stored = *read;
   const Snapshot* const past = stored ? &*stored : nullptr;
-  const Result<History> history = take_stock(*now, past);
+  const Result<History> history = classify_copy(*now, past);
   if (!history) return history.error();
 
   // To replay the events since keeps the source's transactions whole.
   const bool replays = !options_.once && !has_compared_ && *history == History::unbroken &&
                        past != nullptr && is_copy_of(*past);
-  std::vector<Wish> wishes =
-      replays ? wishes_for(*past, past, *history) : wishes_for(*now, past, *history);
+  std::vector<Intent> intents =
+      replays ? intents_for(*past, past, *history) : intents_for(*now, past, *history);
   known_ = replays && stored ? std::move(*stored) : std::move(*now);
   known_.drop_values();
   for (Differences* each : {&kept_, &left_, &too_large_}) each->names.clear();
-  if (Result<void> done = carry_out(std::move(wishes)); !done) return done;
+  if (Result<void> done = carry_out(std::move(intents)); !done) return done;
 
   has_compared_ = true;
-  doubts_source_ = false;
+  source_mismatched_ = false;
   count_interval_ =
       std::clamp<Duration>((process_.now() - begun) * 10, kCountInterval, std::chrono::minutes(1));
   count_at_ = process_.now() + count_interval_;
@@ -132,50 +132,51 @@ Result<std::optional<Snapshot>> Copier::read_past(const Snapshot& now) {
 }
 
 // Finds out whose the keys of the copy are, and how far the source can be trusted.
-Result<History> Copier::take_stock(const Snapshot& now, const Snapshot* past) {
-  const Result<Holdings> listed = target_.list(progress("has looked at the copy of"));
+Result<History> Copier::classify_copy(const Snapshot& now, const Snapshot* past) {
+  const Result<CopiedKeys> listed = target_.list(progress("has looked at the copy of"));
   if (!listed) return listed.error();
   // A target that was restored meanwhile has listed keys to which the state does not belong.
   if (Result<void> same = target_.check(false); !same) return same.error();
-  Holdings copy = *listed;
+  CopiedKeys copy = *listed;
   attribute(copy, state_, now, past, ledger_.keys());
   Result<History> history = judge_history(state_, now, past, copy);
   if (!history && !options_.replaces) return history;
   ledger_ = Ledger(target_.listed_at());
-  for (const auto& [name, held] : copy) {
-    ledger_.set(name, held);
-    if (listed->at(name).author != held.author) target_.settle(name, held);
+  for (const auto& [name, copied] : copy) {
+    ledger_.set(name, copied);
+    if (listed->at(name).author != copied.author) target_.settle(name, copied);
   }
   if (history) return history;
   state_.point = {};
   return History::unknown;
 }
 
-std::vector<Copier::Wish> Copier::wishes_for(const Snapshot& keys, const Snapshot* past,
-                                             History history) const {
-  std::vector<Wish> wishes;
+std::vector<Copier::Intent> Copier::intents_for(const Snapshot& keys, const Snapshot* past,
+                                                History history) const {
+  std::vector<Intent> intents;
   const bool is_witnessed = history == History::witnessed;
   const std::set<Digest> unproven =
       is_witnessed ? unwitnessed(state_, keys, ledger_.keys()) : std::set<Digest>();
-  for (const auto& [name, held] : ledger_.keys()) {
+  for (const auto& [name, copied] : ledger_.keys()) {
     if (keys.find(name) != nullptr) continue;
     const bool was_there = past != nullptr && past->find(name) != nullptr;
     // A key with a lease was never meant to outlive its owner.
     const bool was_deleted = (is_witnessed && !unproven.contains(digest_of(name))) ||
-                             held.is_leased || (history == History::unbroken && was_there);
-    wishes.push_back({.name = name, .was_deleted = was_deleted});
+                             copied.is_leased || (history == History::unbroken && was_there);
+    intents.push_back({.name = name, .was_deleted = was_deleted});
   }
-  for (const auto& [name, key] : keys.keys()) wishes.push_back({.name = name, .wanted = key});
-  return wishes;
+  for (const auto& [name, key] : keys.keys()) intents.push_back({.name = name, .wanted = key});
+  return intents;
 }
 
 bool Copier::is_copy_of(const Snapshot& past) const {
   return state_.is_complete &&
-         std::ranges::all_of(wishes_for(past, &past, History::unbroken), [this](const Wish& wish) {
-           const Action action = action_of(wish);
-           return action == Action::none || (action == Action::leave && !wish.wanted) ||
-                  (action == Action::keep && state_.has_kept);
-         });
+         std::ranges::all_of(
+             intents_for(past, &past, History::unbroken), [this](const Intent& intent) {
+               const Action action = action_of(intent);
+               return action == Action::none || (action == Action::leave && !intent.wanted) ||
+                      (action == Action::keep && state_.has_kept);
+             });
 }
 
 void Copier::drop_watch() {
@@ -184,15 +185,15 @@ void Copier::drop_watch() {
 
 // Returns only with an error.
 Result<void> Copier::follow() {
-  for (Instant look_at = process_.now() + kLookInterval;;) {
-    Result<std::vector<Event>> events = gather(std::max(look_at - process_.now(), Duration()));
+  for (Instant probe_at = process_.now() + kProbeInterval;;) {
+    Result<std::vector<Event>> events = gather(std::max(probe_at - process_.now(), Duration()));
     if (!events) return events.error();
     if (!events->empty()) {
       if (Result<void> taken = take(std::move(*events)); !taken) return taken;
     }
-    if (process_.now() < look_at) continue;
-    if (Result<void> good = look_around(); !good) return good;
-    look_at = process_.now() + kLookInterval;
+    if (process_.now() < probe_at) continue;
+    if (Result<void> good = probe(); !good) return good;
+    probe_at = process_.now() + kProbeInterval;
   }
 }
 
@@ -213,13 +214,13 @@ Result<std::vector<Event>> Copier::gather(Duration timeout) {
     if (!notice && notice.error().code == Errc::timed_out) return events;
     if (!notice || notice->kind == WatchNotice::Kind::compacted) {
       if (!events.empty()) break;
-      if (notice) return doubt("the source no longer has the changes since the copy");
+      if (notice) return mismatch_error("the source no longer has the changes since the copy");
       if (!machine::is_transient(notice.error().code)) return notice.error();
-      process_.pause(kLookInterval / 5);
+      process_.pause(kProbeInterval / 5);
       break;
     }
     for (Event& event : notice->events) {
-      bytes += event.kv.key.size() + 2 * event.kv.value.size() + kBytesBesides;
+      bytes += event.kv.key.size() + 2 * event.kv.value.size() + kOverheadBytes;
       events.push_back(std::move(event));
     }
   }
@@ -231,8 +232,8 @@ Result<void> Copier::take(std::vector<Event> events) {
   Result<void> good = check_source(events.front().kv.mod_revision - 1, events);
   if (good) good = target_.check_circle();
   if (!good) return good;
-  doubts_source_ = false;
-  std::map<std::string, Wish> step;
+  source_mismatched_ = false;
+  std::map<std::string, Intent> step;
   for (auto first = events.begin(); first != events.end() || !step.empty();) {
     const auto last = std::find_if(first, events.end(), [&first](const Event& event) {
       return event.kv.mod_revision != first->kv.mod_revision;
@@ -240,25 +241,26 @@ Result<void> Copier::take(std::vector<Event> events) {
     // Several revisions go into one write, but none is split if it fits.
     const auto size = step.size() + static_cast<std::size_t>(last - first);
     if (!step.empty() && (first == events.end() || size > changes_max_)) {
-      std::vector<Wish> wishes;
-      wishes.reserve(step.size());
-      for (auto& [name, wish] : step) wishes.push_back(std::move(wish));
+      std::vector<Intent> intents;
+      intents.reserve(step.size());
+      for (auto& [name, intent] : step) intents.push_back(std::move(intent));
       step.clear();
-      if (Result<void> done = carry_out(std::move(wishes)); !done) return done;
+      if (Result<void> done = carry_out(std::move(intents)); !done) return done;
     }
     for (; first != last; ++first) {
       known_.advance_to(first->kv.mod_revision);
       if (!is_copied(first->kv.key)) continue;
       const std::string name = first->kv.key.substr(options_.prefix.size());
       if (!known_.leads_to(name, *first)) {
-        return doubt("a change in the source does not fit the keys that were copied");
+        return mismatch_error("a change in the source does not fit the keys that were copied");
       }
       // If a key comes and goes within the step, what the copy has of that name is an older one.
-      const Wish fresh{.name = name, .was_deleted = known_.find(name) != nullptr, .is_event = true};
-      Wish& wish = step.try_emplace(name, fresh).first->second;
-      wish.wanted.reset();
-      if (first->type == Event::Type::put) wish.wanted = original_of(first->kv);
-      known_.set(name, wish.wanted);
+      const Intent fresh{
+          .name = name, .was_deleted = known_.find(name) != nullptr, .is_event = true};
+      Intent& intent = step.try_emplace(name, fresh).first->second;
+      intent.wanted.reset();
+      if (first->type == Event::Type::put) intent.wanted = source_key_of(first->kv);
+      known_.set(name, intent.wanted);
     }
   }
   return {};
@@ -278,11 +280,11 @@ Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> 
     get.revision = 0;
     got = source_.get(get);
   }
-  const Error other = doubt("the source does not show the keys that were copied");
+  const Error other = mismatch_error("the source does not show the keys that were copied");
   if (!got) return got.error().reason == ErrorReason::future_revision ? other : got.error();
   if (source_.link().cluster_id() != state_.origin.cluster_id) return other;
   if (name == nullptr) return {};
-  const Original& key = known_.keys().at(*name);
+  const SourceKey& key = known_.keys().at(*name);
   const bool is_same = !got->kvs.empty() && got->kvs.front().create_revision == key.created &&
                        (is_compacted || got->kvs.front().mod_revision == key.modified);
   const auto is_deletion = [&](const Event& event) {
@@ -292,12 +294,12 @@ Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> 
   return other;
 }
 
-// A watch is just as silent when nothing changes as when a side is away or has lost its keys.
-Result<void> Copier::look_around() {
+// A watch is silent when nothing changes, but also when a side is unreachable or has lost its keys.
+Result<void> Copier::probe() {
   Result<void> good = check_source(known_.revision(), {});
-  // The deletion of the youngest key may be on its way, so one doubt is not enough.
-  const bool doubts = !good && good.error().code == Errc::mismatch;
-  if (!std::exchange(doubts_source_, doubts) && doubts) good = {};
+  // The deletion of the youngest key may be on its way, so one mismatch is not enough.
+  const bool mismatches = !good && good.error().code == Errc::mismatch;
+  if (!std::exchange(source_mismatched_, mismatches) && mismatches) good = {};
   if (!good) return good;
   target_.keep_leases();
   if (CONCLAVE_PLANTED(never_look_at_target)) return {};
@@ -307,62 +309,62 @@ Result<void> Copier::look_around() {
   return good ? target_.check_circle() : good;
 }
 
-Action Copier::action_of(const Wish& wish) const {
-  const std::optional<Held> held = ledger_.find(wish.name);
-  KeyCase key{.in_source = wish.wanted.has_value(), .was_deleted = wish.was_deleted};
-  if (!held) return action_for(key);
+Action Copier::action_of(const Intent& intent) const {
+  const std::optional<CopiedKey> copied = ledger_.find(intent.name);
+  KeyCase key{.in_source = intent.wanted.has_value(), .was_deleted = intent.was_deleted};
+  if (!copied) return action_for(key);
   key.in_copy = true;
-  key.is_own = held->author == Author::mirror;
-  key.replaces = options_.replaces && held->author != Author::stranger;
-  key.is_same = wish.wanted && wish.wanted->digest == held->digest &&
-                held->is_leased == needs_lease(wish) && !(wish.is_event && key.is_own);
+  key.is_own = copied->author == Author::mirror;
+  key.replaces = options_.replaces && copied->author != Author::unmanaged;
+  key.is_same = intent.wanted && intent.wanted->digest == copied->digest &&
+                copied->is_leased == needs_lease(intent) && !(intent.is_event && key.is_own);
   return action_for(key);
 }
 
-Result<void> Copier::carry_out(std::vector<Wish> wishes) {
+Result<void> Copier::carry_out(std::vector<Intent> intents) {
   // Once the deletions are done, the state can name the new revision: if the mirror ends then, the
   // next one knows all keys that it may find.
-  std::ranges::stable_partition(wishes, [](const Wish& wish) { return !wish.wanted; });
+  std::ranges::stable_partition(intents, [](const Intent& intent) { return !intent.wanted; });
   progress_at_ = std::max(progress_at_, process_.now() + kProgressInterval / 5);
   const Progress tell = progress("has copied");
-  std::span<const Wish> rest = wishes;
+  std::span<const Intent> rest = intents;
   do {
     if (process_.is_stopped()) return interrupted();
     const Result<std::size_t> settled = write_some(rest);
     if (!settled) return settled.error();
     rest = rest.subspan(*settled);
-    if (!rest.empty()) tell(std::ssize(wishes) - std::ssize(rest), std::ssize(wishes));
+    if (!rest.empty()) tell(std::ssize(intents) - std::ssize(rest), std::ssize(intents));
   } while (!rest.empty());
   target_.keep_leases();
   for (Differences* each : {&kept_, &left_, &too_large_}) each->report(process_, options_.prefix);
   return {};
 }
 
-Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
+Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
   std::vector<Change> changes;
   std::size_t bytes = 0;
   std::size_t count = 0;
-  for (; count < wishes.size(); ++count) {
-    const Wish& wish = wishes[count];
-    const Action action = action_of(wish);
+  for (; count < intents.size(); ++count) {
+    const Intent& intent = intents[count];
+    const Action action = action_of(intent);
     if (action == Action::put || action == Action::erase) {
-      const std::size_t more =
-          2 * wish.name.size() + (wish.wanted ? wish.wanted->value->size() : 0) + kBytesBesides;
+      const std::size_t more = 2 * intent.name.size() +
+                               (intent.wanted ? intent.wanted->value->size() : 0) + kOverheadBytes;
       if (changes.size() == changes_max_ || (!changes.empty() && bytes + more > bytes_max_)) break;
-      Result<Change> change = change_of(wish);
+      Result<Change> change = change_of(intent);
       if (!change) return change.error();
       changes.push_back(std::move(*change));
       bytes += more;
     }
-    note(wish, action);
+    note(intent, action);
   }
   MirrorState state = state_;
-  const bool has_deleted = count == wishes.size() || wishes[count].wanted;
+  const bool has_deleted = count == intents.size() || intents[count].wanted;
   if (has_deleted) state.point = known_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
   // Until all deletions are dealt with, the keys that the last run has kept stay on record.
   state.record_kept(kept_.names, /*forgets_earlier=*/has_deleted);
-  state.is_complete = count == wishes.size() && too_large_.names.empty();
-  record_behind(wishes.subspan(count), state);
+  state.is_complete = count == intents.size() && too_large_.names.empty();
+  record_behind(intents.subspan(count), state);
   const Result<Written> written = write(changes, state);
   if (!written) return written.error();
   if (written->outcome == Written::Outcome::done) return count;
@@ -381,10 +383,10 @@ Result<std::size_t> Copier::write_some(std::span<const Wish> wishes) {
 }
 
 // The state names a revision at which the source no longer has the copy's values of these keys.
-void Copier::record_behind(std::span<const Wish> rest, MirrorState& state) const {
+void Copier::record_behind(std::span<const Intent> rest, MirrorState& state) const {
   state.behind.clear();
-  for (const Wish& wish : rest.first(std::min(rest.size(), kBehindMax))) {
-    if (wish.wanted) ledger_.record_as_behind(wish.name, state);
+  for (const Intent& intent : rest.first(std::min(rest.size(), kBehindMax))) {
+    if (intent.wanted) ledger_.record_as_behind(intent.name, state);
   }
   for (const std::string& name : too_large_.names) {
     if (state.behind.size() >= kBehindMax) break;
@@ -392,33 +394,33 @@ void Copier::record_behind(std::span<const Wish> rest, MirrorState& state) const
   }
 }
 
-void Copier::note(const Wish& wish, Action action) {
-  too_large_.names.erase(wish.name);
-  action == Action::keep ? kept_.add(wish.name) : kept_.remove(wish.name);
-  action == Action::leave ? left_.add(wish.name) : left_.remove(wish.name);
-  std::optional<Held> held = ledger_.find(wish.name);
-  if (action != Action::none || !held || held->author == Author::mirror) return;
+void Copier::note(const Intent& intent, Action action) {
+  too_large_.names.erase(intent.name);
+  action == Action::keep ? kept_.add(intent.name) : kept_.remove(intent.name);
+  action == Action::leave ? left_.add(intent.name) : left_.remove(intent.name);
+  std::optional<CopiedKey> copied = ledger_.find(intent.name);
+  if (action != Action::none || !copied || copied->author == Author::mirror) return;
   // Who undoes a change in the copy gives the key back to the mirror.
-  held->author = Author::mirror;
-  ledger_.set(wish.name, held);
-  target_.settle(wish.name, *held);
+  copied->author = Author::mirror;
+  ledger_.set(intent.name, copied);
+  target_.settle(intent.name, *copied);
 }
 
 // Nothing renews the leases after --once, so copies would vanish while their originals live on.
 // Only a recipe's key gets one then, since a copied lock must not block for ever.
-bool Copier::needs_lease(const Wish& wish) const {
-  if (!wish.wanted || wish.wanted->lease == 0 || !target_.has_leases()) return false;
-  return !options_.once || is_recipe_key(options_.prefix + wish.name, wish.wanted->lease);
+bool Copier::needs_lease(const Intent& intent) const {
+  if (!intent.wanted || intent.wanted->lease == 0 || !target_.has_leases()) return false;
+  return !options_.once || is_recipe_key(options_.prefix + intent.name, intent.wanted->lease);
 }
 
-Result<Change> Copier::change_of(const Wish& wish) {
-  Change change{.name = wish.name, .expected = ledger_.find(wish.name)};
-  if (!wish.wanted) return change;
-  change.value = wish.wanted->value;
-  const LeaseId lease = wish.wanted->lease;
-  if (!needs_lease(wish)) return change;
+Result<Change> Copier::change_of(const Intent& intent) {
+  Change change{.name = intent.name, .expected = ledger_.find(intent.name)};
+  if (!intent.wanted) return change;
+  change.value = intent.wanted->value;
+  const LeaseId lease = intent.wanted->lease;
+  if (!needs_lease(intent)) return change;
   if (!std::exchange(has_told_of_leases_, true)) {
-    process_.inform("keys with a lease, such as " + key_text(options_.prefix + wish.name) +
+    process_.inform("keys with a lease, such as " + key_text(options_.prefix + intent.name) +
                     ", get one in the copy, too; they expire there once no mirror runs");
   }
   if (!ttls_.contains(lease)) {
@@ -441,11 +443,12 @@ Result<Change> Copier::change_of(const Wish& wish) {
 Result<Written> Copier::write(std::span<const Change> changes, const MirrorState& state) {
   const auto enter = [&](std::int64_t stamp) {
     for (const Change& change : changes) {
-      std::optional<Held> held;
+      std::optional<CopiedKey> copied;
       if (change.value) {
-        held = Held{digest_of(*change.value), stamp, Author::mirror, change.ttl.count() != 0};
+        copied =
+            CopiedKey{digest_of(*change.value), stamp, Author::mirror, change.ttl.count() != 0};
       }
-      ledger_.set(change.name, held);
+      ledger_.set(change.name, copied);
     }
   };
   enter(0);
@@ -460,7 +463,7 @@ Result<Written> Copier::write(std::span<const Change> changes, const MirrorState
   }
   for (const Change& change : changes) ledger_.set(change.name, change.expected);
   if (written) {
-    for (const auto& [name, held] : written->found) ledger_.set(name, held);
+    for (const auto& [name, copied] : written->found) ledger_.set(name, copied);
   }
   return written;
 }

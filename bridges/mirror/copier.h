@@ -41,34 +41,35 @@ class Copier {
 
  private:
   // What the source has for a name.
-  struct Wish {
+  struct Intent {
     std::string name{};
-    std::optional<Original> wanted{};
+    std::optional<SourceKey> wanted{};
     bool was_deleted = false;
     bool is_event = false;  // it is written even if the value stays, for the copy's watchers
   };
 
   Result<void> compare();
   Result<std::optional<Snapshot>> read_past(const Snapshot& now);
-  Result<History> take_stock(const Snapshot& now, const Snapshot* past);
-  std::vector<Wish> wishes_for(const Snapshot& keys, const Snapshot* past, History history) const;
+  Result<History> classify_copy(const Snapshot& now, const Snapshot* past);
+  std::vector<Intent> intents_for(const Snapshot& keys, const Snapshot* past,
+                                  History history) const;
   bool is_copy_of(const Snapshot& past) const;
 
   Result<void> follow();
   Result<std::vector<Event>> gather(Duration timeout);
   Result<void> take(std::vector<Event> events);
   Result<void> check_source(std::int64_t revision, std::span<const Event> next);
-  Result<void> look_around();
+  Result<void> probe();
 
-  Action action_of(const Wish& wish) const;
+  Action action_of(const Intent& intent) const;
   // Brings the copy to `known_`.
-  Result<void> carry_out(std::vector<Wish> wishes);
-  // Returns how many of the wishes are settled.
-  Result<std::size_t> write_some(std::span<const Wish> wishes);
-  void record_behind(std::span<const Wish> rest, MirrorState& state) const;
-  void note(const Wish& wish, Action action);
-  bool needs_lease(const Wish& wish) const;
-  Result<Change> change_of(const Wish& wish);
+  Result<void> carry_out(std::vector<Intent> intents);
+  // Returns how many of the intents are settled.
+  Result<std::size_t> write_some(std::span<const Intent> intents);
+  void record_behind(std::span<const Intent> rest, MirrorState& state) const;
+  void note(const Intent& intent, Action action);
+  bool needs_lease(const Intent& intent) const;
+  Result<Change> change_of(const Intent& intent);
   Result<Written> write(std::span<const Change> changes, const MirrorState& state);
 
   Progress progress(const char* doing);
@@ -83,7 +84,7 @@ class Copier {
   Ledger ledger_{};
   bool has_compared_ = false;
   bool is_watching_ = false;
-  bool doubts_source_ = false;
+  bool source_mismatched_ = false;
   Instant count_at_{};
   Duration count_interval_{};
   Instant progress_at_{};

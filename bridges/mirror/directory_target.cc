@@ -175,33 +175,34 @@ bool DirectoryTarget::is_way_clear(const std::string& name) const {
   return true;
 }
 
-Result<std::optional<Held>> DirectoryTarget::look_at(const std::string& name) const {
-  const std::optional<Held> stranger = Held{.author = Author::stranger};
-  if (!is_way_clear(name)) return stranger;
+Result<std::optional<CopiedKey>> DirectoryTarget::probe_at(const std::string& name) const {
+  const std::optional<CopiedKey> unmanaged = CopiedKey{.author = Author::unmanaged};
+  if (!is_way_clear(name)) return unmanaged;
   const fs::path file = file_of(name);
   const fs::file_type type = type_of(file);
-  if (type == fs::file_type::not_found) return std::optional<Held>();
+  if (type == fs::file_type::not_found) return std::optional<CopiedKey>();
   const auto record = records_.find(name);
-  if (type != fs::file_type::regular || record == records_.end()) return stranger;
+  if (type != fs::file_type::regular || record == records_.end()) return unmanaged;
   const Result<std::string> text = read_file(file);
   if (!text) return Error{Errc::io, text.error().message};
-  Held held{.digest = digest_of(*text), .author = Author::probably_mirror};
+  CopiedKey copied{.digest = digest_of(*text), .author = Author::probably_mirror};
   if (record->second.last) {
-    const bool is_own = record->second.last == held.digest || record->second.former == held.digest;
-    held.author = is_own ? Author::mirror : Author::other;
+    const bool is_own =
+        record->second.last == copied.digest || record->second.former == copied.digest;
+    copied.author = is_own ? Author::mirror : Author::other;
   }
-  return std::optional(held);
+  return std::optional(copied);
 }
 
-Result<Holdings> DirectoryTarget::list(const Progress& progress) {
-  return catching(root_, [&]() -> Result<Holdings> {
+Result<CopiedKeys> DirectoryTarget::list(const Progress& progress) {
+  return catching(root_, [&]() -> Result<CopiedKeys> {
     files_ = count_files();
-    Holdings copy;
+    CopiedKeys copy;
     for (const auto& [name, record] : records_) {
       if (process_.is_stopped()) return interrupted();
-      const auto found = look_at(name);
+      const auto found = probe_at(name);
       if (!found) return found.error();
-      if (const std::optional<Held>& held = *found) copy.emplace(name, *held);
+      if (const std::optional<CopiedKey>& copied = *found) copy.emplace(name, *copied);
       progress(std::ssize(copy), std::ssize(records_));
     }
     return copy;
@@ -224,8 +225,8 @@ Result<void> DirectoryTarget::check(bool counts) {
   });
 }
 
-void DirectoryTarget::settle(const std::string& name, const Held& held) {
-  record(name, held.author == Author::mirror ? held.digest : 0);
+void DirectoryTarget::settle(const std::string& name, const CopiedKey& copied) {
+  record(name, copied.author == Author::mirror ? copied.digest : 0);
 }
 
 Result<Written> DirectoryTarget::write(std::span<const Change> changes, const MirrorState& state) {
@@ -237,12 +238,12 @@ Result<Written> DirectoryTarget::change_files(std::span<const Change> changes,
                                               const MirrorState& state) {
   Written written;
   for (const Change& change : changes) {
-    const auto found = look_at(change.name);
+    const auto found = probe_at(change.name);
     if (!found) return found.error();
-    const std::optional<Held>& held = *found;
-    const bool is_expected = held && change.expected ? held->digest == change.expected->digest
-                                                     : !held && !change.expected;
-    if (!is_expected) written.found[change.name] = held;
+    const std::optional<CopiedKey>& copied = *found;
+    const bool is_expected = copied && change.expected ? copied->digest == change.expected->digest
+                                                       : !copied && !change.expected;
+    if (!is_expected) written.found[change.name] = copied;
   }
   if (!written.found.empty()) {
     written.outcome = Written::Outcome::unexpected;

@@ -30,19 +30,19 @@ class DirectoryTarget final : public MirrorTarget {
   // Also refuses a directory to which another mirror is writing. Files that others have added to a
   // copy, such as an editor's, stay.
   Result<MirrorState> open(const MirrorOrigin& origin) override;
-  Result<Holdings> list(const Progress& progress) override;
+  Result<CopiedKeys> list(const Progress& progress) override;
   Result<Written> write(std::span<const Change> changes, const MirrorState& state) override;
   Result<void> check(bool counts) override;
 
   std::size_t changes_max() const override { return 1000; }
-  void settle(const std::string& name, const Held& held) override;
+  void settle(const std::string& name, const CopiedKey& copied) override;
 
  private:
   // These may throw filesystem_error.
   Result<MirrorState> take_over(const MirrorOrigin& origin);
   Result<void> clear_up(bool knows_own);
   Result<Written> change_files(std::span<const Change> changes, const MirrorState& state);
-  Result<std::optional<Held>> look_at(const std::string& name) const;
+  Result<std::optional<CopiedKey>> probe_at(const std::string& name) const;
   bool is_way_clear(const std::string& name) const;
   Result<void> write_file(const std::string& name, const std::string& value);
   void erase_file(const std::string& name);

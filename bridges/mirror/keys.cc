@@ -8,7 +8,7 @@ namespace {
 // The state is written with each change, so it has to stay small.
 constexpr std::size_t kOthersMax = 64;
 
-Digest fingerprint_of(const std::string& name, const Original& key) {
+Digest fingerprint_of(const std::string& name, const SourceKey& key) {
   std::string bytes = name;
   append_le(bytes, key.created);
   append_le(bytes, key.modified);
@@ -18,7 +18,7 @@ Digest fingerprint_of(const std::string& name, const Original& key) {
 
 }  // namespace
 
-Original original_of(KeyValue kv) {
+SourceKey source_key_of(KeyValue kv) {
   const Digest digest = digest_of(kv.value);
   return {kv.create_revision,
           kv.mod_revision,
@@ -28,36 +28,36 @@ Original original_of(KeyValue kv) {
           std::make_shared<const std::string>(std::move(kv.value))};
 }
 
-Snapshot::Snapshot(std::int64_t revision, Originals keys)
+Snapshot::Snapshot(std::int64_t revision, SourceKeys keys)
     : revision_(revision), keys_(std::move(keys)) {
   for (const auto& [name, key] : keys_) note(name, key);
 }
 
-void Snapshot::note(const std::string& name, const Original& key) {
+void Snapshot::note(const std::string& name, const SourceKey& key) {
   fingerprint_ += fingerprint_of(name, key);
-  if (key.lease == 0) births_.emplace(key.created, name);
+  if (key.lease == 0) by_create_revision_.emplace(key.created, name);
 }
 
-const Original* Snapshot::find(const std::string& name) const {
+const SourceKey* Snapshot::find(const std::string& name) const {
   const auto found = keys_.find(name);
   return found == keys_.end() ? nullptr : &found->second;
 }
 
 const std::string* Snapshot::youngest() const {
-  return births_.empty() ? nullptr : &births_.rbegin()->second;
+  return by_create_revision_.empty() ? nullptr : &by_create_revision_.rbegin()->second;
 }
 
 SourcePoint Snapshot::point(std::size_t witnesses_max) const {
   SourcePoint point{.revision = revision_, .fingerprint = fingerprint_};
-  for (auto birth = births_.rbegin();
-       birth != births_.rend() && point.witnesses.size() < witnesses_max; ++birth) {
-    point.witnesses.push_back({digest_of(birth->second), birth->first});
+  for (auto entry = by_create_revision_.rbegin();
+       entry != by_create_revision_.rend() && point.witnesses.size() < witnesses_max; ++entry) {
+    point.witnesses.push_back({digest_of(entry->second), entry->first});
   }
   return point;
 }
 
 bool Snapshot::leads_to(const std::string& name, const Event& event) const {
-  const Original* const key = find(name);
+  const SourceKey* const key = find(name);
   const bool is_put = event.type == Event::Type::put;
   if (key == nullptr) return is_put && event.kv.version == 1;
   if (is_put &&
@@ -69,10 +69,10 @@ bool Snapshot::leads_to(const std::string& name, const Event& event) const {
                             digest_of(event.prev_kv->value) == key->digest);
 }
 
-void Snapshot::set(const std::string& name, const std::optional<Original>& key) {
+void Snapshot::set(const std::string& name, const std::optional<SourceKey>& key) {
   if (const auto old = keys_.extract(name)) {
     fingerprint_ -= fingerprint_of(name, old.mapped());
-    births_.erase({old.mapped().created, name});
+    by_create_revision_.erase({old.mapped().created, name});
   }
   if (!key) return;
   keys_.emplace(name, *key).first->second.value.reset();
@@ -92,22 +92,22 @@ bool is_recipe_key(std::string_view key, LeaseId lease) {
          last.find("+elect-") != last.npos;
 }
 
-Digest share_of(std::string_view name, const Held& held) {
+Digest share_of(std::string_view name, const CopiedKey& copied) {
   // A key with a lease may vanish while no mirror runs.
-  if (held.is_leased) return 0;
+  if (copied.is_leased) return 0;
   std::string bytes(name);
-  append_le(bytes, held.digest);
+  append_le(bytes, copied.digest);
   return digest_of(bytes);
 }
 
-std::optional<Held> Ledger::find(const std::string& name) const {
+std::optional<CopiedKey> Ledger::find(const std::string& name) const {
   const auto found = keys_.find(name);
   if (found == keys_.end()) return std::nullopt;
   return found->second;
 }
 
-void Ledger::set(const std::string& name, const std::optional<Held>& held) {
-  const bool is_of_others = held && held->author != Author::mirror;
+void Ledger::set(const std::string& name, const std::optional<CopiedKey>& copied) {
+  const bool is_of_others = copied && copied->author != Author::mirror;
   if (many_others_ && others_.contains(digest_of(name)) != is_of_others) others_changed_ = true;
   if (const auto old = keys_.extract(name)) {
     if (old.mapped().author == Author::mirror) {
@@ -116,10 +116,10 @@ void Ledger::set(const std::string& name, const std::optional<Held>& held) {
       others_.erase(digest_of(name));
     }
   }
-  if (!held) return;
-  keys_.emplace(name, *held);
-  if (held->author == Author::mirror) {
-    own_sum_ += share_of(name, *held);
+  if (!copied) return;
+  keys_.emplace(name, *copied);
+  if (copied->author == Author::mirror) {
+    own_sum_ += share_of(name, *copied);
   } else {
     others_.insert(digest_of(name));
   }
@@ -142,11 +142,11 @@ void Ledger::record_in(MirrorState& state) {
 }
 
 void Ledger::record_as_behind(const std::string& name, MirrorState& state) const {
-  const std::optional<Held> held = find(name);
-  if (!held || held->author != Author::mirror || held->is_leased) return;
+  const std::optional<CopiedKey> copied = find(name);
+  if (!copied || copied->author != Author::mirror || copied->is_leased) return;
   // The target may refuse a list of many others, without which listed_at says nothing.
-  if (held->stamp > listed_at_ || others_.size() > kOthersMax) {
-    state.behind.insert(share_of(name, *held));
+  if (copied->stamp > listed_at_ || others_.size() > kOthersMax) {
+    state.behind.insert(share_of(name, *copied));
   }
 }
 

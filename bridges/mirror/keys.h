@@ -18,7 +18,7 @@ namespace conclave::mirror {
 // What a mirror remembers of the keys on both sides. A name is a key without the prefix.
 
 // A key of the source.
-struct Original {
+struct SourceKey {
   std::int64_t created = 0;
   std::int64_t modified = 0;
   std::int64_t version = 0;
@@ -26,17 +26,17 @@ struct Original {
   Digest digest = 0;                           // of the value
   std::shared_ptr<const std::string> value{};  // only until it is copied
 };
-Original original_of(KeyValue kv);
-using Originals = std::map<std::string, Original>;
+SourceKey source_key_of(KeyValue kv);
+using SourceKeys = std::map<std::string, SourceKey>;
 
 // The source's keys at one revision. A change costs the logarithm of their number.
 class Snapshot {
  public:
   Snapshot() = default;
-  Snapshot(std::int64_t revision, Originals keys);
+  Snapshot(std::int64_t revision, SourceKeys keys);
 
-  const Originals& keys() const { return keys_; }
-  const Original* find(const std::string& name) const;
+  const SourceKeys& keys() const { return keys_; }
+  const SourceKey* find(const std::string& name) const;
   std::int64_t revision() const { return revision_; }
   // The name of the key without a lease that was created last; nullptr: there is none.
   const std::string* youngest() const;
@@ -45,17 +45,17 @@ class Snapshot {
   // Whether the event can follow these keys. If not, it is of another history.
   bool leads_to(const std::string& name, const Event& event) const;
   // nullopt: the key is deleted.
-  void set(const std::string& name, const std::optional<Original>& key);
+  void set(const std::string& name, const std::optional<SourceKey>& key);
   void advance_to(std::int64_t revision) { revision_ = revision; }
   void drop_values();
 
  private:
-  void note(const std::string& name, const Original& key);
+  void note(const std::string& name, const SourceKey& key);
 
   std::int64_t revision_ = 0;
-  Originals keys_{};
+  SourceKeys keys_{};
   Digest fingerprint_ = 0;
-  std::set<std::pair<std::int64_t, std::string>> births_{};
+  std::set<std::pair<std::int64_t, std::string>> by_create_revision_{};
 };
 
 // Who has written a key of the copy.
@@ -64,17 +64,17 @@ enum class Author : std::uint8_t {
   probably_mirror,  // a mirror that kept no record of its values has, unless others came later
   unknown,
   other,
-  stranger,  // a file that is not among the mirror's names; not even --replace touches it
+  unmanaged,  // a file that is not among the mirror's names; not even --replace touches it
 };
 
 // A key of the copy.
-struct Held {
+struct CopiedKey {
   Digest digest = 0;       // of the value
   std::int64_t stamp = 0;  // in a cluster, the revision of the last write
   Author author = Author::unknown;
   bool is_leased = false;
 };
-using Holdings = std::map<std::string, Held>;
+using CopiedKeys = std::map<std::string, CopiedKey>;
 
 // The keys of the copy, with what MirrorState records of them.
 class Ledger {
@@ -83,17 +83,17 @@ class Ledger {
   // It is to get all keys that the target had at this stamp.
   explicit Ledger(std::int64_t listed_at) : listed_at_(listed_at) {}
 
-  const Holdings& keys() const { return keys_; }
-  std::optional<Held> find(const std::string& name) const;
+  const CopiedKeys& keys() const { return keys_; }
+  std::optional<CopiedKey> find(const std::string& name) const;
   // nullopt: the key is gone.
-  void set(const std::string& name, const std::optional<Held>& held);
+  void set(const std::string& name, const std::optional<CopiedKey>& copied);
   void record_in(MirrorState& state);
   // Adds a key whose change is still to come to MirrorState::behind, if it needs that.
   void record_as_behind(const std::string& name, MirrorState& state) const;
 
  private:
   std::int64_t listed_at_ = 0;
-  Holdings keys_{};
+  CopiedKeys keys_{};
   Digest own_sum_ = 0;
   std::set<Digest> others_{};
   std::shared_ptr<const std::set<Digest>> many_others_{};  // a copy of them
@@ -105,6 +105,6 @@ class Ledger {
 bool is_recipe_key(std::string_view key, LeaseId lease);
 
 // The share of one key in MirrorState::own_sum.
-Digest share_of(std::string_view name, const Held& held);
+Digest share_of(std::string_view name, const CopiedKey& copied);
 
 }  // namespace conclave::mirror

@@ -18,7 +18,7 @@ struct PeerOptions {
 };
 
 // One of a mirror's two clusters, with the patience that it needs: requests are repeated while the
-// cluster is away or full, and large ones get more time if the link proves to be slow.
+// cluster is unreachable or full, and large ones get more time if the link proves to be slow.
 class Peer {
  public:
   Peer(Link& link, Process& process, PeerOptions options)

@@ -30,7 +30,7 @@ Error another_store() {
 }
 
 // The first and the last name of each run of keys that lack their values.
-std::vector<std::pair<std::string, std::string>> runs_without_values(const Originals& keys) {
+std::vector<std::pair<std::string, std::string>> runs_without_values(const SourceKeys& keys) {
   std::vector<std::pair<std::string, std::string>> runs;
   int gap = kGapKeysMax;
   for (const auto& [name, key] : keys) {
@@ -46,12 +46,12 @@ std::vector<std::pair<std::string, std::string>> runs_without_values(const Origi
 }
 
 // After an error, `keys` has what was read until then.
-Result<void> read_into(Originals& keys, Peer& source, const std::string& prefix, Get& range,
-                       const Originals& known, const Progress& progress) {
+Result<void> read_into(SourceKeys& keys, Peer& source, const std::string& prefix, Get& range,
+                       const SourceKeys& known, const Progress& progress) {
   const auto with_value = [&](KeyValue& kv) {
     if (!is_copied(kv.key)) return;
-    Original& key = keys[kv.key.substr(prefix.size())];
-    key = original_of(std::move(kv));
+    SourceKey& key = keys[kv.key.substr(prefix.size())];
+    key = source_key_of(std::move(kv));
   };
   if (known.empty()) return read_pages(source, range, true, progress, with_value);
   range.keys_only = true;
@@ -61,7 +61,7 @@ Result<void> read_into(Originals& keys, Peer& source, const std::string& prefix,
     const auto old = known.find(name);
     const bool is_known = old != known.end() && old->second.modified == kv.mod_revision &&
                           old->second.created == kv.create_revision;
-    keys[name] = is_known ? old->second : Original();
+    keys[name] = is_known ? old->second : SourceKey();
   });
   if (!read) return read;
   for (const auto& [first, last] : runs_without_values(keys)) {
@@ -111,12 +111,12 @@ Result<void> read_pages(Peer& peer, Get& range, bool at_one_revision, const Prog
 }
 
 Result<Snapshot> read_source(Peer& source, const std::string& prefix, std::int64_t revision,
-                             const Originals& known, const Progress& progress) {
-  Originals earlier;
+                             const SourceKeys& known, const Progress& progress) {
+  SourceKeys earlier;
   for (;;) {
     Get range = range_of(prefix);
     range.revision = revision;
-    Originals keys;
+    SourceKeys keys;
     const Result<void> read =
         read_into(keys, source, prefix, range, earlier.empty() ? known : earlier, progress);
     if (read) return Snapshot(range.revision, std::move(keys));

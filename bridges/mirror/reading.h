@@ -23,7 +23,7 @@ Result<void> read_pages(Peer& peer, Get& range, bool at_one_revision, const Prog
 // revision and keeps what has not changed, so that it ends on any link. Errors: compacted;
 // mismatch: another store has taken this one's place; those of Peer::call().
 Result<Snapshot> read_source(Peer& source, const std::string& prefix, std::int64_t revision,
-                             const Originals& known, const Progress& progress);
+                             const SourceKeys& known, const Progress& progress);
 
 // False for the keys in which mirrors keep their states.
 bool is_copied(const std::string& key);

@@ -13,21 +13,22 @@ Error broken(const std::string& what) {
 }
 
 // Whether the source claims that it has had another value since before the copy was made.
-bool contradicts(const Original* key, const Held& held, std::int64_t revision) {
-  return key != nullptr && key->modified <= revision && key->digest != held.digest;
+bool contradicts(const SourceKey* key, const CopiedKey& copied, std::int64_t revision) {
+  return key != nullptr && key->modified <= revision && key->digest != copied.digest;
 }
 
-bool is_unchanged(const std::string& name, const Original& key, const SourcePoint& point,
-                  const Holdings& copy) {
-  const auto held = copy.find(name);
-  return key.modified <= point.revision && held != copy.end() && held->second.digest == key.digest;
+bool is_unchanged(const std::string& name, const SourceKey& key, const SourcePoint& point,
+                  const CopiedKeys& copy) {
+  const auto copied = copy.find(name);
+  return key.modified <= point.revision && copied != copy.end() &&
+         copied->second.digest == key.digest;
 }
 
 // The create revision of the youngest witness that the source still has; 0: it has none. Another
 // history may give a name the same revision by chance. Many witnesses would multiply that chance,
 // so all but the first must also have their values.
 std::int64_t witnessed_revision(const SourcePoint& point, const Snapshot& now,
-                                const Holdings& copy) {
+                                const CopiedKeys& copy) {
   std::int64_t revision = 0;
   for (const auto& [name, key] : now.keys()) {
     for (const Witness& witness : point.witnesses) {
@@ -41,7 +42,7 @@ std::int64_t witnessed_revision(const SourcePoint& point, const Snapshot& now,
 }
 
 // A restore usually skips at least a billion revisions, or brings back old keys or values.
-bool shows_no_restore(const SourcePoint& point, const Snapshot& now, const Holdings& copy) {
+bool shows_no_restore(const SourcePoint& point, const Snapshot& now, const CopiedKeys& copy) {
   constexpr std::int64_t kRestoreGap = 500'000'000;
   return now.revision() - point.revision < kRestoreGap &&
          std::ranges::all_of(now.keys(), [&](const auto& entry) {
@@ -50,17 +51,17 @@ bool shows_no_restore(const SourcePoint& point, const Snapshot& now, const Holdi
          });
 }
 
-bool adds_up(const Holdings& copy, const MirrorState& state, const Snapshot& now) {
+bool adds_up(const CopiedKeys& copy, const MirrorState& state, const Snapshot& now) {
   Digest sum = 0;
-  for (const auto& [name, held] : copy) {
-    const bool counts = held.author == Author::unknown && !state.is_of_others(name);
-    if (counts) sum += share_of(name, held);
+  for (const auto& [name, copied] : copy) {
+    const bool counts = copied.author == Author::unknown && !state.is_of_others(name);
+    if (counts) sum += share_of(name, copied);
   }
   if (state.own_sum == sum) return true;
   // Where others have deleted or overwritten a key, the source may still know what was there.
   for (const auto& [name, key] : now.keys()) {
-    const auto held = copy.find(name);
-    const bool is_lost = held == copy.end() || held->second.author == Author::other;
+    const auto copied = copy.find(name);
+    const bool is_lost = copied == copy.end() || copied->second.author == Author::other;
     if (is_lost && key.modified <= state.point.revision && !state.is_of_others(name)) {
       sum += share_of(name, {.digest = key.digest, .is_leased = key.lease != 0});
     }
@@ -71,7 +72,7 @@ bool adds_up(const Holdings& copy, const MirrorState& state, const Snapshot& now
 }  // namespace
 
 Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
-                              const Holdings& copy) {
+                              const CopiedKeys& copy) {
   const SourcePoint& point = state.point;
   const std::string revision = std::to_string(point.revision);
   if (now.revision() < point.revision) {
@@ -86,11 +87,12 @@ Result<History> judge_history(const MirrorState& state, const Snapshot& now, con
     return History::unbroken;
   }
   bool shares_key = false;
-  for (const auto& [name, held] : copy) {
-    const Original* const key = now.find(name);
-    if (held.author != Author::mirror || key == nullptr || key->modified > point.revision) continue;
-    if (key->digest != held.digest && state.is_complete) return other;
-    shares_key = shares_key || key->digest == held.digest;
+  for (const auto& [name, copied] : copy) {
+    const SourceKey* const key = now.find(name);
+    if (copied.author != Author::mirror || key == nullptr || key->modified > point.revision)
+      continue;
+    if (key->digest != copied.digest && state.is_complete) return other;
+    shares_key = shares_key || key->digest == copied.digest;
   }
   if (CONCLAVE_PLANTED(trust_compaction)) return History::witnessed;
   if (state.has_kept && state.kept.empty()) return History::unknown;
@@ -102,7 +104,8 @@ Result<History> judge_history(const MirrorState& state, const Snapshot& now, con
   return (has_witness && shares_key) || had_only_leased ? History::witnessed : History::unknown;
 }
 
-std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const Holdings& copy) {
+std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now,
+                             const CopiedKeys& copy) {
   if (CONCLAVE_PLANTED(trust_compaction) || CONCLAVE_PLANTED(trust_revision)) return {};
   std::set<Digest> names = state.kept;
   const std::int64_t revision = witnessed_revision(state.point, now, copy);
@@ -112,28 +115,28 @@ std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, cons
   return names;
 }
 
-void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, const Snapshot* past,
-               const Holdings& remembered) {
+void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
+               const Snapshot* past, const CopiedKeys& remembered) {
   const bool is_untouched = state.own_sum && adds_up(copy, state, now);
-  const auto is_own = [&](const std::string& name, const Held& held) {
+  const auto is_own = [&](const std::string& name, const CopiedKey& copied) {
     const auto before = remembered.find(name);
-    if (before != remembered.end() && before->second.digest == held.digest) {
+    if (before != remembered.end() && before->second.digest == copied.digest) {
       return before->second.author == Author::mirror;
     }
     if (state.is_of_others(name)) return false;
-    if (held.author == Author::unknown && is_untouched) return true;
-    if (held.stamp != 0 && held.stamp <= state.listed_at) return true;
-    if (state.behind.contains(share_of(name, held))) return true;
+    if (copied.author == Author::unknown && is_untouched) return true;
+    if (copied.stamp != 0 && copied.stamp <= state.listed_at) return true;
+    if (state.behind.contains(share_of(name, copied))) return true;
     if (past != nullptr) {
-      const Original* const then = past->find(name);
-      return then != nullptr && then->digest == held.digest;
+      const SourceKey* const then = past->find(name);
+      return then != nullptr && then->digest == copied.digest;
     }
-    return held.author == Author::probably_mirror &&
-           !contradicts(now.find(name), held, state.point.revision);
+    return copied.author == Author::probably_mirror &&
+           !contradicts(now.find(name), copied, state.point.revision);
   };
-  for (auto& [name, held] : copy) {
-    if (held.author != Author::unknown && held.author != Author::probably_mirror) continue;
-    held.author = is_own(name, held) ? Author::mirror : Author::other;
+  for (auto& [name, copied] : copy) {
+    if (copied.author != Author::unknown && copied.author != Author::probably_mirror) continue;
+    copied.author = is_own(name, copied) ? Author::mirror : Author::other;
   }
 }
 
@@ -146,12 +149,12 @@ Action action_for(const KeyCase& key) {
   return key.was_deleted || key.replaces ? Action::erase : Action::keep;
 }
 
-std::set<std::uint64_t> upstream_of(std::span<const MirrorState> feeders) {
+std::set<std::uint64_t> upstream_of(std::span<const MirrorState> upstream_states) {
   std::set<std::uint64_t> nonces;
-  for (const MirrorState& feeder : feeders) {
-    if (!feeder.follows) continue;
-    nonces.insert(feeder.nonce());
-    nonces.insert(feeder.via.begin(), feeder.via.end());
+  for (const MirrorState& upstream : upstream_states) {
+    if (!upstream.follows) continue;
+    nonces.insert(upstream.nonce());
+    nonces.insert(upstream.via.begin(), upstream.via.end());
   }
   return nonces;
 }

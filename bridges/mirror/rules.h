@@ -35,12 +35,12 @@ enum class History : std::uint8_t {
 //     and there is no sign of a wipe or a restore
 //   compacted; anything else                                       unknown
 Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
-                              const Holdings& copy);
+                              const CopiedKeys& copy);
 
 // Where the history is witnessed, a key that the source lacks was deleted, unless its name is among
 // these: it is younger than every witness that has survived, so a backup may lack it, or an earlier
 // run has kept it.
-std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const Holdings& copy);
+std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const CopiedKeys& copy);
 
 // Decides for each key of an unknown or probable author whether a mirror has written it. The first
 // line that applies counts:
@@ -54,8 +54,8 @@ std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, cons
 //   is probably a mirror's, and the source cannot tell             mirror, unless the source has
 //                                                                  not changed it and it differs
 //   anything else                                                  other
-void attribute(Holdings& copy, const MirrorState& state, const Snapshot& now, const Snapshot* past,
-               const Holdings& remembered);
+void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
+               const Snapshot* past, const CopiedKeys& remembered);
 
 struct KeyCase {
   bool in_source = false;
@@ -87,6 +87,6 @@ Action action_for(const KeyCase& key);
 
 // The nonces of all mirrors through which keys reach a source, given the states of those that write
 // to it. A mirror that finds its own nonce among them is part of a circle.
-std::set<std::uint64_t> upstream_of(std::span<const MirrorState> feeders);
+std::set<std::uint64_t> upstream_of(std::span<const MirrorState> upstream_states);
 
 }  // namespace conclave::mirror

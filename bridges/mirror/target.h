@@ -20,7 +20,7 @@ struct Change {
   std::string name{};
   std::shared_ptr<const std::string> value{};  // nullptr: delete the key
   std::chrono::seconds ttl{};                  // of its lease; 0: it has none
-  std::optional<Held> expected{};              // what the copy must have; nullopt: nothing
+  std::optional<CopiedKey> expected{};         // what the copy must have; nullopt: nothing
 };
 
 struct Written {
@@ -32,8 +32,8 @@ struct Written {
     too_large,   // or fewer bytes
   };
   Outcome outcome = Outcome::done;
-  std::int64_t stamp = 0;  // for Held::stamp
-  std::map<std::string, std::optional<Held>> found{};
+  std::int64_t stamp = 0;  // for CopiedKey::stamp
+  std::map<std::string, std::optional<CopiedKey>> found{};
 };
 
 // The destination of a mirror. It decides nothing about keys.
@@ -47,8 +47,8 @@ class MirrorTarget {
   // Takes the copy over from earlier mirrors, and returns their state. Errors: refused: the target
   // has keys or files that are no copy of the same origin; it is left unchanged.
   virtual Result<MirrorState> open(const MirrorOrigin& origin) = 0;
-  virtual Result<Holdings> list(const Progress& progress) = 0;
-  // list() has seen every write up to this Held::stamp; 0: the target has no stamps.
+  virtual Result<CopiedKeys> list(const Progress& progress) = 0;
+  // list() has seen every write up to this CopiedKey::stamp; 0: the target has no stamps.
   virtual std::int64_t listed_at() const { return 0; }
   // Makes the changes, if all keys are as expected, and stores the state.
   virtual Result<Written> write(std::span<const Change> changes, const MirrorState& state) = 0;
@@ -63,7 +63,7 @@ class MirrorTarget {
   // Errors: refused: what the mirror writes comes back to its source.
   virtual Result<void> check_circle() { return {}; }
   // Tells the target who has written a key whose author it did not know.
-  virtual void settle(const std::string& /*name*/, const Held& /*held*/) {}
+  virtual void settle(const std::string& /*name*/, const CopiedKey& /*copied*/) {}
 };
 
 }  // namespace conclave::mirror

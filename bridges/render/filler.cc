@@ -23,8 +23,9 @@ std::string in_small_letters(std::string text) {
 
 class Filler {
  public:
-  Filler(const RenderInput& input, Template::Pieces* pieces) : input_(input), pieces_(pieces) {
-    if (pieces != nullptr) old_pieces_ = std::exchange(*pieces, {});
+  Filler(const RenderInput& input, Template::Fragments* fragments)
+      : input_(input), fragments_(fragments) {
+    if (fragments != nullptr) old_fragments_ = std::exchange(*fragments, {});
   }
 
   Result<Filled> fill(const Part& root) {
@@ -46,29 +47,30 @@ class Filler {
   void write_service(const Part& section, const Datum& service) {
     std::string& text = filled_.text;
     const std::size_t begin = text.size();
-    // end_line() may remove blanks that stand before the service's text, or complete a hole.
+    // end_line() may remove blanks that stand before the service's text, or note a missing value.
     const bool begins_line = line_begin_ == begin;
     const bool stands_alone =
-        open_holes_.empty() && !section.looks_outside && around_.size() == 1 &&
+        missing_on_line_.empty() && !section.looks_outside && around_.size() == 1 &&
         (begins_line || text.find_first_not_of(" \t", line_begin_) != std::string::npos);
-    if (pieces_ == nullptr || !stands_alone) return write_within(section, service);
-    Template::Piece piece{input_.view->service(service.text)};
-    for (const bool bit : {begins_line, service.is_first, service.is_last, service.has_twin}) {
-      piece.circumstances = piece.circumstances * 2 + (bit ? 1 : 0);
+    if (fragments_ == nullptr || !stands_alone) return write_within(section, service);
+    Template::Fragment fragment{input_.view->service(service.text)};
+    for (const bool bit :
+         {begins_line, service.is_first, service.is_last, service.has_case_collision}) {
+      fragment.context_bits = fragment.context_bits * 2 + (bit ? 1 : 0);
     }
-    auto old = old_pieces_.of_service.extract({&section, service.text});
-    if (old && old.mapped().service == piece.service &&
-        old.mapped().circumstances == piece.circumstances) {
+    auto old = old_fragments_.of_service.extract({&section, service.text});
+    if (old && old.mapped().service == fragment.service &&
+        old.mapped().context_bits == fragment.context_bits) {
       text += old.mapped().text;
       if (const auto line = old.mapped().last_line) line_begin_ = begin + *line;
-      pieces_->of_service.insert(std::move(old));
+      fragments_->of_service.insert(std::move(old));
       return;
     }
     write_within(section, service);
     if (error_) return;
-    piece.text = text.substr(begin);
-    if (line_begin_ >= begin) piece.last_line = line_begin_ - begin;
-    pieces_->of_service.insert_or_assign({&section, service.text}, std::move(piece));
+    fragment.text = text.substr(begin);
+    if (line_begin_ >= begin) fragment.last_line = line_begin_ - begin;
+    fragments_->of_service.insert_or_assign({&section, service.text}, std::move(fragment));
   }
 
   void write(const std::vector<Part>& parts) {
@@ -88,7 +90,8 @@ class Filler {
   // A line that has nothing but blanks and the tags of sections is left out.
   void end_line(std::string_view end) {
     std::string& text = filled_.text;
-    for (Hole* hole : std::exchange(open_holes_, {})) hole->line = text.substr(line_begin_);
+    for (MissingValue* missing : std::exchange(missing_on_line_, {}))
+      missing->line = text.substr(line_begin_);
     const bool is_blank = text.find_first_not_of(" \t", line_begin_) == std::string::npos;
     if (std::exchange(line_has_section_, false) && is_blank) {
       text.resize(line_begin_);
@@ -138,9 +141,10 @@ class Filler {
       return;
     }
     if (!key.empty()) {
-      const auto [hole, is_new] = filled_.lacked.try_emplace(
-          key, Hole{.template_line = part.line, .before = filled_.text.substr(line_begin_)});
-      if (is_new) open_holes_.push_back(&hole->second);
+      const auto [missing, is_new] = filled_.lacked.try_emplace(
+          key,
+          MissingValue{.template_line = part.line, .before = filled_.text.substr(line_begin_)});
+      if (is_new) missing_on_line_.push_back(&missing->second);
     } else if (!may_be_absent(part)) {
       fail(part, "there is no name " + tag_text(part) + " here");
     }
@@ -248,7 +252,7 @@ class Filler {
     for (const std::string& name : names) {
       all.push_back({.shape = Shape::service,
                      .text = name,
-                     .has_twin = spellings[in_small_letters(name)] > 1});
+                     .has_case_collision = spellings[in_small_letters(name)] > 1});
     }
     return all;
   }
@@ -258,20 +262,20 @@ class Filler {
   }
 
   const RenderInput& input_;
-  Template::Pieces* const pieces_;
-  Template::Pieces old_pieces_;
+  Template::Fragments* const fragments_;
+  Template::Fragments old_fragments_;
   std::vector<const Datum*> around_;
   Filled filled_;
   std::size_t line_begin_ = 0;
   bool line_has_section_ = false;
-  std::vector<Hole*> open_holes_;  // on the present line
+  std::vector<MissingValue*> missing_on_line_;  // on the present line
   std::optional<Error> error_;
 };
 
 }  // namespace
 
-Result<Filled> Template::fill(const RenderInput& input, Pieces* pieces) const {
-  return Filler(input, pieces).fill(*root_);
+Result<Filled> Template::fill(const RenderInput& input, Fragments* fragments) const {
+  return Filler(input, fragments).fill(*root_);
 }
 
 }  // namespace conclave::render

@@ -88,7 +88,7 @@ constexpr auto kFields = std::to_array<Field>({
   {Shape::service, "small_label", Shape::text,
    [](In, Of of) { return text(label(of.text, is_small)); }},
   {Shape::service, "caseless_label", Shape::text,
-   [](In, Of of) { return text(label(of.text, of.has_twin ? is_small : is_letter)); }},
+   [](In, Of of) { return text(label(of.text, of.has_case_collision ? is_small : is_letter)); }},
   {Shape::service, "weighted", Shape::flag,
    [](In in, Of of) { return flag(weights_differ(in.view->service(of.text)->available())); }},
   {Shape::service, "instances", Shape::instances,

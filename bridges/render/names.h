@@ -69,7 +69,7 @@ struct Datum {
   // Of an item of a list.
   bool is_first = true;
   bool is_last = true;
-  bool has_twin = false;  // another service's name differs only in capital letters
+  bool has_case_collision = false;  // another service's name differs only in capital letters
 };
 
 struct Field {

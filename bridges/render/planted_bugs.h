@@ -11,7 +11,7 @@ struct PlantedBugs {
   // A file that has a record counts as render's own, whatever it contains by now.
   bool trust_any_record = false;
   // A value that is gone is written as an empty text.
-  bool write_holes = false;
+  bool write_missing_values = false;
   // --min keeps instances whose host names have no address.
   bool keep_dead_names = false;
   // A file that is up to date counts as loaded.

@@ -16,19 +16,19 @@ constexpr Duration kIdle = std::chrono::hours(1);
 
 Record record_of(const Filled& filled) {
   Record record{.digests = {digest_of(filled.text)}, .had = filled.had, .lists = filled.lists};
-  for (const auto& [name, hole] : filled.lacked) record.lacked.insert(name);
+  for (const auto& [name, missing] : filled.lacked) record.lacked.insert(name);
   return record;
 }
 
 }  // namespace
 
-Renderer::Renderer(Template text, Place& place, Resolver& resolver, RendererOptions options)
+Renderer::Renderer(Template text, OutputFile& file, Resolver& resolver, RendererOptions options)
     : template_(std::move(text)),
-      place_(place),
+      file_(file),
       resolver_(resolver),
       options_(std::move(options)),
       last_instances_(options_.min),
-      reload_{.may_be_late = place.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)} {}
+      reload_{.may_be_late = file.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)} {}
 
 Round Renderer::round(RenderInput input) {
   notes_.clear();
@@ -62,13 +62,13 @@ Round Renderer::round(RenderInput input) {
 Result<void> Renderer::update(RenderInput input) {
   input.values = options_.values;
   if (Result<void> good = finish_check(); !good) return good;
-  Result<std::optional<std::string>> old = place_.read();
+  Result<std::optional<std::string>> old = file_.read();
   if (!old) return old.error();
   if (!input.view) {
     if (Result<void> enough = check_enough(input, options_.min); !enough) return enough;
   }
   const Result<Filled> filled =
-      input.view ? fill_with_services(std::move(input), *old) : template_.fill(input, &pieces_);
+      input.view ? fill_with_services(std::move(input), *old) : template_.fill(input, &fragments_);
   if (!filled) return filled.error();
   Result<void> written = write(*filled, *old);
   if (written && found_) last_instances_.written(*found_);
@@ -92,21 +92,21 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
   adopt(last_instances_.add_to(input.view));
   if (Result<void> enough = check_enough(input, options_.min); !enough) return enough.error();
   if (input.view == found_ || dead.empty() || CONCLAVE_PLANTED(keep_dead_names)) {
-    return template_.fill(input, &pieces_);
+    return template_.fill(input, &fragments_);
   }
   // If an instance is still announced, the name servers may be at fault, and the gateway still has
   // its address. That alone is no reason for a new file.
   std::set<std::string> gone = dead;
   std::erase_if(gone, [&announced](const std::string& host) { return announced.contains(host); });
   adopt(without_hosts(input.view, gone));
-  Result<Filled> filled = template_.fill(input, &pieces_);
+  Result<Filled> filled = template_.fill(input, &fragments_);
   if (!filled || old == filled->text) return filled;
   adopt(without_hosts(input.view, dead));
-  return template_.fill(input, &pieces_);
+  return template_.fill(input, &fragments_);
 }
 
 Result<void> Renderer::write(const Filled& filled, const std::optional<std::string>& old) {
-  Record record = Record::decode(place_.read_record());
+  Record record = Record::decode(file_.read_record());
   if (!options_.allows_missing) {
     if (Result<void> safe = check_values(filled, old, record); !safe) return safe;
     if (Result<void> safe = check_lists(filled, old, record); !safe) return safe;
@@ -118,17 +118,17 @@ Result<void> Renderer::write(const Filled& filled, const std::optional<std::stri
       return {};
     }
     // Without the record, the worst is one copy too many.
-    static_cast<void>(place_.write_record(fresh.encode()));
+    static_cast<void>(file_.write_record(fresh.encode()));
     return {};
   }
-  if (Result<void> good = place_.prepare(filled.text, true); !good) return good;
+  if (Result<void> good = file_.prepare(filled.text, true); !good) return good;
   // Somebody may have written to the file while --check ran.
-  const Result<std::optional<std::string>> present = place_.read();
+  const Result<std::optional<std::string>> present = file_.read();
   if (!present) {
-    place_.discard();
+    file_.discard();
     return present.error();
   }
-  if (*present != old) record = Record::decode(place_.read_record());
+  if (*present != old) record = Record::decode(file_.read_record());
   return replace(filled, *present, record);
 }
 
@@ -141,26 +141,26 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
   } else if (old) {
     next.digests.insert(digest_of(*old));
   }
-  if (good) good = place_.write_fallback(old.value_or(""));
-  if (good) good = place_.write_record(next.encode());
+  if (good) good = file_.write_fallback(old.value_or(""));
+  if (good) good = file_.write_record(next.encode());
   if (!good) {
-    place_.discard();
+    file_.discard();
     return good;
   }
-  if (good = place_.install(); !good) {
-    static_cast<void>(place_.write_record(record.encode()));
+  if (good = file_.install(); !good) {
+    static_cast<void>(file_.write_record(record.encode()));
     return good;
   }
-  if (good = place_.check_installed(); !good) {
+  if (good = file_.check_installed(); !good) {
     if (const Result<void> back = put_back(filled.text, old, record); !back) {
       notes_.insert(back.error().message);
     }
     return good;
   }
-  place_.remove_fallback();
-  for (const auto& [name, hole] : filled.lacked) {
+  file_.remove_fallback();
+  for (const auto& [name, missing] : filled.lacked) {
     if (record.lacked.contains(name)) continue;
-    notes_.insert("value." + name + " in line " + std::to_string(hole.template_line) +
+    notes_.insert("value." + name + " in line " + std::to_string(missing.template_line) +
                   " of the template has no key, and is empty in " + options_.path);
   }
   for (const auto& [name, has_items] : filled.lists) {
@@ -172,7 +172,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
 }
 
 Result<void> Renderer::save(const std::string& text) {
-  const Result<std::string> copy = place_.save(text);
+  const Result<std::string> copy = file_.save(text);
   if (!copy) return copy.error();
   notes_.insert(options_.path + " had a text that render has no record of; a copy is in " + *copy);
   return {};
@@ -181,16 +181,16 @@ Result<void> Renderer::save(const std::string& text) {
 // A process that was killed, or found the disk full, may have left a file in place that the gateway
 // would not start with.
 Result<void> Renderer::finish_check() {
-  const std::optional<std::string> fallback = place_.read_fallback();
+  const std::optional<std::string> fallback = file_.read_fallback();
   if (!fallback || CONCLAVE_PLANTED(forget_fallback)) return {};
-  const Result<std::optional<std::string>> present = place_.read();
+  const Result<std::optional<std::string>> present = file_.read();
   if (!present) return present.error();
   const std::string text = present->value_or(*fallback);
-  const Record record = Record::decode(place_.read_record());
+  const Record record = Record::decode(file_.read_record());
   const bool is_unchecked = text != *fallback && record.digests.contains(digest_of(text));
-  Result<void> good = is_unchecked ? place_.check_installed() : Result<void>();
+  Result<void> good = is_unchecked ? file_.check_installed() : Result<void>();
   if (good) {
-    place_.remove_fallback();
+    file_.remove_fallback();
     return {};
   }
   if (good.error().code == Errc::cancelled) return good;
@@ -203,30 +203,30 @@ Result<void> Renderer::put_back(const std::string& refused, const std::optional<
                                 const Record& record) {
   Result<void> good;
   // Somebody may have written to the file while --check-installed ran.
-  const Result<std::optional<std::string>> present = place_.read();
+  const Result<std::optional<std::string>> present = file_.read();
   const std::string text = present ? present->value_or("") : "";
   if (!text.empty() && text != refused && text != old) good = save(text);
-  if (good) good = old ? place_.prepare(*old, false) : place_.remove();
-  if (good && old) good = place_.install();
+  if (good) good = old ? file_.prepare(*old, false) : file_.remove();
+  if (good && old) good = file_.install();
   if (!good) {
     reload_.is_done = false;
     return Error{good.error().code,
                  "the old " + options_.path + " cannot be put back: " + good.error().message};
   }
-  static_cast<void>(place_.write_record(record.encode()));
-  place_.remove_fallback();
+  static_cast<void>(file_.write_record(record.encode()));
+  file_.remove_fallback();
   return {};
 }
 
 Result<void> Renderer::load() {
   if (reload_.is_done || (CONCLAVE_PLANTED(forget_reload) && !is_new_)) return {};
   // An earlier process may have died before it knew the result.
-  Result<void> good = is_new_ ? Result<void>() : place_.check_installed();
+  Result<void> good = is_new_ ? Result<void>() : file_.check_installed();
   if (!good) return good;
-  place_.mark_reload(true);
-  good = place_.exec();
+  file_.mark_reload(true);
+  good = file_.exec();
   reload_ = after_exec(reload_, good);
-  place_.mark_reload(reload_.may_be_late);
+  file_.mark_reload(reload_.may_be_late);
   if (good || good.error().code != Errc::timed_out) return good;
   // The command's status for timed_out would blame the store.
   return Error{Errc::refused, good.error().message};
@@ -235,10 +235,10 @@ Result<void> Renderer::load() {
 // That no new file can be made, perhaps for days, must not keep the last one from the gateway.
 void Renderer::load_earlier_file() {
   if (reload_.is_done || CONCLAVE_PLANTED(reload_only_news)) return;
-  const Result<std::optional<std::string>> present = place_.read();
+  const Result<std::optional<std::string>> present = file_.read();
   const Digest digest = digest_of(present ? present->value_or("") : "");
   // A text of somebody else's may be half finished.
-  if (!Record::decode(place_.read_record()).digests.contains(digest)) return;
+  if (!Record::decode(file_.read_record()).digests.contains(digest)) return;
   if (const Result<void> good = load(); !good) {
     notes_.insert(options_.path + " is not loaded: " + good.error().message);
   }

@@ -17,9 +17,9 @@ namespace conclave::render {
 // The file, and the programs that read it. The command implements this port with real ones, the
 // simulation in memory. The process may die between any two calls. Errors: io; refused: a shell
 // line has failed; cancelled.
-class Place {
+class OutputFile {
  public:
-  virtual ~Place() = default;
+  virtual ~OutputFile() = default;
 
   // nullopt: there is no file.
   virtual Result<std::optional<std::string>> read() = 0;
@@ -80,11 +80,11 @@ struct Round {
 class Renderer {
  public:
   // The ports must outlive it.
-  Renderer(Template text, Place& place, Resolver& resolver, RendererOptions options);
+  Renderer(Template text, OutputFile& file, Resolver& resolver, RendererOptions options);
 
   void set_template(Template text) {
     template_ = std::move(text);
-    pieces_ = {};
+    fragments_ = {};
   }
   // Call this at the start, and whenever the data or the template may have changed.
   Round round(RenderInput input);
@@ -103,8 +103,8 @@ class Renderer {
   void load_earlier_file();
 
   Template template_;
-  Template::Pieces pieces_;
-  Place& place_;
+  Template::Fragments fragments_;
+  OutputFile& file_;
   Resolver& resolver_;
   const RendererOptions options_;
   LastInstances last_instances_;

@@ -11,37 +11,37 @@
 namespace conclave::render {
 namespace {
 
-enum class OldLine : std::uint8_t { none, with_hole, with_value };
+enum class OldLine : std::uint8_t { none, without_value, with_value };
 
 // Any line may begin or end with blanks and signs: only a word tells one line from the others.
 bool has_word(std::string_view text) {
   return std::ranges::any_of(text, [](unsigned char c) { return c >= 0x80 || std::isalnum(c); });
 }
 
-// For a hole without a word before it.
-OldLine line_by_its_end(const std::string& lines, const Hole& hole) {
+// For a missing value without a word before it.
+OldLine line_by_its_end(const std::string& lines, const MissingValue& missing) {
   const auto has = [&lines](const std::string& end) {
     return lines.find(end + "\n") != lines.npos || lines.find(end + "\r") != lines.npos;
   };
-  const std::string rest = hole.line.substr(hole.before.size());
+  const std::string rest = missing.line.substr(missing.before.size());
   if (!has_word(rest) || !has(rest)) return OldLine::none;
-  return has("\n" + hole.line) ? OldLine::with_hole : OldLine::with_value;
+  return has("\n" + missing.line) ? OldLine::without_value : OldLine::with_value;
 }
 
-OldLine line_in(const std::string& old, const Hole& hole) {
+OldLine line_in(const std::string& old, const MissingValue& missing) {
   const std::string lines = "\n" + old + (old.ends_with('\n') ? "" : "\n");
-  if (!has_word(hole.before)) return line_by_its_end(lines, hole);
+  if (!has_word(missing.before)) return line_by_its_end(lines, missing);
   const auto has = [&lines](const std::string& text) {
     return lines.find("\n" + text) != std::string::npos;
   };
-  if (old.empty() || !has(hole.before)) return OldLine::none;
-  if (has(hole.line + "\n") || has(hole.line + "\r")) return OldLine::with_hole;
+  if (old.empty() || !has(missing.before)) return OldLine::none;
+  if (has(missing.line + "\n") || has(missing.line + "\r")) return OldLine::without_value;
   // Later values of the line may have changed. No value begins with what separates it from them.
-  const std::size_t at = hole.before.size();
-  const std::size_t next = hole.line.find_first_not_of(" \t\"',;", at);
+  const std::size_t at = missing.before.size();
+  const std::size_t next = missing.line.find_first_not_of(" \t\"',;", at);
   const bool is_separated = next != std::string::npos && next > at;
-  return is_separated && has(hole.line.substr(0, next + 1)) ? OldLine::with_hole
-                                                            : OldLine::with_value;
+  return is_separated && has(missing.line.substr(0, next + 1)) ? OldLine::without_value
+                                                               : OldLine::with_value;
 }
 
 }  // namespace
@@ -98,19 +98,20 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min) {
 
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record) {
-  if (filled.lacked.empty() || old == filled.text || CONCLAVE_PLANTED(write_holes)) return {};
+  if (filled.lacked.empty() || old == filled.text || CONCLAVE_PLANTED(write_missing_values))
+    return {};
   const std::string text = old.value_or("");
   const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
   const bool loses_all = is_recorded && !record.had.empty() && filled.had.empty();
   const bool loses_some = is_recorded && !std::ranges::includes(filled.had, record.had);
-  for (const auto& [name, hole] : filled.lacked) {
+  for (const auto& [name, missing] : filled.lacked) {
     if (is_recorded && record.lacked.contains(name)) continue;
     const OldLine line =
-        !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, hole);
-    if (line == OldLine::with_hole) continue;
-    const bool may_be_typo = loses_all || (loses_some && !has_word(hole.before));
+        !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, missing);
+    if (line == OldLine::without_value) continue;
+    const bool may_be_typo = loses_all || (loses_some && !has_word(missing.before));
     if (line == OldLine::none && !may_be_typo) continue;
-    std::string why = "value." + name + " in line " + std::to_string(hole.template_line);
+    std::string why = "value." + name + " in line " + std::to_string(missing.template_line);
     why += " of the template has no key";
     if (line == OldLine::with_value) why += ", and the file has a value there";
     why += "; if it may be absent, ask with {{#value." + name + "}}, or give --allow-missing";

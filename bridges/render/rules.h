@@ -42,13 +42,13 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min);
 //   is absent or empty                                    is written
 //   lacked it too, says the record                        is written
 //   had it, says the record                               stays
-//   has the line with the hole                            is written
+//   has the line without the value                        is written
 //   has a line that begins like it                        stays
 //   had values, says the record, and the text has none    stays *
 //   is any other                                          is written: the value may be optional
 //
 // The last four are for a file that has no record, or was made from another template.
-// If no word stands before the hole, a line counts by the words that end it, and one lost value is
+// If no word stands before the value, a line counts by the words that end it, and one lost value is
 // enough for *. Errors: refused, with the reason.
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record);
@@ -95,7 +95,7 @@ struct Reload {
 //   was ended: timed_out, cancelled     false                  true
 //   has failed by itself                false                  as before
 //
-// An --exec whose process has died counts as ended: see Place::mark_reload().
+// An --exec whose process has died counts as ended: see OutputFile::mark_reload().
 Reload after_exec(Reload before, const Result<void>& outcome);
 
 }  // namespace conclave::render

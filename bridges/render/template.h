@@ -16,7 +16,7 @@
 namespace conclave::render {
 
 // The first place at which a value is missing from a text.
-struct Hole {
+struct MissingValue {
   int template_line = 0;
   std::string before{};  // what the text has before it, on its line
   std::string line{};    // all of that line
@@ -26,7 +26,7 @@ struct Filled {
   std::string text{};
   // The keys that the template has asked for as value.<name>, other than by a section.
   std::set<std::string> had{};
-  std::map<std::string, Hole> lacked{};
+  std::map<std::string, MissingValue> lacked{};
   // The lists that the template has used and that the user has named, so that a typo empties them,
   // and whether each has an item. They are called as in "there is no instance of web".
   std::map<std::string, bool> lists{};
@@ -44,10 +44,10 @@ class Template {
   // Errors: invalid_argument, with the line: a name that only these data show to be wrong, such as
   // a service that is not among those of --service.
   //
-  // With `pieces`, the text of a service that has not changed is taken from the last call. They are
-  // for one template and one set of --set.
-  struct Pieces;
-  Result<Filled> fill(const RenderInput& input, Pieces* pieces = nullptr) const;
+  // With `fragments`, the text of a service that has not changed is taken from the last call. They
+  // are for one template and one set of --set.
+  struct Fragments;
+  Result<Filled> fill(const RenderInput& input, Fragments* fragments = nullptr) const;
 
   // One line for each set.NAME that is written although `values` lacks it.
   std::vector<std::string> warnings(const Values& values) const;
@@ -56,14 +56,14 @@ class Template {
 
   struct Part;
   // What a section has written for a service.
-  struct Piece {
+  struct Fragment {
     std::shared_ptr<const ServiceView> service{};
-    unsigned circumstances = 0;  // all else on which the text depends, as bits
+    unsigned context_bits = 0;  // all else on which the text depends, as bits
     std::string text{};
     std::optional<std::size_t> last_line{};  // where in `text` it begins; nullopt: before
   };
-  struct Pieces {
-    std::map<std::pair<const Part*, std::string>, Piece> of_service{};
+  struct Fragments {
+    std::map<std::pair<const Part*, std::string>, Fragment> of_service{};
   };
 
  private:

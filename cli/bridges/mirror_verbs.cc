@@ -44,8 +44,8 @@ constexpr Flag kMirrorFlags[] = {
 
 constexpr std::string_view kMirrorDetails =
     "Copies the keys that begin with PREFIX (\"\": all), and then every change, deletions\n"
-    "included. After a restart it continues where it was. It waits while a side is away or full,\n"
-    "and copies again what the destination has lost.\n"
+    "included. After a restart it continues where it was. It waits while a side is unreachable\n"
+    "or full, and copies again what the destination has lost.\n"
     "\n"
     "It deletes a key if the source's history shows the deletion or, after a compaction, if a\n"
     "younger key has survived. Otherwise the source may have been restored from a backup, so the\n"

@@ -158,7 +158,7 @@ class WatchedDirectory final : public mirror::MirrorTarget {
   Result<mirror::MirrorState> open(const mirror::MirrorOrigin& origin) override {
     return target_.open(origin);
   }
-  Result<mirror::Holdings> list(const mirror::Progress& progress) override {
+  Result<mirror::CopiedKeys> list(const mirror::Progress& progress) override {
     return target_.list(progress);
   }
   Result<mirror::Written> write(std::span<const mirror::Change> changes,
@@ -172,8 +172,8 @@ class WatchedDirectory final : public mirror::MirrorTarget {
   }
   Result<void> check(bool counts) override { return target_.check(counts); }
   std::size_t changes_max() const override { return 3; }
-  void settle(const std::string& name, const mirror::Held& held) override {
-    target_.settle(name, held);
+  void settle(const std::string& name, const mirror::CopiedKey& copied) override {
+    target_.settle(name, copied);
   }
 
  private:

@@ -29,7 +29,7 @@ constexpr char kKeysTemplate[] =
 
 // The store has the keys k0 to k5. For services, each is an instance of s0 or s1 at a host of that
 // name. The gateway refuses a file with a host that has no address.
-class RenderRun final : public render::Place, public render::Resolver {
+class RenderRun final : public render::OutputFile, public render::Resolver {
  public:
   explicit RenderRun(std::uint64_t seed)
       : random_(seed), has_keys_(random_.chance(1, 2)), checks_installed_(random_.chance(1, 2)) {}
@@ -279,7 +279,7 @@ TEST(RenderSimulation, HoldsUnderFaults) {
 TEST(RenderSimulation, FindsEachPlantedBug) {
   expect_bugs_found(300, run_render,
                     {{PLANTED_BUG(render, trust_any_record)},
-                     {PLANTED_BUG(render, write_holes)},
+                     {PLANTED_BUG(render, write_missing_values)},
                      {PLANTED_BUG(render, keep_dead_names)},
                      {PLANTED_BUG(render, forget_reload)},
                      {PLANTED_BUG(render, forget_fallback)},

@@ -35,7 +35,7 @@ struct FileOptions {
 // The record, the fallback, the mark and the copies are hidden files beside it, so that no
 // `include *` takes them. If a mount point lies in a folder that cannot be written to, they are in
 // one below $TMPDIR.
-class RenderedFile final : public Place {
+class RenderedFile final : public OutputFile {
  public:
   // Call this while the process has only one thread: it forks a process for each shell line.
   // Errors: io: the path is a directory, the file's folder cannot be written to, or the kernel

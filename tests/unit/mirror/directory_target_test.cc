@@ -55,10 +55,10 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
   Written try_to_take(const std::map<std::string, std::optional<std::string>>& values) {
     std::vector<Change> changes;
     for (const auto& [name, value] : values) {
-      const auto held = copy_.extract(name);
-      if (!held && !value) continue;
+      const auto copied = copy_.extract(name);
+      if (!copied && !value) continue;
       Change& change = changes.emplace_back(Change{.name = name});
-      if (held) change.expected = held.mapped();
+      if (copied) change.expected = copied.mapped();
       if (!value) continue;
       change.value = std::make_shared<const std::string>(*value);
       copy_[name] = {.digest = digest_of(*value)};
@@ -73,7 +73,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
 
   std::string warned_;
   MirrorOrigin origin_;
-  Holdings copy_;
+  CopiedKeys copy_;
   const test::FreshDirectory directory_ = test::FreshDirectory::in_memory();
   const fs::path root_ = fs::path(directory_.path()) / "copy";
   std::unique_ptr<DirectoryTarget> target_;
@@ -120,7 +120,7 @@ TEST_F(DirectoryTargetTest, FilesThatOthersAddLaterAreLeftAlone) {
   EXPECT_EQ(copy_.size(), 1U);
   take({{"a", "2"}});
   EXPECT_TRUE(target_->check(/*counts=*/true));
-  EXPECT_EQ(try_to_take({{"former", "3"}}).found.at("former").value().author, Author::stranger);
+  EXPECT_EQ(try_to_take({{"former", "3"}}).found.at("former").value().author, Author::unmanaged);
   for (const std::string& name : names) EXPECT_EQ(contents(root_ / name), "x");
   EXPECT_TRUE(fs::exists(root_ / ".git" / "refs"));
 }

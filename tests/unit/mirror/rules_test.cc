@@ -11,8 +11,8 @@ namespace conclave::mirror {
 namespace {
 
 Snapshot snapshot_of(std::int64_t revision, const std::vector<KeyValue>& kvs) {
-  Originals keys;
-  for (const KeyValue& kv : kvs) keys[kv.key] = original_of(kv);
+  SourceKeys keys;
+  for (const KeyValue& kv : kvs) keys[kv.key] = source_key_of(kv);
   return {revision, std::move(keys)};
 }
 
@@ -46,7 +46,7 @@ TEST(MirrorRules, TellsTheCopiedHistoryFromOthers) {
   MirrorState state;
   state.point = copied.point(/*witnesses_max=*/1);
   state.is_complete = true;
-  const Held own{.digest = digest_of("1"), .author = Author::mirror};
+  const CopiedKey own{.digest = digest_of("1"), .author = Author::mirror};
   const auto judge = [&](const Snapshot& now, const Snapshot* past) -> std::optional<History> {
     const auto history =
         judge_history(MirrorState::decode(state.encode()), now, past, {{"a", own}, {"b", own}});
@@ -72,8 +72,8 @@ TEST(MirrorRules, ASurvivorVouchesOnlyForOlderKeys) {
   written.point = snapshot_of(5, {a, b, {"c", "1", 4, 4}}).point(/*witnesses_max=*/8);
   written.kept = {digest_of("lost")};
   const MirrorState state = MirrorState::decode(written.encode());
-  const Held own{.digest = digest_of("1"), .author = Author::mirror};
-  const Holdings copy{{"a", own}, {"b", own}, {"c", own}};
+  const CopiedKey own{.digest = digest_of("1"), .author = Author::mirror};
+  const CopiedKeys copy{{"a", own}, {"b", own}, {"c", own}};
   EXPECT_EQ(unwitnessed(state, snapshot_of(9, {b}), copy),
             (std::set{digest_of("c"), digest_of("lost")}));
   EXPECT_EQ(unwitnessed(state, snapshot_of(9, {a, {"b", "1", 7, 7}}), copy),
@@ -81,19 +81,20 @@ TEST(MirrorRules, ASurvivorVouchesOnlyForOlderKeys) {
 }
 
 TEST(MirrorRules, FindsOutWhoHasWritten) {
-  const Held one{.digest = digest_of("1")};
-  const Held two{.digest = digest_of("2")};
+  const CopiedKey one{.digest = digest_of("1")};
+  const CopiedKey two{.digest = digest_of("2")};
   MirrorState state;
   state.own_sum = share_of("a", one) + share_of("b", one);
   state.others = {digest_of("x")};
-  const auto own_of = [&](Holdings copy, const Snapshot* past, const Holdings& remembered = {}) {
+  const auto own_of = [&](CopiedKeys copy, const Snapshot* past,
+                          const CopiedKeys& remembered = {}) {
     attribute(copy, state, {}, past, remembered);
     std::string names;
-    for (const auto& [name, held] : copy) names += held.author == Author::mirror ? name : "";
+    for (const auto& [name, copied] : copy) names += copied.author == Author::mirror ? name : "";
     return names;
   };
   const Snapshot past = snapshot_of(5, {{"a", "1"}, {"b", "1"}});
-  const Holdings edited{{"a", one}, {"b", two}};
+  const CopiedKeys edited{{"a", one}, {"b", two}};
   EXPECT_EQ(own_of({{"a", one}, {"b", one}, {"x", one}}, nullptr), "ab");
   EXPECT_EQ(own_of(edited, &past), "a");
   EXPECT_EQ(own_of(edited, nullptr), "");
@@ -102,9 +103,9 @@ TEST(MirrorRules, FindsOutWhoHasWritten) {
 }
 
 TEST(MirrorRules, NoncesTravelAlongMirrorsThatFollow) {
-  const std::vector<MirrorState> feeders{{.writer = "a-1", .follows = true, .via = {1, 2}},
-                                         {.writer = "b-1", .via = {3}}};
-  EXPECT_EQ(upstream_of(feeders), (std::set<std::uint64_t>{1, 2, 0xa}));
+  const std::vector<MirrorState> upstream_states{{.writer = "a-1", .follows = true, .via = {1, 2}},
+                                                 {.writer = "b-1", .via = {3}}};
+  EXPECT_EQ(upstream_of(upstream_states), (std::set<std::uint64_t>{1, 2, 0xa}));
 }
 
 }  // namespace

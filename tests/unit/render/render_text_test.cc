@@ -428,14 +428,14 @@ TEST(RenderText, KeptPiecesChangeNoText) {
        {built_in_template("nginx").value(), built_in_template("caddy").value(),
         std::string_view("[{{#services}}{{caseless_label}}{{^last}},{{/last}}{{/services}}]")}) {
     const Template text = Template::parse(source, Template::Data::services).value();
-    Template::Pieces pieces;
+    Template::Fragments fragments;
     DirectoryView::Services services;
     for (const std::string name : {"B", "c", "A", "b", "c"}) {
       services[name] =
           view_of({{name, {"h:" + std::to_string(services.size() + 1)}}})->service(name);
       const RenderInput input{
           .view = std::make_shared<const DirectoryView>(DirectoryView(1, services, {}))};
-      EXPECT_EQ(text.fill(input, &pieces).value().text, text.fill(input).value().text);
+      EXPECT_EQ(text.fill(input, &fragments).value().text, text.fill(input).value().text);
     }
   }
 }
