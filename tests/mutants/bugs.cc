@@ -76,7 +76,7 @@ constexpr Bug kBugs[] = {
     {"lost_expiry_awaited", &PlantedBugs::lost_expiry_awaited, "replica/leases/lease_driver.cc"},
     {"keys_lose_lease_at_start", &PlantedBugs::keys_lose_lease_at_start,
      "replica/writes/state_machine.cc"},
-    {"detach_forgotten", &PlantedBugs::detach_forgotten, "replica/writes/state_machine_keys.cc"},
+    {"detach_forgotten", &PlantedBugs::detach_forgotten, "replica/writes/entry_walk.cc"},
     {"quota_ignores_under_way", &PlantedBugs::quota_ignores_under_way, "replica/storage/quota.cc"},
     {"quota_alarm_needs_a_request", &PlantedBugs::quota_alarm_needs_a_request,
      "replica/storage/quota.cc"},

@@ -1,5 +1,6 @@
 #include "conclave/replica/writes/state_machine.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -91,6 +92,20 @@ Result<void> StateMachine::load() {
   return {};
 }
 
+bool StateMachine::prepare(const Proposal& proposal, mvcc::WalkBudget& budget) {
+  if (!EntryWalk::is_needed_for(proposal)) {
+    const bool copies = proposal.put().ignore_value() || proposal.put().prev_kv();
+    budget.take(static_cast<std::size_t>(proposal.lease_renew().ids_size()) * 4,
+                copies ? store_->value_bytes({proposal.put().key(), {}}) : 0);
+    return true;
+  }
+  // Rights and alarms are checked once, against the state before the entry.
+  EntryWalk& walk = walk_ ? *walk_
+                          : walk_.emplace(*store_, proposal, refusal_of(proposal),
+                                          std::max(cluster_time_ms_, proposal.cluster_time_ms()));
+  return walk.step(lessor_, budget);
+}
+
 Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
                                                   const Proposal& proposal,
                                                   google::protobuf::Message* response) {
@@ -147,7 +162,7 @@ void StateMachine::keep_only(const Member& self, std::int64_t revision_bump) {
 
 Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& proposal,
                                                           google::protobuf::Message* response) {
-  if (takes_steps(proposal)) return conclude(proposal, response);
+  if (EntryWalk::is_needed_for(proposal)) return finish_walk(proposal, response);
   Outcome outcome;
   outcome.refusal = refusal_of(proposal);
   if (outcome.refusal) return outcome;
@@ -201,16 +216,51 @@ StateMachine::Outcome StateMachine::apply_put(const etcdserverpb::PutRequest& re
     outcome.refusal = applied.error();
     return outcome;
   }
-  move_keys(applied->lease_changes);
-  keep(std::move(applied->events), outcome);
+  apply_lease_changes(applied->lease_changes, lessor_);
+  if (applied->events != nullptr) {
+    add_to_totals(*applied->events);
+    outcome.events.push_back(std::move(applied->events));
+  }
   return outcome;
 }
 
-void StateMachine::keep(mvcc::SharedEvents events, Outcome& outcome) {
-  if (events == nullptr) return;
-  totals_.puts += events->put_count;
-  totals_.deletes += events->delete_count;
-  outcome.events.push_back(std::move(events));
+StateMachine::Outcome StateMachine::finish_walk(const Proposal& proposal,
+                                                google::protobuf::Message* response) {
+  mvcc::WalkBudget budget = mvcc::WalkBudget::unlimited();
+  prepare(proposal, budget);
+  CONCLAVE_CHECK(walk_, "prepare() has begun the walk");
+  EntryWalk& walk = *walk_;
+  Outcome outcome;
+  outcome.refusal = walk.refusal();
+  if (walk.runs_transaction()) ++totals_.transactions;
+  if (!outcome.refusal) {
+    outcome.events = walk.publish();
+    for (const mvcc::SharedEvents& events : outcome.events) add_to_totals(*events);
+    if (EntryWalk::ends_leases(proposal)) {
+      end_leases(proposal, response, outcome);
+    } else if (response != nullptr) {
+      if (auto rest = walk.respond(*response)) outcome.rest_of_response.emplace(*std::move(rest));
+    }
+  }
+  walk_.reset();
+  return outcome;
+}
+
+void StateMachine::end_leases(const Proposal& proposal, google::protobuf::Message* response,
+                              Outcome& outcome) {
+  if (proposal.has_lease_expire()) {
+    totals_.expired_leases += lessor_.expire(expiring_leases(proposal), cluster_time_ms_).size();
+  } else if (const auto revoked = lessor_.revoke(proposal.lease_revoke().id()); !revoked) {
+    outcome.refusal = revoked.error();
+  } else if (response != nullptr) {
+    auto* answer = static_cast<etcdserverpb::LeaseRevokeResponse*>(response);
+    answer->mutable_header()->set_revision(store_->current_revision());
+  }
+}
+
+void StateMachine::add_to_totals(const mvcc::RevisionEvents& events) {
+  totals_.puts += events.put_count;
+  totals_.deletes += events.delete_count;
 }
 
 StateMachine::Outcome StateMachine::apply_lease_grant(
@@ -241,7 +291,7 @@ StateMachine::Outcome StateMachine::apply_alarm_change(const AlarmChange& change
 }
 
 void StateMachine::take_over(StateMachine&& other) {
-  work_.reset();
+  walk_.reset();
   storage_ = other.storage_;
   store_->take_over(std::move(*other.store_));
   lessor_ = std::move(other.lessor_);

@@ -19,20 +19,10 @@
 #include "conclave/replica/snapshots/snapshot.h"
 #include "conclave/replica/storage/alarms.h"
 #include "conclave/replica/storage/revision_times.h"
+#include "conclave/replica/writes/entry_walk.h"
 #include "conclave/replica/writes/proposal.h"
 
 namespace conclave::replica {
-
-// What StateMachine::prepare() has done of an entry so far.
-struct EntryWork {
-  std::optional<api::Refusal> refusal;
-  std::optional<mvcc::WriteWalk> walk;     // of a delete or a transaction
-  std::optional<mvcc::Changes> deletions;  // of the keys of leases that end
-  std::size_t next_lease = 0;
-  std::vector<mvcc::SharedEvents> events;  // of the leases before that one
-  bool has_changed_leases = false;
-  bool is_done = false;
-};
 
 // The applied state: keys, leases, users, alarms and members, and the position in the log that they
 // stand for.
@@ -69,9 +59,9 @@ class StateMachine {
   // lists of the leases' keys change earlier. Pass the same object until then.
   bool prepare(const Proposal& proposal, mvcc::WalkBudget& budget);
   // Whether prepare() has begun an entry that is not applied yet. No batch can be taken meanwhile.
-  bool is_amid_entry() const { return work_.has_value(); }
+  bool is_amid_entry() const { return walk_.has_value(); }
   // Whether that entry has attached keys to leases, or detached some.
-  bool is_changing_leases() const { return work_ && work_->has_changed_leases; }
+  bool is_changing_leases() const { return walk_ && walk_->has_changed_leases(); }
   // Applies the entry, with whatever prepare() has not done.
   // `response` must have the type that belongs to the entry, or be null if no caller waits; its
   // header gets the revision. Errc::corrupt: the entry has an unknown version or kind, or the store
@@ -137,17 +127,11 @@ class StateMachine {
   Outcome apply_to_accounts(const Proposal& proposal, google::protobuf::Message* response);
   api::Reply<void> log_in(const Login& login, google::protobuf::Message* response);
 
-  // state_machine_keys.cc
-  static bool takes_steps(const Proposal& proposal);
-  EntryWork& begin_work(const Proposal& proposal);
-  bool empty_leases(const Proposal& proposal, EntryWork& work, mvcc::WalkBudget& budget);
-  Outcome conclude(const Proposal& proposal, google::protobuf::Message* response);
-  void end_leases(const Proposal& proposal, google::protobuf::Message* response, Outcome& outcome);
-  void move_keys(const std::vector<mvcc::LeaseChange>& changes);
-
   std::optional<api::Refusal> refusal_of(const Proposal& proposal) const;
   Outcome apply_put(const etcdserverpb::PutRequest& request, google::protobuf::Message* response);
-  void keep(mvcc::SharedEvents events, Outcome& outcome);
+  Outcome finish_walk(const Proposal& proposal, google::protobuf::Message* response);
+  void end_leases(const Proposal& proposal, google::protobuf::Message* response, Outcome& outcome);
+  void add_to_totals(const mvcc::RevisionEvents& events);
   Outcome apply_lease_grant(const etcdserverpb::LeaseGrantRequest& request,
                             google::protobuf::Message* response);
   Outcome apply_alarm_change(const AlarmChange& change, google::protobuf::Message* response);
@@ -163,7 +147,7 @@ class StateMachine {
   raft::Term applied_term_ = 0;
   std::int64_t cluster_time_ms_ = 0;
   Totals totals_;
-  std::optional<EntryWork> work_;
+  std::optional<EntryWalk> walk_;  // of the entry that prepare() has begun
 };
 
 }  // namespace conclave::replica

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include <google/protobuf/message.h>
+
+#include "conclave/api/errors.h"
+#include "conclave/lease/lessor.h"
+#include "conclave/mvcc/store.h"
+#include "conclave/mvcc/walks/write_walk.h"
+#include "conclave/replica/writes/proposal.h"
+
+namespace conclave::replica {
+
+// Makes, in steps, the changes of a log entry that can touch any number of keys: a delete, a
+// transaction, or the end of leases. Readers of the store see none of the changes until publish().
+// Only the lists of the leases' keys change earlier.
+//
+// The store and the proposal must outlive the walk.
+class EntryWalk {
+ public:
+  static bool is_needed_for(const Proposal& proposal) {
+    return proposal.has_txn() || proposal.has_delete_range() || ends_leases(proposal);
+  }
+  static bool ends_leases(const Proposal& proposal) {
+    return proposal.has_lease_revoke() || proposal.has_lease_expire();
+  }
+
+  // If `refusal` is set, the walk changes nothing. `cluster_time_ms` is the time at which the entry
+  // is applied, and decides which leases have expired.
+  EntryWalk(mvcc::Store& store, const Proposal& proposal, std::optional<api::Refusal> refusal,
+            std::int64_t cluster_time_ms);
+
+  // Does as much as the budget allows, and returns whether the walk is done.
+  bool step(lease::Lessor& lessor, mvcc::WalkBudget& budget);
+
+  const std::optional<api::Refusal>& refusal() const { return refusal_; }
+  // Whether the entry is a transaction that was not refused before its first step.
+  bool runs_transaction() const { return write_ && proposal_->has_txn(); }
+  // Whether keys have been attached to leases or detached from them.
+  bool has_changed_leases() const { return has_changed_leases_; }
+
+  // Makes the changes visible, and returns their events in the order of revisions. Call it once,
+  // when the walk is done without a refusal.
+  std::vector<mvcc::SharedEvents> publish();
+  // Fills in the response of a delete or a transaction, after publish(). If the response still
+  // lacks records, it returns the walk that adds them.
+  std::optional<mvcc::ResponseWalk> respond(google::protobuf::Message& response) const;
+
+ private:
+  bool step_write(mvcc::WriteWalk& write, lease::Lessor& lessor, mvcc::WalkBudget& budget);
+  bool delete_lease_keys(mvcc::Changes& deletions, lease::Lessor& lessor, mvcc::WalkBudget& budget);
+
+  const Proposal* proposal_;
+  std::int64_t cluster_time_ms_;
+  std::optional<api::Refusal> refusal_;
+  std::optional<mvcc::WriteWalk> write_;    // of a delete or a transaction
+  std::optional<mvcc::Changes> deletions_;  // of the keys of leases that end
+  std::size_t next_lease_ = 0;
+  std::vector<mvcc::SharedEvents> events_;  // of the leases before that one
+  bool has_changed_leases_ = false;
+  bool is_done_ = false;
+};
+
+// The ids of the leases that a lease_expire names.
+std::span<const std::int64_t> expiring_leases(const Proposal& proposal);
+
+// Updates the lessor's lists of keys after a write has moved keys between leases.
+void apply_lease_changes(const std::vector<mvcc::LeaseChange>& changes, lease::Lessor& lessor);
+
+}  // namespace conclave::replica
