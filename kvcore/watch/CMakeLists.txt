@@ -1,1 +1,1 @@
-conclave_room(watch SOURCES holdings.cc long_revisions.cc progress.cc streams.cc DEPENDS base api mvcc)
+conclave_room(watch SOURCES long_revisions.cc progress.cc response_cache.cc streams.cc DEPENDS base api mvcc)

@@ -33,7 +33,7 @@ void Streams::tick(Instant now) {
   const bool first = now_ == Instant{};
   now_ = now;
   long_revisions_.tick(now);
-  if (active_.empty() && held_.empty()) forget_long_bodies();
+  if (active_.empty() && held_.empty()) cache_.evict_large();
   wake_postponed();
   for (std::size_t count = 0; count < kProgressPerTick; ++count) {
     if (progress_due_.empty() || progress_due_.begin()->first > now) break;

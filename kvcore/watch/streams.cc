@@ -20,11 +20,6 @@ constexpr std::uint64_t kCostOfTake = 256;
 constexpr std::uint64_t kCostOfEvent = 64;
 constexpr std::uint64_t kCostOfCatchUp = kBytesPerCollect / 2;
 constexpr std::size_t kRevisionsPerCatchUp = 250;
-// History reads are charged about twice their real duration, so they use at most half of the
-// thread's time. After an idle period they may use kReadingCredit in one burst.
-constexpr Duration kReadingCostOfRevision = std::chrono::microseconds(2);
-constexpr std::uint64_t kBytesReadInMicrosecond = 128;
-constexpr Duration kReadingCredit = std::chrono::milliseconds(4);
 // While a client leaves this many answers unread, no more of its requests are taken.
 constexpr std::size_t kAnswersMax = 64;
 // A revision that makes more than this for a watcher is encoded in steps; see LongRevisions.
@@ -46,18 +41,6 @@ mvcc::WatchSpec spec_of(WatchCreateRequest& request) {
   return spec;
 }
 
-// Whether both watchers get the same events, encoded in the same way.
-bool wants_the_same(const mvcc::WatchSpec& left, const mvcc::WatchSpec& right) {
-  return left.key == right.key && left.range_end == right.range_end &&
-         left.no_put == right.no_put && left.no_delete == right.no_delete &&
-         left.prev_kv == right.prev_kv;
-}
-
-// The revision in the header of a response that ends with `piece`.
-std::int64_t header_revision(const mvcc::WatchDelivery& taken, const mvcc::WatchPiece& piece) {
-  return taken.caught_up_from_store ? taken.store_revision : piece.events->revision;
-}
-
 }  // namespace
 
 Streams::Streams(const mvcc::Store& store, Limits limits)
@@ -70,6 +53,34 @@ void Streams::activate(StreamId id, Stream& stream) {
 
 void Streams::open(StreamId stream, std::shared_ptr<api::ResponseRoom> room) {
   streams_[stream].room = std::move(room);
+}
+
+void Streams::close(StreamId stream) {
+  if (remove_watchers(stream)) return;
+  Stream& closed = streams_.at(stream);
+  closed.unacknowledged = true;  // so that it gets no round
+  closed.requests_taken = 0;
+  closed.answers.clear();
+  closing_.push_back(stream);
+}
+
+// Returns whether the stream is gone.
+bool Streams::remove_watchers(StreamId id) {
+  constexpr std::size_t kRemovedPerCollect = 4000;  // a few milliseconds
+  const auto found = streams_.find(id);
+  if (found == streams_.end()) return true;
+  Stream& stream = found->second;
+  for (; !stream.watchers.empty(); ++removed_) {
+    if (removed_ >= kRemovedPerCollect) return false;
+    remove(stream, stream.watchers.begin()->first);
+  }
+  streams_.erase(found);
+  return true;
+}
+
+void Streams::go_on_closing() {
+  while (!closing_.empty() && remove_watchers(closing_.front())) closing_.pop_front();
+  removed_ = 0;
 }
 
 // The order of the checks is etcd's.
@@ -203,13 +214,23 @@ void Streams::acknowledge(StreamId stream_id) {
   if (waits) activate(stream_id, stream);
 }
 
-// Frees the large cached responses. Called when no stream has anything to send, so that no other
-// watcher is likely to reuse them.
-void Streams::forget_long_bodies() {
-  constexpr std::size_t kLong = 256 << 10;
-  for (Encoded& encoded : encoded_) {
-    if (encoded.body && encoded.body->size() > kLong) encoded = {};
+std::uint64_t Streams::held_bytes(const Stream& stream) {
+  std::uint64_t bytes = stream.watchers_bytes + stream.answers.size() * sizeof(Answer);
+  // Fragments are the only long answers. Their bytes are divided among those who share them.
+  for (const Answer& answer : stream.answers) {
+    if (answer.body == nullptr) continue;
+    bytes += answer.body->size() / static_cast<std::uint64_t>(answer.body.use_count());
   }
+  return bytes;
+}
+
+// The hub has a list of revisions for each watcher whose client is behind. The more watchers there
+// are, the sooner one of them falls back to reading from the store instead.
+void Streams::limit_pending() {
+  constexpr std::size_t kPendingOfAll = 4 << 20;
+  constexpr std::size_t kPendingMin = 4;
+  hub_.set_max_pending_revisions(std::clamp(kPendingOfAll / (watchers_.size() + 1), kPendingMin,
+                                            mvcc::WatchHubOptions().max_pending_revisions));
 }
 
 std::uint64_t Streams::round_bytes() const {
@@ -223,7 +244,7 @@ void Streams::collect(const HeaderBase& header, Instant now, std::vector<Deliver
   header_ = header;
   collecting_at_ = now;
   go_on_closing();
-  if (reading_free_at_ <= now) let_held_go_on();
+  if (throttle_.allows_read(now)) let_held_go_on();
   for (const mvcc::WatcherId id : hub_.take_ready()) {
     const auto watcher = watchers_.find(id);
     if (watcher == watchers_.end()) continue;
@@ -307,19 +328,11 @@ void Streams::let_held_go_on() {
 // watchers of the stream then go first.
 bool Streams::hold_back(Round& round) {
   std::deque<mvcc::WatcherId>& ready = round.stream.ready;
-  if (reading_free_at_ <= collecting_at_ || !hub_.needs_storage(ready.front())) return false;
+  if (throttle_.allows_read(collecting_at_) || !hub_.needs_storage(ready.front())) return false;
   round.held.push_back(ready.front());
   ready.pop_front();
   spent_bytes_ += kCostOfEvent;
   return true;
-}
-
-void Streams::pay_for_reading(const mvcc::WatchDelivery& taken) {
-  if (taken.revisions_read == 0) return;
-  const auto revisions = static_cast<Duration::rep>(taken.revisions_read);
-  const auto micros = static_cast<Duration::rep>(taken.bytes_read / kBytesReadInMicrosecond);
-  reading_free_at_ = std::max(reading_free_at_, collecting_at_ - kReadingCredit) +
-                     revisions * kReadingCostOfRevision + std::chrono::microseconds(micros);
 }
 
 // Takes the events for the next watcher, and sends as many as the round has room for.
@@ -331,7 +344,7 @@ void Streams::take(Round& round) {
   if (watcher == watchers_.end()) return;  // cancelled since it was added to the list
   const std::uint64_t bytes_before = round.bytes;
   mvcc::WatchDelivery taken = hub_.take(id, kRevisionsPerTake, round.bytes_max - round.bytes);
-  pay_for_reading(taken);
+  throttle_.charge(taken, collecting_at_);
   spent_bytes_ += taken.revisions_read > 0 ? kCostOfCatchUp : kCostOfTake;
   spent_bytes_ += taken.events_examined * kCostOfEvent;
   const std::int64_t watch_id = watcher->second.watch_id;
@@ -365,27 +378,12 @@ void Streams::take(Round& round) {
   if (more) stream.ready.push_back(id);
 }
 
-const Streams::Encoded* Streams::find_encoded(const mvcc::WatchSpec& spec,
-                                              const mvcc::WatchDelivery& taken) const {
-  const std::int64_t first = taken.pieces.front().events->revision;
-  const std::int64_t last = taken.pieces.back().events->revision;
-  const std::int64_t revision = header_revision(taken, taken.pieces.back());
-  for (const Encoded& encoded : encoded_) {
-    if (encoded.body && encoded.first_revision == first && encoded.last_revision == last &&
-        encoded.header_revision == revision && encoded.header == header_ &&
-        wants_the_same(encoded.spec, spec)) {
-      return &encoded;
-    }
-  }
-  return nullptr;
-}
-
 // Returns how many of the pieces were sent. If the next piece is too long to be encoded at once,
 // the hub reports it as long from now on.
 std::size_t Streams::send_pieces(Round& round, std::int64_t watch_id, const mvcc::WatchSpec& spec,
                                  const mvcc::WatchDelivery& taken) {
-  if (const Encoded* same = spec.fragment ? nullptr : find_encoded(spec, taken)) {
-    send(round, {watch_id, same->body});
+  if (ResponseCache::Body same = spec.fragment ? nullptr : cache_.find(spec, header_, taken)) {
+    send(round, {watch_id, std::move(same)});
     return taken.pieces.size();
   }
   std::size_t sent = 0;
@@ -404,7 +402,7 @@ std::size_t Streams::send_pieces(Round& round, std::int64_t watch_id, const mvcc
     } else {
       const api::WatchMessage message = encode(watch_id, response, revision, events.bytes);
       const bool complete = sent == 0 && end == taken.pieces.size();
-      if (complete && !spec.fragment) keep_encoded(spec, taken, message.body);
+      if (complete && !spec.fragment) cache_.add(spec, header_, taken, message.body);
       send(round, message);
     }
     sent = end;
@@ -431,17 +429,6 @@ std::size_t Streams::gather(const mvcc::WatchDelivery& taken, std::size_t begin,
     for (const std::size_t end : next->ends) events.ends.push_back(offset + end);
   }
   return at;
-}
-
-void Streams::keep_encoded(const mvcc::WatchSpec& spec, const mvcc::WatchDelivery& taken,
-                           std::shared_ptr<const std::string> body) {
-  encoded_[next_encoded_] = {spec,
-                             header_,
-                             header_revision(taken, taken.pieces.back()),
-                             taken.pieces.front().events->revision,
-                             taken.pieces.back().events->revision,
-                             std::move(body)};
-  next_encoded_ = (next_encoded_ + 1) % encoded_.size();
 }
 
 // Sends a large response in fragments, to a watcher that asked for them. All but the last are

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -16,7 +15,10 @@
 #include "conclave/api/watch_message.h"
 #include "conclave/base/clock.h"
 #include "conclave/mvcc/watch_hub.h"
+#include "conclave/watch/history_throttle.h"
 #include "conclave/watch/long_revisions.h"
+#include "conclave/watch/response_cache.h"
+#include "conclave/watch/response_header.h"
 
 namespace conclave::watch {
 
@@ -28,15 +30,6 @@ inline constexpr std::uint64_t kBytesPerCollect = 4 << 20;
 struct Delivery {
   StreamId stream;
   api::WatchBatch batch;
-};
-
-// The header of every response, without the revision.
-struct HeaderBase {
-  std::uint64_t cluster_id = 0;
-  std::uint64_t member_id = 0;
-  std::uint64_t raft_term = 0;
-
-  friend bool operator==(const HeaderBase&, const HeaderBase&) = default;
 };
 
 // The user of a watch stream. cancel_if() passes it to the owner, which checks the user's rights
@@ -123,7 +116,7 @@ class Streams {
   bool has_more() const { return !active_.empty() || !closing_.empty() || hub_.is_routing(); }
   // The time at which history may be read again, if a stream waits for that.
   std::optional<Instant> next_deadline() const {
-    return held_.empty() ? std::nullopt : std::optional(reading_free_at_);
+    return held_.empty() ? std::nullopt : std::optional(throttle_.next_read_at());
   }
 
   std::size_t watcher_count() const { return hub_.size(); }
@@ -145,8 +138,8 @@ class Streams {
   struct Stream {
     std::unique_ptr<const Reader> reader;  // null: authentication is off
     std::uint64_t watchers_bytes = 0;
-    bool active = false;                   // in active_
-    bool held = false;                     // in held_, perhaps also in active_
+    bool active = false;  // in active_
+    bool held = false;    // in held_, perhaps also in active_
     bool unacknowledged = false;
     int requests_taken = 0;  // not reported yet
     std::int64_t next_watch_id = 0;
@@ -170,16 +163,6 @@ class Streams {
     std::uint64_t bytes_max;
     std::uint64_t bytes = 0;
     std::vector<mvcc::WatcherId> held{};  // have to wait until history may be read
-  };
-  // An encoded response. Watchers that want the same events and have received the same revisions
-  // share it.
-  struct Encoded {
-    mvcc::WatchSpec spec;
-    HeaderBase header;
-    std::int64_t header_revision = 0;
-    std::int64_t first_revision = 0;
-    std::int64_t last_revision = 0;
-    std::shared_ptr<const std::string> body;
   };
 
   void activate(StreamId id, Stream& stream);
@@ -206,8 +189,6 @@ class Streams {
   void wake_postponed();
   void let_held_go_on();
   bool hold_back(Round& round);
-  void pay_for_reading(const mvcc::WatchDelivery& taken);
-  void forget_long_bodies();
   std::size_t send_pieces(Round& round, std::int64_t watch_id, const mvcc::WatchSpec& spec,
                           const mvcc::WatchDelivery& taken);
   std::size_t gather(const mvcc::WatchDelivery& taken, std::size_t begin,
@@ -215,9 +196,6 @@ class Streams {
                      mvcc::EncodedEvents& events) const;
   void send_fragments(Round& round, std::int64_t watch_id, std::int64_t revision,
                       const mvcc::EncodedEvents& events);
-  const Encoded* find_encoded(const mvcc::WatchSpec& spec, const mvcc::WatchDelivery& taken) const;
-  void keep_encoded(const mvcc::WatchSpec& spec, const mvcc::WatchDelivery& taken,
-                    std::shared_ptr<const std::string> body);
   api::WatchMessage encode(std::int64_t watch_id, etcdserverpb::WatchResponse& response,
                            std::int64_t revision, std::string_view events = {}) const;
 
@@ -229,7 +207,7 @@ class Streams {
   mvcc::WatcherId next_watcher_ = 1;
   std::unordered_map<StreamId, Stream> streams_;
   std::size_t watching_streams_ = 0;  // that have a watcher
-  std::uint64_t key_bytes_ = 0;  // of all watchers
+  std::uint64_t key_bytes_ = 0;       // of all watchers
   std::unordered_map<mvcc::WatcherId, Watcher> watchers_;
   // The times at which periodic progress notifications are due.
   std::set<std::pair<Instant, mvcc::WatcherId>> progress_due_;
@@ -240,11 +218,10 @@ class Streams {
   std::deque<StreamId> held_;      // wait until history may be read
   std::set<StreamId> postponed_;   // go on after the next tick
   Instant collecting_at_{};        // of this collect()
-  Instant reading_free_at_{};      // history may be read again from this time on
   HeaderBase header_;              // of this collect()
   std::uint64_t spent_bytes_ = 0;  // of this collect()
-  std::array<Encoded, 8> encoded_;
-  std::size_t next_encoded_ = 0;
+  HistoryThrottle throttle_;
+  ResponseCache cache_;
 };
 
 }  // namespace conclave::watch

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstdint>
+
+#include "conclave/mvcc/watch_hub.h"
+
+namespace conclave::watch {
+
+// The header of every response, without the revision.
+struct HeaderBase {
+  std::uint64_t cluster_id = 0;
+  std::uint64_t member_id = 0;
+  std::uint64_t raft_term = 0;
+
+  friend bool operator==(const HeaderBase&, const HeaderBase&) = default;
+};
+
+// The revision in the header of a response that ends with `piece`.
+inline std::int64_t header_revision(const mvcc::WatchDelivery& taken,
+                                    const mvcc::WatchPiece& piece) {
+  return taken.caught_up_from_store ? taken.store_revision : piece.events->revision;
+}
+
+}  // namespace conclave::watch
