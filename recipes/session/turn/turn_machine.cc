@@ -11,34 +11,31 @@
 namespace conclave::session {
 namespace {
 
-const GetResult& page_of(const OpResult& result) {
-  return std::get<GetResult>(result);
+// So many waiters at most watch the whole queue, and hear of each release.
+constexpr std::size_t kFirstInLine = 4;
+// Each read walks the whole queue, and a brisk contender reads once more than a settled one. Behind
+// so many, its wait outlasts kBriskWait anyway.
+constexpr std::int64_t kLongQueue = 2000;
+
+Watch watch_of_key(std::string key, std::int64_t after) {
+  return {.key = std::move(key), .start_revision = after + 1, .seen_revision = after};
+}
+
+// A key that was overwritten without its lease no longer stands for a contender.
+bool ends_contender(const Event& event) {
+  return event.type == Event::Type::erase || event.kv.lease == 0;
+}
+
+bool is_deletion(const Event& event) {
+  return event.type == Event::Type::erase;
 }
 
 const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
 
 }  // namespace
 
-std::vector<std::string> TurnConfig::names() const {
-  std::vector<std::string> all{name};
-  for (const std::string& other : also) {
-    // One too many is enough to be refused.
-    if (all.size() > kMostNames) break;
-    if (std::ranges::find(all, other) == all.end()) all.push_back(other);
-  }
-  return all;
-}
-
 TurnMachine::TurnMachine(TurnConfig config)
-    : config_(std::move(config)), plain_entry_(!config_.only_if_free) {
-  for (const std::string& name : config_.names()) {
-    const auto index = static_cast<std::uint32_t>(seats_.size());
-    seats_.push_back({.name = name,
-                      .prefix = queue_prefix(name),
-                      .key = contender_key(name, config_.lease, config_.kind, config_.nonce),
-                      .watch = index == 0 ? kOwnKey : WatchId{index + 1}});
-  }
-}
+    : config_(std::move(config)), seats_(config_), plain_entry_(!config_.only_if_free) {}
 
 void TurnMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a turn starts once");
@@ -62,77 +59,13 @@ void TurnMachine::send(Instant now, Txn txn) {
   actions_.emplace_back(SendTxn{request_, std::move(txn), now + kRequestTimeout});
 }
 
-// The read fetches values too, because a server may omit leases from a keys-only response.
-Get TurnMachine::read_predecessor(const Seat& seat, std::int64_t below) const {
-  Get get = read_queue(seat.name, SortOrder::descending, page_size_);
-  get.max_create_revision = seat.horizon != 0 ? seat.horizon : below;
-  if (CONCLAVE_PLANTED(set_waits_for_younger) && seats_.size() > 1) get.max_create_revision = 0;
-  return get;
-}
-
 void TurnMachine::send_enter(Instant now) {
-  Txn txn;
-  for (const Seat& seat : seats_) txn.success.emplace_back(read_predecessor(seat, 0));
-  for (const Seat& seat : seats_) {
-    txn.success.emplace_back(Put{.key = seat.key, .value = config_.value, .lease = config_.lease});
-    txn.failure.emplace_back(read_key(seat.key));
-  }
-  for (const Seat& seat : seats_) {
-    if (plain_entry_) {
-      txn.compares.push_back(created_at(seat.key, 0));
-      continue;
-    }
-    // The compare holds if no key below the name has a lease, not even one from our earlier
-    // attempt.
-    Compare free;
-    free.key = seat.prefix;
-    free.range_end = prefix_end(seat.prefix);
-    free.target = Compare::Target::lease;
-    txn.compares.push_back(std::move(free));
-    txn.compares.push_back(created_at(seat.key, 0));
-    txn.failure.emplace_back(read_predecessor(seat, 0));
-  }
-  if (!config_.enters_with.empty()) {
-    txn.compares.push_back(created_at(config_.enters_with, 0));
-    txn.compares.back().relation = Compare::Relation::greater;
-  }
-  send(now, std::move(txn));
+  send(now, seats_.entry_txn(config_, plain_entry_));
 }
 
 void TurnMachine::send_read(Instant now, const std::string& debris) {
   stop_following();
-  std::vector<Op> reads;
-  reads.reserve(2 * seats_.size());
-  for (const Seat& seat : seats_) reads.emplace_back(read_key(seat.key));
-  for (const Seat& seat : seats_) reads.emplace_back(read_predecessor(seat, create_revision_ - 1));
-  Txn txn;
-  if (!debris.empty()) {
-    Compare abandoned;
-    abandoned.key = debris;
-    abandoned.target = Compare::Target::lease;
-    txn.compares.push_back(std::move(abandoned));
-    Delete erase;
-    erase.key = debris;
-    txn.success.emplace_back(std::move(erase));
-    txn.failure = reads;
-  }
-  txn.success.insert(txn.success.end(), reads.begin(), reads.end());
-  send(now, std::move(txn));
-}
-
-TurnMachine::Reads TurnMachine::reads_at(const TxnResult& answer, std::size_t first) const {
-  const std::size_t count = answer.results.size();
-  if (first > count || count - first < seats_.size()) return {};
-  const Reads reads = Reads(answer.results).subspan(first, seats_.size());
-  const auto is_read = [](const OpResult& one) { return std::holds_alternative<GetResult>(one); };
-  return std::ranges::all_of(reads, is_read) ? reads : Reads();
-}
-
-std::int64_t TurnMachine::found_revision(const TxnResult& answer) const {
-  for (const OpResult& own : reads_at(answer, 0)) {
-    if (!page_of(own).kvs.empty()) return page_of(own).kvs.front().create_revision;
-  }
-  return 0;
+  send(now, seats_.read_txn(create_revision_, debris));
 }
 
 void TurnMachine::retry(Instant now, const Error& error) {
@@ -167,7 +100,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
     return retry(moment.now, error);
   }
   if (!answer->succeeded) return on_refused_entry(moment, *answer);
-  const Reads pages = reads_at(*answer, 0);
+  const Seats::Reads pages = seats_.reads_at(*answer, 0);
   create_revision_ = answer->revision;
   if (pages.empty()) {
     remove_own_keys();
@@ -182,7 +115,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
 bool TurnMachine::remove_earlier_keys(const TxnResult& answer) {
   if (!config_.brisk || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
   bool found = false;
-  for (const OpResult& own : reads_at(answer, 0)) {
+  for (const OpResult& own : seats_.reads_at(answer, 0)) {
     for (const KeyValue& kv : page_of(own).kvs) {
       if (uncertain_ && kv.value == config_.value) continue;
       actions_.emplace_back(RemoveKey{kv.key, kv.create_revision});
@@ -196,21 +129,21 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
   if (remove_earlier_keys(answer)) {
     return retry(moment.now, {Errc::unavailable, "the store has brought back " + key()});
   }
-  create_revision_ = found_revision(answer);
+  create_revision_ = seats_.found_revision(answer);
   if (create_revision_ != 0) {
     // An earlier attempt, whose answer was lost, has created the key.
     watch_own(answer.revision);
     phase_ = Phase::waiting;
     return send_read(moment.now);
   }
-  const Reads pages = reads_at(answer, seats_.size());
+  const Seats::Reads pages = seats_.reads_at(answer, seats_.size());
   if (plain_entry_ || pages.empty()) {
     if (uncertain_) remove_own_keys();
     if (config_.enters_with.empty()) return end(kMalformed);
     return end({Errc::mismatch, config_.enters_with + " is gone"});
   }
   for (std::size_t i = 0; i < seats_.size(); ++i) {
-    if (find_ahead(seats_[i], page_of(pages[i])) == nullptr) continue;
+    if (seats_.find_ahead(seats_[i], page_of(pages[i])) == nullptr) continue;
     if (uncertain_) remove_own_keys();
     return end({Errc::would_block, seats_[i].name + " is taken"});
   }
@@ -232,8 +165,8 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   }
   // The reads are the last operations, after a deletion perhaps.
   const std::size_t count = answer->results.size();
-  const Reads own = reads_at(*answer, count - 2 * seats_.size());
-  const Reads pages = reads_at(*answer, count - seats_.size());
+  const Seats::Reads own = seats_.reads_at(*answer, count - 2 * seats_.size());
+  const Seats::Reads pages = seats_.reads_at(*answer, count - seats_.size());
   if (own.empty() || pages.empty()) return retry(moment.now, kMalformed);
   for (std::size_t i = 0; i < seats_.size(); ++i) {
     const std::vector<KeyValue>& found = page_of(own[i]).kvs;
@@ -250,32 +183,12 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   if (phase_ == Phase::waiting) decide(moment, pages);
 }
 
-bool TurnMachine::is_ahead(const Seat& seat, const KeyValue& kv) const {
-  if (kv.key == seat.key) return false;
-  if (CONCLAVE_PLANTED(wait_for_strays) && is_directly_below(seat.prefix, kv.key)) return true;
-  if (!is_contender(seat.prefix, kv.key, kv.lease)) return false;
-  if (!config_.shared) return true;
-  if (CONCLAVE_PLANTED(reader_passes_foreigners) && !has_our_tag(seat.prefix, kv.key)) return false;
-  return !is_reader(seat.prefix, kv);
-}
-
-const KeyValue* TurnMachine::find_ahead(const Seat& seat, const GetResult& page) const {
-  if (CONCLAVE_PLANTED(set_waits_for_first) && &seat != &seats_.front()) return nullptr;
-  if (CONCLAVE_PLANTED(reader_passes_waiting_writer) && config_.shared && !page.kvs.empty() &&
-      is_reader(seat.prefix, page.kvs.back())) {
-    return nullptr;
-  }
-  const auto ahead =
-      std::ranges::find_if(page.kvs, [&](const KeyValue& kv) { return is_ahead(seat, kv); });
-  return ahead == page.kvs.end() ? nullptr : &*ahead;
-}
-
 // Decides who is next: at some revision our keys exist, and each page has the keys of its queue
 // that are older, the nearest first.
-void TurnMachine::decide(Moment moment, Reads pages) {
+void TurnMachine::decide(Moment moment, Seats::Reads pages) {
   phase_ = Phase::waiting;
   for (std::size_t i = 0; i < seats_.size(); ++i) {
-    const KeyValue* ahead = find_ahead(seats_[i], page_of(pages[i]));
+    const KeyValue* ahead = seats_.find_ahead(seats_[i], page_of(pages[i]));
     if (ahead != nullptr) return wait_behind(moment.now, seats_[i], *ahead, page_of(pages[i]));
   }
   bool more = false;
@@ -292,7 +205,7 @@ void TurnMachine::decide(Moment moment, Reads pages) {
     more = more || page.more;
   }
   if (more && !(config_.shared && CONCLAVE_PLANTED(reader_reads_one_page))) {
-    page_size_ *= 8;
+    seats_.enlarge_pages();
     return send_read(moment.now);
   }
   if (!moment.session_valid() && !CONCLAVE_PLANTED(ignore_expiry)) {
@@ -307,6 +220,153 @@ void TurnMachine::grant(Instant now) {
   stop_following();
   actions_.emplace_back(StopWatch{kPredecessor});
   actions_.emplace_back(Granted{{create_revision_}});
+}
+
+void TurnMachine::wait_behind(Instant now, Seat& seat, const KeyValue& ahead,
+                              const GetResult& page) {
+  if (config_.only_if_free) {
+    remove_own_keys();
+    return end({Errc::would_block, seat.name + " is taken"});
+  }
+  if (config_.shared) {
+    seat.horizon = ahead.create_revision;
+    awaited_prefix_ = seat.prefix;
+  }
+  const bool moved = std::exchange(predecessor_, ahead.key) != ahead.key;
+  if (settled_) {
+    watch_predecessor();
+  } else if (page.more && page.count > kLongQueue) {
+    settle(now);
+  } else if (!following_) {
+    follow(seat, page);
+  }
+  const auto in_the_way = [&](const KeyValue& kv) { return seats_.is_ahead(seat, kv); };
+  const bool far = std::ranges::count_if(page.kvs, in_the_way) > 1;
+  if (moved || settled_) actions_.emplace_back(Waiting{ahead.key, far});
+}
+
+void TurnMachine::follow(const Seat& seat, const GetResult& page) {
+  // Only a reader is freed by a put: the downgrade.
+  Watch watch{.key = predecessor_, .no_put = !config_.shared};
+  const bool complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
+  // A reader's page leaves out the readers between it and the writer.
+  const auto keys = config_.shared ? static_cast<std::size_t>(page.count) : page.kvs.size();
+  if (complete && keys <= kFirstInLine + (config_.shared ? 1 : 0) && seats_.size() == 1) {
+    watch.key = seat.prefix;
+    watch.range_end = prefix_end(seat.prefix);
+    older_ = GetResult();
+    older_->kvs = page.kvs;
+  }
+  following_ = true;
+  actions_.emplace_back(Follow{std::move(watch), read_revision_});
+}
+
+void TurnMachine::stop_following() {
+  older_.reset();
+  if (std::exchange(following_, false)) actions_.emplace_back(StopFollowing{});
+}
+
+void TurnMachine::on_followed(Moment moment, const WatchNotice& notice) {
+  if (!following_) return;
+  const bool began = notice.kind == WatchNotice::Kind::created;
+  if (moment.now >= settle_at_ || (!began && notice.kind != WatchNotice::Kind::events)) {
+    settled_ = true;
+    settle_at_ = Instant::max();
+    return send_read(moment.now);
+  }
+  if (began && (notice.revision <= read_revision_ || CONCLAVE_PLANTED(follower_overlooks_gap))) {
+    return;
+  }
+  if (began || !older_) return send_read(moment.now);
+  judge(moment, std::exchange(older_, std::nullopt).value(), notice.events);
+}
+
+// `events` are whole revisions: a hand-over deletes the holder's key and ours in the same one.
+void TurnMachine::judge(Moment moment, GetResult older, const std::vector<Event>& events) {
+  Seat& seat = seats_.front();
+  for (const Event& event : events) {
+    if (event.kv.key == seat.key && ends_contender(event)) {
+      return taken_away(moment, seat, !is_deletion(event));
+    }
+    const auto known = std::ranges::find(older.kvs, event.kv.key, &KeyValue::key);
+    if (known == older.kvs.end()) continue;
+    if (!is_deletion(event)) {
+      *known = event.kv;
+    } else if (known == older.kvs.begin() && CONCLAVE_PLANTED(predecessor_stands_for_all)) {
+      older.kvs.clear();
+    } else {
+      older.kvs.erase(known);
+    }
+    if (older.kvs.empty() && CONCLAVE_PLANTED(judges_single_events)) break;
+  }
+  const OpResult page = older;
+  older_ = std::move(older);
+  decide(moment, Seats::Reads(&page, 1));
+  granted_unread_ = phase_ == Phase::holding;
+}
+
+void TurnMachine::settle(Instant now) {
+  settled_ = true;
+  settle_at_ = Instant::max();
+  stop_following();
+  // The answer to a request starts the watches.
+  if (phase_ == Phase::entering || pending_ || retry_at_ != Instant::max()) return;
+  if (phase_ == Phase::holding && CONCLAVE_PLANTED(holder_never_watches)) return;
+  if (granted_unread_) return send_read(now);
+  watch_own(read_revision_);
+  if (phase_ == Phase::waiting) watch_predecessor();
+}
+
+void TurnMachine::watch_predecessor() {
+  actions_.emplace_back(StartWatch{kPredecessor, watch_of_key(predecessor_, read_revision_)});
+}
+
+void TurnMachine::watch_own(std::int64_t after) {
+  read_revision_ = after;
+  if (!settled_) return;
+  for (Seat& seat : seats_) {
+    if (seat.gone || std::exchange(seat.watched, true)) continue;
+    actions_.emplace_back(StartWatch{seat.watch, watch_of_key(seat.key, after)});
+  }
+}
+
+void TurnMachine::stop_own_watches() {
+  for (const Seat& seat : seats_) actions_.emplace_back(StopWatch{seat.watch});
+}
+
+void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& notice) {
+  if (phase_ != Phase::waiting && phase_ != Phase::holding) return;
+  if (watch == kFollowed) return on_followed(moment, notice);
+  const auto seat = std::ranges::find(seats_, watch, &Seat::watch);
+  const bool own = seat != seats_.end();
+  if (own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return;
+  switch (notice.kind) {
+    case WatchNotice::Kind::created:
+    case WatchNotice::Kind::progress:
+      return;
+    case WatchNotice::Kind::events: {
+      const bool erased = std::ranges::any_of(notice.events, is_deletion);
+      const bool gone = std::ranges::any_of(notice.events, ends_contender);
+      if (own && gone) return taken_away(moment, *seat, !erased);
+      const bool downgraded = !own && config_.shared && !notice.events.empty() &&
+                              is_reader(awaited_prefix_, notice.events.back().kv) &&
+                              !CONCLAVE_PLANTED(reader_misses_downgrade);
+      if (!gone && !downgraded) return;
+      break;
+    }
+    case WatchNotice::Kind::compacted:
+    case WatchNotice::Kind::failed:
+      break;
+  }
+  // The predecessor is gone, or the watch has ended and we may have missed something: read again.
+  if (own) seat->watched = false;
+  actions_.emplace_back(StopWatch{watch});
+  if (notice.kind == WatchNotice::Kind::failed) {
+    if (!pending_) retry(moment.now, notice.error);
+    return;
+  }
+  if (!own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return grant(moment.now);
+  send_read(moment.now);
 }
 
 void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
@@ -350,7 +410,10 @@ void TurnMachine::on_session_lost(const Error& reason) {
 
 void TurnMachine::cancel() {
   if (!underway()) return;
-  const Error error{Errc::cancelled, "the wait for " + config_.name + " was cancelled"};
+  give_up({Errc::cancelled, "the wait for " + config_.name + " was cancelled"});
+}
+
+void TurnMachine::give_up(const Error& error) {
   if (phase_ == Phase::entering && pending_) {
     end(error);
     phase_ = Phase::abandoned;
@@ -370,7 +433,7 @@ void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
   } else if (answer->succeeded) {
     create_revision_ = answer->revision;
   } else {
-    create_revision_ = found_revision(*answer);
+    create_revision_ = seats_.found_revision(*answer);
   }
   if (create_revision_ != 0 || uncertain_) remove_own_keys();
 }
@@ -408,13 +471,7 @@ void TurnMachine::on_timer(Moment moment) {
     const Error error = answered_
                             ? Error{Errc::timed_out, "the wait for " + config_.name + " timed out"}
                             : Error{Errc::unavailable, last_error_.message, last_error_.reason};
-    if (phase_ == Phase::entering && pending_) {
-      end(error);
-      phase_ = Phase::abandoned;
-      return;
-    }
-    if (create_revision_ != 0 || uncertain_) remove_own_keys();
-    return end(error);
+    return give_up(error);
   }
   if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
   if (moment.now < retry_at_) return;

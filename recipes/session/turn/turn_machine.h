@@ -2,40 +2,18 @@
 
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/seats.h"
+#include "conclave/session/turn/turn_config.h"
 #include "conclave/store/store.h"
 #include "conclave/store/types.h"
 
 namespace conclave::session {
-
-// How many names one contender may take. Stores allow 128 operations in a transaction.
-constexpr std::size_t kMostNames = 32;
-
-struct TurnConfig {
-  std::string name;
-  std::string kind;   // "lock", "elect"
-  std::string value;  // of the key
-  LeaseId lease = 0;
-  std::uint64_t nonce = 0;
-  // Take the turn only if nobody holds or waits; else end with would_block.
-  bool only_if_free = false;
-  Instant deadline = Instant::max();  // of the wait
-  bool shared = false;                // a reader; `value` has to say so (turn_key.h)
-  std::vector<std::string> also{};    // further names, to be held together with `name`
-  std::string enters_with{};          // if set: ends with mismatch unless this key exists
-
-  bool brisk = false;          // see TurnMachine; make_turn() sets it for locks
-  bool needs_new_key = false;  // one that no earlier contender has had
-
-  // `name` and `also`, each once.
-  std::vector<std::string> names() const;
-};
 
 // The state machine of one contender in the queue of a lock or an election.
 //
@@ -85,32 +63,11 @@ class TurnMachine final : public ClaimMachine {
   bool ended_cleanly() const override;
 
  private:
-  // The contender's part in one queue.
-  struct Seat {
-    std::string name;
-    std::string prefix;
-    std::string key;
-    WatchId watch;
-    // For a reader: the keys between this create revision and its own are readers. 0: not known.
-    std::int64_t horizon = 0;
-    bool watched = false;
-    bool gone = false;  // somebody else has deleted or overwritten the key
-  };
-  // One result of a read for each seat.
-  using Reads = std::span<const OpResult>;
-
-  bool is_ahead(const Seat& seat, const KeyValue& kv) const;
-  const KeyValue* find_ahead(const Seat& seat, const GetResult& page) const;
   bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
   void send(Instant now, Txn txn);
   void send_enter(Instant now);
   // `debris`: a key to remove first; may be empty.
   void send_read(Instant now, const std::string& debris = {});
-  Get read_predecessor(const Seat& seat, std::int64_t below) const;
-  // Empty if the answer has no such results from `first` on.
-  Reads reads_at(const TxnResult& answer, std::size_t first) const;
-  // That of our keys, from an entry that has found them; 0: there are none.
-  std::int64_t found_revision(const TxnResult& answer) const;
   void retry(Instant now, const Error& error);
 
   void on_entered(Moment moment, const Result<TxnResult>& answer);
@@ -118,14 +75,15 @@ class TurnMachine final : public ClaimMachine {
   void on_read(Moment moment, const Result<TxnResult>& answer);
   void settle_abandoned(const Result<TxnResult>& answer);
   bool remove_earlier_keys(const TxnResult& answer);
-  void decide(Moment moment, Reads pages);
+  void decide(Moment moment, Seats::Reads pages);
   void grant(Instant now);
   void taken_away(Moment moment, Seat& seat, bool overwritten);
   void remove_keys();
   void remove_own_keys();
+  // Ends a wait that was cancelled or has timed out.
+  void give_up(const Error& error);
   void end(Error error);
 
-  // In turn_watching.cc.
   void wait_behind(Instant now, Seat& seat, const KeyValue& ahead, const GetResult& page);
   void follow(const Seat& seat, const GetResult& page);
   void stop_following();
@@ -138,7 +96,7 @@ class TurnMachine final : public ClaimMachine {
   void stop_own_watches();
 
   TurnConfig config_;
-  std::vector<Seat> seats_;
+  Seats seats_;
   std::string awaited_prefix_;  // of the predecessor's queue; only a reader needs it
   Phase phase_ = Phase::idle;
   bool plain_entry_;        // enter even if there may be others
@@ -147,10 +105,8 @@ class TurnMachine final : public ClaimMachine {
   Error last_error_{Errc::unavailable, "no answer from the store"};
   std::int64_t create_revision_ = 0;  // of our keys; 0: not known to exist
   bool lost_ = false;                 // ClaimLost has been reported
-  // Keys of nested names may sort between ours and the predecessor's, so a read fetches several.
-  std::int64_t page_size_ = 4;
-  std::uint64_t request_ = 0;  // the id of the latest request
-  bool pending_ = false;       // its answer has not come yet
+  std::uint64_t request_ = 0;         // the id of the latest request
+  bool pending_ = false;              // its answer has not come yet
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
   std::vector<ClaimAction> actions_;
