@@ -11,7 +11,7 @@
 #include "conclave/front/connections/driven.h"
 #include "conclave/front/hooks.h"
 #include "conclave/front/http/web_access.h"
-#include "conclave/front/memory/memory_account.h"
+#include "conclave/front/memory/memory_budget.h"
 #include "conclave/front/request_handler.h"
 #include "conclave/tls/files.h"
 

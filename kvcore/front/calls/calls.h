@@ -48,7 +48,7 @@ class OpenCall : public boost::intrusive::list_base_hook<
 };
 
 struct CallLimits {
-  std::uint64_t memory_bytes_max = kDefaultClientMemoryBytes;  // see MemoryAccount
+  std::uint64_t memory_bytes_max = kDefaultClientMemoryBytes;  // see MemoryBudget
   std::size_t fields_max = fields_max_for(128);                // of a request
   std::size_t message_bytes_max = 2 << 20;
   Clock::duration watch_response_cost{};  // see Pacer
@@ -76,11 +76,11 @@ class Calls {
   const CallLimits limits;
   Pacer pacer;
   RenewalRounds renewal_rounds{timers};
-  const std::shared_ptr<MemoryAccount> account =
-      std::make_shared<MemoryAccount>(limits.memory_bytes_max);
+  const std::shared_ptr<MemoryBudget> budget =
+      std::make_shared<MemoryBudget>(limits.memory_bytes_max);
   Admission admission;
   // The connection that is opening a call.
-  std::shared_ptr<Client> client = std::make_shared<Client>(account);
+  std::shared_ptr<Client> client = std::make_shared<Client>(budget);
   // The user named by the client certificate of the connection that is opening a call; "" if none.
   std::string certificate_name;
   FrontCounts counts;

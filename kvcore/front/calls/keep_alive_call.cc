@@ -10,12 +10,12 @@ void KeepAliveCall::on_message(std::string_view message) {
   if (last_) return;
   etcdserverpb::LeaseKeepAliveRequest request;
   if (const auto refusal = read_request(message, request)) return end_after_replies(*refusal);
-  if (client().share.keeps_too_much()) return end_after_replies(too_much_kept());
+  if (client().share.retains_too_much()) return end_after_replies(too_much_retained());
   const Clock::duration max_delay = max_delay_for(request.id());
   Renewal& renewal = in_flight_.emplace_back();
   renewal.came_at = calls().timers.now();
   renewal.request.set_id(request.id());  // without unknown fields, which may be long
-  hold(in_flight_.size() * kBytesOfRenewal, Use::kept);
+  hold(in_flight_.size() * kBytesOfRenewal, MemoryKind::retained);
   if (in_flight_.size() + unsent_ >= kInFlightMax) hold_back();
   // The lease of a client that leaves meanwhile is not renewed.
   calls().renewal_rounds.add(max_delay, [this, weak = weak_from_this(), &renewal] {
@@ -52,7 +52,7 @@ void KeepAliveCall::take_answer(Renewal& renewal, const api::Outcome& outcome) {
     reply(framed(first.response));
     in_flight_.pop_front();
   }
-  hold(in_flight_.size() * kBytesOfRenewal, Use::kept);
+  hold(in_flight_.size() * kBytesOfRenewal, MemoryKind::retained);
   if (in_flight_.empty() && last_) end(*last_);
 }
 

@@ -16,7 +16,7 @@ void ObserveCall::on_message(std::string_view message) {
   if (stream_ != nullptr) return;
   v3electionpb::LeaderRequest request;
   if (const auto refusal = read_request(message, request)) return end(*refusal);
-  hold(kCopiesOfName * request.name().size(), Use::kept);
+  hold(kCopiesOfName * request.name().size(), MemoryKind::retained);
   oldest_.set_key(request.name() + "/");
   oldest_.set_range_end(request.name() + "0");  // the next character
   oldest_.set_sort_target(etcdserverpb::RangeRequest::CREATE);

@@ -27,7 +27,7 @@ void RangeStreamCall::on_message(std::string_view message) {
     return end(status_of(api::Refusal::not_supported_for_learner));
   }
   if (const auto refusal = read_request(message, request_)) return end(*refusal);
-  hold(decoded_bytes(), Use::kept);
+  hold(decoded_bytes(), MemoryKind::retained);
   const bool by_key = request_.sort_target() == RangeRequest::KEY;
   if (request_.sort_order() == RangeRequest::DESCEND ||
       (request_.sort_order() == RangeRequest::ASCEND && !by_key)) {

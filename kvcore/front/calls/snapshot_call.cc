@@ -11,9 +11,9 @@ void SnapshotCall::on_message(std::string_view message) {
   if (is_asked_) return;
   if (const auto refusal = read_request(message, request_)) return end(*refusal);
   // For the piece that is being read, and the copy of the leases and members.
-  const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().account->bytes_max() / 16);
-  if (client().share.keeps_too_much()) return end(too_much_kept());
-  hold(bytes + decoded_bytes(), Use::kept);
+  const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().budget->bytes_max() / 16);
+  if (client().share.retains_too_much()) return end(too_much_retained());
+  hold(bytes + decoded_bytes(), MemoryKind::retained);
   is_asked_ = true;
   // The core copies all leases at once, so one snapshot at most begins in a turn of the loop.
   calls().admission.spend(UINT32_MAX);

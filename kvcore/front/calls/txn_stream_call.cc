@@ -18,7 +18,7 @@ TxnStreamCall::TxnStreamCall(const std::shared_ptr<Calls>& calls, const Fields& 
       open_txn_(std::move(open_txn)) {}
 
 void TxnStreamCall::on_open() {
-  hold(bytes_of_stream(head_), Use::kept);
+  hold(bytes_of_stream(head_), MemoryKind::retained);
   reply(frame_head(0));
 }
 

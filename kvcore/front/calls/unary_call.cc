@@ -11,7 +11,7 @@ constexpr std::size_t kFreedEarlyBytes = 1 << 10;
 // What a proxy and gRPC's client library hold for a call that is passed on.
 constexpr std::uint64_t kBytesOfPassedCall = 10 << 10;
 
-GrpcStatus too_large_for_account() {
+GrpcStatus too_large_for_budget() {
   return {api::StatusCode::resource_exhausted,
           "etcdserver: response is too large: the ranges of a transaction may take half of "
           "--max-client-memory; read them in separate calls"};
@@ -57,18 +57,19 @@ void UnaryCallBase::on_message(std::string_view message) {
   request_bytes_ = decoded_bytes();
   const std::uint64_t passed_bytes = calls().handler.asks_for_room() ? 0 : kBytesOfPassedCall;
   // The node keeps copies of the request for as long as the call waits.
-  if (waits_for_turn_) return hold(4 * request_bytes_ + passed_bytes, Use::kept);
-  hold(request_bytes_ + passed_bytes, is_long_request() ? Use::arriving : Use::kept);
+  if (waits_for_turn_) return hold(4 * request_bytes_ + passed_bytes, MemoryKind::retained);
+  hold(request_bytes_ + passed_bytes,
+       is_long_request() ? MemoryKind::arriving : MemoryKind::retained);
 }
 
 void UnaryCallBase::on_last_message() {
   if (!has_request_) return end(missing_request());
-  if (is_long_request() && !waits_for_turn_) hold(request_bytes_, Use::request);
+  if (is_long_request() && !waits_for_turn_) hold(request_bytes_, MemoryKind::request);
   const ResponseBounds bounds =
       bounds_of(as_call(request_, response_, nullptr), calls().handler.asks_for_room());
   if (bounds.may_repeat_keys) space_.limit_size();
   reserved_bytes_ = bounds.reserved_bytes_min;
-  if (reserved_bytes_ == 0 || admit_answer()) submit();
+  if (reserved_bytes_ == 0 || admit_response()) submit();
 }
 
 void UnaryCallBase::submit() {
@@ -112,9 +113,9 @@ void UnaryCallBase::send_answer(Encoded encoded, const api::Outcome& outcome) {
       std::optional<api::Refusal>(outcome) == api::Refusal::response_too_large;
   if (reserved_bytes_ > 0) client().window.release(reserved_bytes_, encoded.size);
   space_.release();
-  hold(0, Use::kept);
+  hold(0, MemoryKind::retained);
   if (is_ended() || outcome.is_refused()) space_.drained();
-  if (is_too_large) return end(too_large_for_account());
+  if (is_too_large) return end(too_large_for_budget());
   if (!encoded.pieces.empty()) reply(std::move(encoded.pieces));
   if (!encoded.whole.empty()) reply(std::move(encoded.whole));
   end(hides_codes_ ? status_without_code(outcome) : status_of(outcome));

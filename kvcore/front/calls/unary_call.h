@@ -55,7 +55,7 @@ class UnaryCallBase : public GrpcCall {
   void on_message(std::string_view message) override;
   void on_last_message() override;
   void on_input_ended() override;
-  void on_answer_admitted() override { submit(); }
+  void on_response_admitted() override { submit(); }
   void on_over() override;
 
   void submit();
@@ -71,7 +71,7 @@ class UnaryCallBase : public GrpcCall {
   bool has_request_ = false;
   bool is_abandoned_ = false;
   std::uint64_t request_bytes_ = 0;
-  std::uint64_t reserved_bytes_ = 0;  // in the connection's AnswerWindow
+  std::uint64_t reserved_bytes_ = 0;  // in the connection's ResponseWindow
   std::shared_ptr<GrpcCall> self_;    // while the handler has the request
   alignas(std::max_align_t) std::byte block_[1024];
   google::protobuf::Arena arena_;

@@ -16,8 +16,8 @@ void WatchCall::on_open() {
 void WatchCall::on_message(std::string_view message) {
   etcdserverpb::WatchRequest request;
   std::optional<GrpcStatus> refusal = read_request(message, request);
-  if (!refusal && request.has_create_request() && client().share.keeps_too_much()) {
-    refusal = too_much_kept();
+  if (!refusal && request.has_create_request() && client().share.retains_too_much()) {
+    refusal = too_much_retained();
   }
   if (refusal) {
     stream_.reset();
@@ -25,7 +25,7 @@ void WatchCall::on_message(std::string_view message) {
   }
   if (stream_ == nullptr || request.request_union_case() == request.REQUEST_UNION_NOT_SET) return;
   requests_bytes_ += decoded_bytes();
-  hold(requests_bytes_ + watchers_bytes_, Use::kept);
+  hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
   if (++requests_under_way_ >= kRequestsMax) hold_back();
   if (request.has_create_request()) {
     stream_->create(std::move(*request.mutable_create_request()));
@@ -55,7 +55,7 @@ void WatchCall::take(api::WatchBatch batch) {
   }
   requests_under_way_ -= batch.requests_taken;
   watchers_bytes_ = batch.held_bytes;
-  hold(requests_bytes_ + watchers_bytes_, Use::kept);
+  hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
   if (requests_under_way_ <= kRequestsMax / 2) read_on();
 }
 
@@ -75,7 +75,7 @@ void WatchCall::give_up(api::Refusal reason) {
 
 void WatchCall::on_over() {
   space_->close();
-  hold(0, Use::kept);
+  hold(0, MemoryKind::retained);
   stream_.reset();
   if (sink_ != nullptr) sink_->forget();
 }

@@ -27,15 +27,15 @@ constexpr std::string_view kHttp2Begins = "PRI ";
 }  // namespace
 
 Connection::Connection(Loop& loop, std::unique_ptr<Socket> socket, const Service& service,
-                       FrontCounts& counts, std::shared_ptr<MemoryAccount> account)
+                       FrontCounts& counts, std::shared_ptr<MemoryBudget> budget)
     : loop_(loop),
       socket_(std::move(socket)),
       service_(service),
       certificate_name_(service.certificates_name_users ? socket_->certificate_name() : ""),
       counts_(counts),
-      client_(std::make_shared<Client>(std::move(account))),
-      kept_(client_->share, Use::kept),
-      unsent_(client_->share, Use::unsent),
+      client_(std::make_shared<Client>(std::move(budget))),
+      retained_(client_->share, MemoryKind::retained),
+      unsent_(client_->share, MemoryKind::unsent),
       liveness_(service.liveness, loop.timers().now()),
       resets_(service.resets_per_second, kResetBurst_s * service.resets_per_second,
               loop.timers().now()),
@@ -91,7 +91,7 @@ void Connection::recount() {
 void Connection::count_holdings() {
   const Session::Holdings holdings =
       session_ != nullptr ? session_->holdings() : Session::Holdings();
-  kept_.set(holdings.kept_bytes);
+  retained_.set(holdings.retained_bytes);
   unsent_.set(holdings.unsent_bytes + held_.size());
   client_->share.note_sending();
 }
@@ -116,7 +116,7 @@ void Connection::look_after() {
   if (is_head_overdue()) return cut(Cut::slow_head);
   rest_if_idle();
   recount();
-  pace_.look(client_->share.held(), bytes_);
+  slow_detector_.sample(client_->share.held(), bytes_);
   switch (liveness_.judge(now)) {
     case Liveness::Verdict::fine:
       return;

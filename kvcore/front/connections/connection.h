@@ -43,7 +43,7 @@ class Connection final : public Pollable,
                          private Session::Host {
  public:
   Connection(Loop& loop, std::unique_ptr<Socket> socket, const Service& service,
-             FrontCounts& counts, std::shared_ptr<MemoryAccount> account);
+             FrontCounts& counts, std::shared_ptr<MemoryBudget> budget);
   ~Connection() override;
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -62,7 +62,7 @@ class Connection final : public Pollable,
   void end();
   bool is_over() const { return is_over_; }
 
-  Holder holder() const { return {&client_->share.held(), pace_.is_slow()}; }
+  ConnectionUsage usage() const { return {&client_->share.held(), slow_detector_.is_slow()}; }
   // Ends the connection because of the memory that it holds.
   void evict();
   // Counts its memory anew: the number of those who share a response with it may have changed.
@@ -93,9 +93,9 @@ class Connection final : public Pollable,
   const std::string certificate_name_;  // "" if certificates name no users
   FrontCounts& counts_;
   const std::shared_ptr<Client> client_;
-  Charge kept_;
+  Charge retained_;
   Charge unsent_;
-  Pace pace_;
+  SlowClientDetector slow_detector_;
   std::uint64_t written_in_turn_ = 0;  // the turn of the loop in which writes_ were made
   int writes_ = 0;
   bool is_http2_ = false;

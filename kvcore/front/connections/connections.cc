@@ -34,36 +34,37 @@ void Connections::look_after_regularly() {
 void Connections::look_after() {
   calls_->sweep();
   for (auto next = open_.begin(); next != open_.end();) (next++)->look_after();
-  const Tally& held = calls_->account->held();
-  calls_->counts.held_bytes = held.counted() + held.overdrawn();
-  const bool is_demanded = calls_->account->take_demand();
-  // Before the eviction, at which another thread could take the overdraft.
-  const auto abuses = [](const Connection& connection) {
-    return connection.holder().is_slow && connection.holder().held->overdrawn() > 0;
+  const MemoryUsage& held = calls_->budget->held();
+  calls_->counts.held_bytes = held.counted() + held.overcommitted();
+  const bool is_under_pressure = calls_->budget->take_pressure();
+  // Before the eviction, at which another thread could take the overcommit.
+  const auto is_slow_overcommitter = [](const Connection& connection) {
+    return connection.usage().is_slow && connection.usage().held->overcommitted() > 0;
   };
-  calls_->account->choose_next_overdraft(is_demanded && std::ranges::any_of(open_, abuses));
-  if (is_demanded) evict(in_the_way);
+  calls_->budget->choose_next_overcommit(is_under_pressure &&
+                                         std::ranges::any_of(open_, is_slow_overcommitter));
+  if (is_under_pressure) evict(choose_slow_clients);
 }
 
 Time Connections::after_turn() {
   // The first of many watchers that share a response was charged before the others had it.
-  if (calls_->account->is_exceeded()) {
+  if (calls_->budget->is_exceeded()) {
     for (Connection& connection : open_) connection.recount();
   }
-  const bool has_evicted = calls_->account->is_exceeded() && evict(beyond_the_account);
+  const bool has_evicted = calls_->budget->is_exceeded() && evict(choose_over_budget);
   if (calls_->admission.begin_turn() || has_evicted) return {};
   return calls_->admission.has_waiters() ? loop_.timers().now() + kAdmissionPause : Time::max();
 }
 
 bool Connections::evict(Choice choose) {
   std::vector<Connection*> connections;
-  std::vector<Holder> holders;
+  std::vector<ConnectionUsage> usages;
   for (Connection& connection : open_) {
     if (connection.is_over()) continue;
     connections.push_back(&connection);
-    holders.push_back(connection.holder());
+    usages.push_back(connection.usage());
   }
-  const std::vector<std::size_t> chosen = choose(holders, calls_->account->bytes_max());
+  const std::vector<std::size_t> chosen = choose(usages, calls_->budget->bytes_max());
   for (const std::size_t position : chosen) connections[position]->evict();
   return !chosen.empty();
 }
@@ -72,7 +73,7 @@ void Connections::add(std::unique_ptr<Socket> socket, const Service& service) {
   if (calls_->counts.open() >= open_max_) return calls_->counts.cut(Cut::too_many);
   const int fd = socket->fd();
   auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts,
-                                                 calls_->account);
+                                                 calls_->budget);
   open_.push_back(*connection);
   loop_.watch(fd, std::move(connection));
 }

@@ -38,7 +38,8 @@ class Connections {
   // The steps of close(), in order.
   enum class Closing { no, sending_away, answering_calls, closing_connections };
 
-  using Choice = std::vector<std::size_t> (*)(std::span<const Holder>, std::uint64_t bytes_max);
+  using Choice = std::vector<std::size_t> (*)(std::span<const ConnectionUsage>,
+                                              std::uint64_t bytes_max);
 
   void look_after();
   Time after_turn();

@@ -83,7 +83,7 @@ GrpcStatus status_in(std::span<const HeaderField> fields) {
   return status_in(value_of("grpc-status"), value_of("grpc-message"));
 }
 
-GrpcStatus too_much_kept() {
+GrpcStatus too_much_retained() {
   return {api::StatusCode::resource_exhausted,
           "etcdserver: the calls and watchers of this connection take more than half of "
           "--max-client-memory"};
@@ -109,9 +109,9 @@ GrpcCall::GrpcCall(std::shared_ptr<Calls> calls, const Fields& head, Kind kind)
     : OpenCall(terms_of(head, calls->timers.now(), kind == Kind::endless)),
       calls_(std::move(calls)),
       client_(calls_->client),
-      buffered_(client_->share, Use::kept),
-      reserved_(client_->share, Use::arriving),
-      held_(client_->share, Use::kept),
+      buffered_(client_->share, MemoryKind::retained),
+      reserved_(client_->share, MemoryKind::arriving),
+      held_(client_->share, MemoryKind::retained),
       deframer_(calls_->limits.message_bytes_max),
       encoding_(encoding_of(head)),
       counts_(&calls_->unknown_methods) {}
@@ -125,7 +125,7 @@ GrpcCall::Encoding GrpcCall::encoding_of(const Fields& head) {
 void GrpcCall::on_begin() {
   ++counts_->started;
   if (const auto refusal = calls_->enter(*this)) return end(status_of(*refusal));
-  if (client_->share.keeps_too_much()) return end(too_much_kept());
+  if (client_->share.retains_too_much()) return end(too_much_retained());
   on_open();
 }
 
@@ -161,10 +161,10 @@ void GrpcCall::read_on() {
   go_on();
 }
 
-void GrpcCall::on_admitted(Need need) {
-  if (need == Need::answer) return on_answer_admitted();
-  if (need == Need::input) reserve_next();
-  has_time_ = need == Need::time;
+void GrpcCall::on_admitted(Resource resource) {
+  if (resource == Resource::response) return on_response_admitted();
+  if (resource == Resource::input) reserve_next();
+  has_time_ = resource == Resource::time;
   go_on();
 }
 
@@ -174,8 +174,8 @@ void GrpcCall::go_on() {
   is_ended_ ? deframer_.clear() : deframer_.keep();
   const std::uint64_t bytes = deframer_.held_bytes();
   buffered_.set(bytes - std::min(bytes, reserved_.bytes()));
-  if (buffered_.bytes() > kUncountedBytes && client_->share.keeps_too_much()) {
-    end(too_much_kept());
+  if (buffered_.bytes() > kUncountedBytes && client_->share.retains_too_much()) {
+    end(too_much_retained());
     deframer_.clear();
   }
   if (!is_ended_) return;
@@ -192,18 +192,19 @@ bool GrpcCall::may_take_next() {
   const bool is_long = head->is_compressed || head->size >= kLongRequestBytes;
   if (!is_long && !requests_wait_) return true;
   if (is_long && reserved_.bytes() == 0) {
-    if (!calls_->admission.admit(client_, *this, Need::input)) return false;
+    if (!calls_->admission.admit(client_, *this, Resource::input)) return false;
     reserve_next();
   }
   if (!head->has_arrived) return true;
-  reserved_.set(reserved_.bytes(), Use::request);
-  return std::exchange(has_time_, false) || calls_->admission.admit(client_, *this, Need::time);
+  reserved_.set(reserved_.bytes(), MemoryKind::request);
+  return std::exchange(has_time_, false) || calls_->admission.admit(client_, *this, Resource::time);
 }
 
 void GrpcCall::reserve_next() {
   const std::optional<Deframer::Head> head = deframer_.next_head();
   if (!head) return;
-  reserved_.set(head->is_compressed ? calls_->limits.message_bytes_max : head->size, Use::arriving);
+  reserved_.set(head->is_compressed ? calls_->limits.message_bytes_max : head->size,
+                MemoryKind::arriving);
 }
 
 std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
@@ -217,7 +218,7 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
       request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
     if (message.size() <= kHarmlessBytes) return std::nullopt;
     decoded_bytes_ += arena->SpaceUsed();
-    return client_->share.keeps_too_much() ? std::optional(too_much_kept()) : std::nullopt;
+    return client_->share.retains_too_much() ? std::optional(too_much_retained()) : std::nullopt;
   }
   if (message.size() > kHarmlessBytes) {
     const google::protobuf::Descriptor& type = *request.GetDescriptor();
@@ -228,7 +229,7 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
     if (cost.fault == RequestCost::Fault::too_deep) return too_deep_request();
     if (cost.fault != RequestCost::Fault::none)
       return too_many_fields(type, calls_->limits.fields_max);
-    if (!is_long_request_ && client_->share.keeps_too_much()) return too_much_kept();
+    if (!is_long_request_ && client_->share.retains_too_much()) return too_much_retained();
   }
   if (!decode(message, request)) return unreadable_request();
   return std::nullopt;

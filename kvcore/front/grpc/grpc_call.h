@@ -33,8 +33,8 @@ GrpcStatus status_without_code(const api::Outcome& outcome);
 GrpcStatus status_in(std::string_view code, std::string_view message);
 GrpcStatus status_in(std::span<const HeaderField> fields);
 
-// The status for what a connection may not add to its share (Share::keeps_too_much).
-GrpcStatus too_much_kept();
+// The status for what a connection may not add to its share (BudgetShare::retains_too_much).
+GrpcStatus too_much_retained();
 // The status for a call that needs a request and has ended without one.
 GrpcStatus missing_request();
 
@@ -54,8 +54,8 @@ class GrpcCall : public Exchange,
   // Call it before on_begin(). The counts must live as long as the front does.
   void count_in(MethodCounts& counts) { counts_ = &counts; }
 
-  // The carrier has already waited for Need::input for the next message, which has this size.
-  void take_over_reservation(std::size_t bytes) { reserved_.set(bytes, Use::request); }
+  // The carrier has already waited for Resource::input for the next message, which has this size.
+  void take_over_reservation(std::size_t bytes) { reserved_.set(bytes, MemoryKind::request); }
 
   void on_begin() final;
   void on_body(std::string_view bytes) final;
@@ -74,12 +74,12 @@ class GrpcCall : public Exchange,
   // The call has ended for its client, answered or not.
   virtual void on_over() {}
 
-  // See admit_answer().
-  virtual void on_answer_admitted() {}
+  // See admit_response().
+  virtual void on_response_admitted() {}
 
   Calls& calls() const { return *calls_; }
   Client& client() const { return *client_; }
-  std::shared_ptr<Share> lasting_share() const { return {client_, &client_->share}; }
+  std::shared_ptr<BudgetShare> lasting_share() const { return {client_, &client_->share}; }
 
   // For on_message(): decodes the request, unless that would cost too much. Returns the status with
   // which to refuse it.
@@ -89,12 +89,14 @@ class GrpcCall : public Exchange,
   std::uint64_t decoded_bytes() const { return decoded_bytes_; }
   bool is_long_request() const { return is_long_request_; }
   // Sets the memory that this call holds for its requests. Little of it counts as none.
-  void hold(std::uint64_t bytes, Use use) { held_.set(bytes < kUncountedBytes ? 0 : bytes, use); }
-  // Asks for a place in the connection's AnswerWindow. False: on_answer_admitted() follows, unless
-  // the call ends before.
-  bool admit_answer() { return calls_->admission.admit(client_, *this, Need::answer); }
+  void hold(std::uint64_t bytes, MemoryKind kind) {
+    held_.set(bytes < kUncountedBytes ? 0 : bytes, kind);
+  }
+  // Asks for a place in the connection's ResponseWindow. False: on_response_admitted() follows,
+  // unless the call ends before.
+  bool admit_response() { return calls_->admission.admit(client_, *this, Resource::response); }
 
-  // Makes each request of this call wait for Need::time, however short it is.
+  // Makes each request of this call wait for Resource::time, however short it is.
   void make_requests_wait() { requests_wait_ = true; }
 
   // Pauses reading until read_on(). Flow control then stops the client once its window is full.
@@ -119,7 +121,7 @@ class GrpcCall : public Exchange,
   // The session counts this much for every stream, and more: bytes_of_stream().
   static constexpr std::uint64_t kUncountedBytes = 1024;
 
-  void on_admitted(Need need) final;
+  void on_admitted(Resource resource) final;
 
   void count(api::StatusCode code);
   void go_on();

@@ -331,7 +331,7 @@ void Http2Session::open_stream(std::int32_t id) {
   exchange->carrier_ = this;
   exchange->stream_ = id;
   exchange->stream_bytes_ = bytes_of_stream(head_);
-  holdings_.kept_bytes += exchange->stream_bytes_;
+  holdings_.retained_bytes += exchange->stream_bytes_;
   exchange->missing_bytes_ = rules_.content_length();
   exchange->next_ = first_;
   if (first_ != nullptr) first_->previous_ = exchange;
@@ -347,7 +347,7 @@ void Http2Session::remove(Exchange& exchange) {
   --streams_;
   const std::shared_ptr<Exchange> last = std::move(exchange.self_);
   exchange.carrier_ = nullptr;
-  holdings_.kept_bytes -= exchange.stream_bytes_;
+  holdings_.retained_bytes -= exchange.stream_bytes_;
   holdings_.unsent_bytes -= exchange.body_.held_bytes();
   exchange.body_ = {};
   exchange.on_close();

@@ -72,7 +72,7 @@ class Session {
 
   // The memory that the session holds for the client.
   struct Holdings {
-    std::size_t kept_bytes = 0;  // open requests, and input that is not processed yet
+    std::size_t retained_bytes = 0;  // open requests, and input that is not processed yet
     std::size_t unsent_bytes = 0;
   };
   virtual Holdings holdings() const = 0;

@@ -41,10 +41,10 @@ JsonCall::JsonCall(const Fields& head, std::string readers, std::shared_ptr<Call
       workers_(workers),
       text_bytes_max_(kTextPerByte * calls_->limits.message_bytes_max),
       announced_bytes_(text_bytes_max_),
-      short_text_(client_->share, Use::kept),
-      long_text_(client_->share, Use::arriving),
+      short_text_(client_->share, MemoryKind::retained),
+      long_text_(client_->share, MemoryKind::arriving),
       responses_(*method.output_type(), method.server_streaming(), kJsonPartBytes),
-      untranslated_(client_->share, Use::unsent) {
+      untranslated_(client_->share, MemoryKind::unsent) {
   const std::string_view length = head.find("content-length");
   std::from_chars(length.data(), length.data() + length.size(), announced_bytes_);
   announced_bytes_ = std::clamp(announced_bytes_, std::size_t{1}, text_bytes_max_);
@@ -88,7 +88,7 @@ void JsonCall::recount() {
 // Only while text waits for the client is it the client that holds up the rest.
 void JsonCall::count_untranslated() {
   untranslated_.set(call_->body_.held_bytes() + response_.size(),
-                    body_.size() > 0 ? Use::unsent : Use::response);
+                    body_.size() > 0 ? MemoryKind::unsent : MemoryKind::response);
 }
 
 // Lets the client send more. The rest of a long request has to wait for its memory.
@@ -96,20 +96,20 @@ void JsonCall::consume_text() {
   if (!status_ && long_text_.bytes() == 0 && !is_waiting()) {
     const bool is_long =
         (method_.client_streaming() ? rest_bytes_ : text_.size()) >= kLongRequestBytes;
-    if (is_long && calls_->admission.admit(client_, *this, Need::input)) {
-      long_text_.set(announced_bytes_, Use::arriving);
+    if (is_long && calls_->admission.admit(client_, *this, Resource::input)) {
+      long_text_.set(announced_bytes_, MemoryKind::arriving);
     }
   }
   const std::size_t held = text_.size() + rest_bytes_;
   short_text_.set(held - std::min<std::size_t>(held, long_text_.bytes()));
-  if (short_text_.bytes() > 0 && client_->share.keeps_too_much()) end_call(too_much_kept());
+  if (short_text_.bytes() > 0 && client_->share.retains_too_much()) end_call(too_much_retained());
   const bool is_behind =
       method_.client_streaming() && (is_translating_ || !text_.empty() || frame_bytes_ > 0);
   if (status_ || (!is_waiting() && !is_behind)) consume(std::exchange(unconsumed_text_bytes_, 0));
 }
 
-void JsonCall::on_admitted(Need) {
-  long_text_.set(announced_bytes_, Use::arriving);
+void JsonCall::on_admitted(Resource) {
+  long_text_.set(announced_bytes_, MemoryKind::arriving);
   consume_text();
   go_on_soon();
 }
@@ -160,7 +160,7 @@ void JsonCall::translate_requests() {
   std::string text = std::exchange(text_, {});
   const std::size_t bytes = rest_bytes_ += text.size();
   const bool is_last = has_all_text_;
-  if (is_last) long_text_.set(long_text_.bytes(), Use::request);
+  if (is_last) long_text_.set(long_text_.bytes(), MemoryKind::request);
   translate(
       bytes, [this, text = std::move(text), is_last] { return read_requests(text, is_last); },
       [this, is_last](const Requests& requests) { take_requests(requests, is_last); });

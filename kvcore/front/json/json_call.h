@@ -58,7 +58,7 @@ class JsonCall final : public WebAnswer,
   void on_drained() override { go_on_soon(); }
   void on_close() override { close_call(); }
   void recount() override;
-  void on_admitted(Need need) override;
+  void on_admitted(Resource resource) override;
 
   // Called by the gRPC call.
   void on_consumed(Exchange& call, std::size_t bytes) override;

@@ -8,42 +8,42 @@ namespace {
 // A few milliseconds of work.
 constexpr std::uint64_t kBytesPerTurn = 2 << 20;
 
-Client::Waiters& waiters_for(Client& client, Need need) {
-  return client.waiters[static_cast<std::size_t>(need)];
+Client::Waiters& waiters_for(Client& client, Resource resource) {
+  return client.waiters[static_cast<std::size_t>(resource)];
 }
 
 }  // namespace
 
-bool AnswerWindow::is_open(const Share& share) const {
-  return share.held().output() + reserved_bytes_ < share.account().bytes_max() / 6;
+bool ResponseWindow::is_open(const BudgetShare& share) const {
+  return share.held().output() + reserved_bytes_ < share.budget().bytes_max() / 6;
 }
 
-std::uint64_t AnswerWindow::reserve(std::uint64_t bytes_min) {
+std::uint64_t ResponseWindow::reserve(std::uint64_t bytes_min) {
   const std::uint64_t bytes = std::max(expected_bytes_, bytes_min);
   reserved_bytes_ += bytes;
   return bytes;
 }
 
-void AnswerWindow::release(std::uint64_t reserved_bytes, std::uint64_t response_bytes) {
+void ResponseWindow::release(std::uint64_t reserved_bytes, std::uint64_t response_bytes) {
   reserved_bytes_ -= reserved_bytes;
   expected_bytes_ = std::max(response_bytes, expected_bytes_ - expected_bytes_ / 8);
 }
 
-bool Admission::allows(const Client& client, Need need) const {
-  switch (need) {
-    case Need::input:
+bool Admission::allows(const Client& client, Resource resource) const {
+  switch (resource) {
+    case Resource::input:
       return client.share.may_receive();
-    case Need::time:
+    case Resource::time:
       return spent_bytes_ < kBytesPerTurn;
-    case Need::answer:
+    case Resource::response:
       return client.window.is_open(client.share);
   }
   return false;
 }
 
-bool Admission::admit(const std::shared_ptr<Client>& client, Waiter& waiter, Need need) {
-  Client::Waiters& waiters = waiters_for(*client, need);
-  if (waiters.empty() && allows(*client, need)) return true;
+bool Admission::admit(const std::shared_ptr<Client>& client, Waiter& waiter, Resource resource) {
+  Client::Waiters& waiters = waiters_for(*client, resource);
+  if (waiters.empty() && allows(*client, resource)) return true;
   waiters.push_back(waiter);
   if (!std::exchange(client->is_queued, true)) clients_.push_back(client);
   return false;
@@ -51,12 +51,12 @@ bool Admission::admit(const std::shared_ptr<Client>& client, Waiter& waiter, Nee
 
 bool Admission::admit_waiters(Client& client) {
   bool any = false;
-  for (const Need need : {Need::time, Need::input, Need::answer}) {
-    Client::Waiters& waiters = waiters_for(client, need);
-    while (!waiters.empty() && allows(client, need)) {
+  for (const Resource resource : {Resource::time, Resource::input, Resource::response}) {
+    Client::Waiters& waiters = waiters_for(client, resource);
+    while (!waiters.empty() && allows(client, resource)) {
       Waiter& waiter = waiters.front();
       waiters.pop_front();
-      waiter.on_admitted(need);
+      waiter.on_admitted(resource);
       any = true;
     }
   }

@@ -32,37 +32,38 @@ void choose_largest(std::vector<Candidate> candidates, std::uint64_t bytes_max,
 
 }  // namespace
 
-void Pace::look(const Tally& held, std::uint64_t moved_bytes) {
-  const std::uint64_t owed = held.of(Use::arriving) + held.of(Use::unsent);
+void SlowClientDetector::sample(const MemoryUsage& held, std::uint64_t moved_bytes) {
+  const std::uint64_t owed = held.of(MemoryKind::arriving) + held.of(MemoryKind::unsent);
   const std::uint64_t moved = moved_bytes - std::exchange(moved_bytes_, moved_bytes);
   const std::uint64_t owed_all_along = std::min(owed, std::exchange(owed_bytes_, owed));
-  // A client could read other responses quickly, and leave the one that overdraws the account.
-  const bool owes_overdraft = held.overdrawn() > held.of(Use::response);
-  overdrawn_looks_ = owes_overdraft ? overdrawn_looks_ + 1 : 0;
-  is_slow_ = moved * kSamplesMax < owed_all_along || overdrawn_looks_ > kSamplesMax;
+  // A client could read other responses quickly, and leave the one that overcommits the budget.
+  const bool owes_overcommit = held.overcommitted() > held.of(MemoryKind::response);
+  overcommitted_samples_ = owes_overcommit ? overcommitted_samples_ + 1 : 0;
+  is_slow_ = moved * kSamplesMax < owed_all_along || overcommitted_samples_ > kSamplesMax;
 }
 
-std::vector<std::size_t> beyond_the_account(std::span<const Holder> holders,
+std::vector<std::size_t> choose_over_budget(std::span<const ConnectionUsage> usages,
                                             std::uint64_t bytes_max) {
   std::vector<Candidate> candidates;
-  candidates.reserve(holders.size());
-  for (std::size_t i = 0; i < holders.size(); ++i) {
-    const std::uint64_t bytes = holders[i].held->counted();
-    candidates.push_back({holders[i].is_slow ? 4 * bytes : bytes, bytes, i});
+  candidates.reserve(usages.size());
+  for (std::size_t i = 0; i < usages.size(); ++i) {
+    const std::uint64_t bytes = usages[i].held->counted();
+    candidates.push_back({usages[i].is_slow ? 4 * bytes : bytes, bytes, i});
   }
   std::vector<std::size_t> chosen;
   choose_largest(std::move(candidates), bytes_max, bytes_max - bytes_max / 16, chosen);
   return chosen;
 }
 
-std::vector<std::size_t> in_the_way(std::span<const Holder> holders, std::uint64_t bytes_max) {
+std::vector<std::size_t> choose_slow_clients(std::span<const ConnectionUsage> usages,
+                                             std::uint64_t bytes_max) {
   std::vector<std::size_t> chosen;
   std::vector<Candidate> candidates;
-  for (std::size_t i = 0; i < holders.size(); ++i) {
-    if (!holders[i].is_slow) continue;
-    const Tally& held = *holders[i].held;
+  for (std::size_t i = 0; i < usages.size(); ++i) {
+    if (!usages[i].is_slow) continue;
+    const MemoryUsage& held = *usages[i].held;
     const std::uint64_t bytes = held.input() + held.output();
-    if (held.overdrawn() > 0) {
+    if (held.overcommitted() > 0) {
       chosen.push_back(i);
     } else {
       candidates.push_back({bytes, bytes, i});

@@ -9,7 +9,7 @@
 namespace conclave::front {
 namespace {
 
-// With the default account, a connection then has 4096, 256 and 16 such calls under way at most.
+// With the default budget, a connection then has 4096, 256 and 16 such calls under way at most.
 constexpr std::uint64_t kBytesOfFewKeys = 16 << 10;
 constexpr std::uint64_t kBytesOfPrevious = 256 << 10;
 constexpr std::uint64_t kBytesOfList = 4 << 20;

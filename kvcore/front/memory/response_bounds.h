@@ -8,7 +8,7 @@ namespace conclave::front {
 
 // What a request tells about the size of its response.
 struct ResponseBounds {
-  // What the call reserves at least in its connection's AnswerWindow. 0: it needs no place there,
+  // What the call reserves at least in its connection's ResponseWindow. 0: it needs no place there,
   // since its response is short, or the handler asks for room while it makes it.
   std::uint64_t reserved_bytes_min = 0;
   // The response has several ranges, and so may be larger than the store.

@@ -15,7 +15,7 @@ std::uint64_t ResponseSpace::object_bytes() const {
 
 ResponseSpace::Verdict ResponseSpace::ask() const {
   if (is_closed_.load(std::memory_order_relaxed) || is_too_large()) return Verdict::refuse;
-  return share_.may_grow(&claim_) ? Verdict::go : Verdict::wait;
+  return share_.may_grow(&overcommit_) ? Verdict::go : Verdict::wait;
 }
 
 void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
@@ -25,10 +25,10 @@ void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
     if (is_packed_) pack_ranges(response_);
   }
   // After its first part, the response of a write may have to queue behind others of its client.
-  // If it overdrew the account meanwhile, they would wait for it, and it for them.
+  // If it overcommitted the budget meanwhile, they would wait for it, and it for them.
   const bool may_queue = !is_complete && charge_.bytes() == 0;
   charge_.set(bytes + object_bytes());
-  if (bytes >= kShortBytes && !may_queue) share_.note_growth(&claim_, charge_.bytes());
+  if (bytes >= kShortBytes && !may_queue) share_.note_growth(&overcommit_, charge_.bytes());
 }
 
 void ResponseSpace::add_packed(std::string&& fields) {
@@ -40,7 +40,7 @@ void ResponseSpace::start_over() {
   free_ranges(response_);
   is_packed_ = false;
   charge_.set(object_bytes());
-  share_.end_overdraft(&claim_);
+  share_.end_overcommit(&overcommit_);
 }
 
 bool ResponseSpace::is_long() const {
@@ -49,7 +49,7 @@ bool ResponseSpace::is_long() const {
 }
 
 void ResponseSpace::release() {
-  share_.note_completion(&claim_);
+  share_.note_completion(&overcommit_);
   charge_.set(0);
 }
 

@@ -7,7 +7,7 @@
 #include <google/protobuf/message.h>
 
 #include "conclave/api/response_room.h"
-#include "conclave/front/memory/memory_account.h"
+#include "conclave/front/memory/memory_budget.h"
 
 namespace conclave::front {
 
@@ -18,15 +18,15 @@ namespace conclave::front {
 // response must outlive it.
 class ResponseSpace final : public api::ResponseRoom {
  public:
-  ResponseSpace(Share& share, google::protobuf::Message& response)
-      : share_(share), response_(response), charge_(share, Use::response) {}
-  ~ResponseSpace() { share_.end_overdraft(&claim_); }
+  ResponseSpace(BudgetShare& share, google::protobuf::Message& response)
+      : share_(share), response_(response), charge_(share, MemoryKind::response) {}
+  ~ResponseSpace() { share_.end_overcommit(&overcommit_); }
   ResponseSpace(const ResponseSpace&) = delete;
   ResponseSpace& operator=(const ResponseSpace&) = delete;
 
   // The response may have the same keys many times over, so the store's size does not bound it.
-  // Then it is refused beyond half of the account.
-  void limit_size() { bytes_max_ = share_.account().bytes_max() / 2; }
+  // Then it is refused beyond half of the budget.
+  void limit_size() { bytes_max_ = share_.budget().bytes_max() / 2; }
   bool is_too_large() const { return charge_.bytes() > bytes_max_; }
 
   // Whether only framed_pieces() can encode the response.
@@ -35,7 +35,7 @@ class ResponseSpace final : public api::ResponseRoom {
   // The response is freed, or passed to the session, which counts it from now on.
   void release();
   // The client has read everything that it was sent.
-  void drained() { share_.end_overdraft(&claim_); }
+  void drained() { share_.end_overcommit(&overcommit_); }
   // The client has gone.
   void close() { is_closed_.store(true, std::memory_order_relaxed); }
 
@@ -50,9 +50,9 @@ class ResponseSpace final : public api::ResponseRoom {
  private:
   std::uint64_t object_bytes() const;
 
-  Share& share_;
+  BudgetShare& share_;
   google::protobuf::Message& response_;
-  Claim claim_;
+  OvercommitRequest overcommit_;
   Charge charge_;
   std::uint64_t bytes_max_ = UINT64_MAX;
   bool is_packed_ = false;

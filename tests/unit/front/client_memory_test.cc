@@ -151,7 +151,7 @@ TEST_F(ClientMemoryTest, ACallThatAProxyPassesOnCountsWithWhatThatTakes) {
   lavish_.hold();
   const RawClient deaf = client();
   send_and_ping(deaf, deaf_hello() + calls_of(api::PutCall::kPath, frame_head(0), 2000));
-  // Half of the account, at about 13 KiB a call.
+  // Half of the budget, at about 13 KiB a call.
   EXPECT_GT(lavish_.held(), 1000U);
   EXPECT_LT(lavish_.held(), 1600U);
 }
@@ -212,7 +212,7 @@ TEST_F(ClientMemoryTest, AConnectionCannotOpenStreamsWithoutEnd) {
   const RawClient greedy = client();
   send_and_ping(greedy, deaf_hello());
   std::string bytes;
-  // Half of the account holds fewer than 4,700. They are counted at the end of the loop's turn,
+  // Half of the budget holds fewer than 4,700. They are counted at the end of the loop's turn,
   // which may have read 1,750 more.
   for (std::uint32_t stream = 1; stream < 2 * 8'000; stream += 2) {
     bytes += head_of(stream, "/etcdserverpb.Watch/Watch").encoded();

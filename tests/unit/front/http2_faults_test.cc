@@ -284,10 +284,10 @@ TEST_F(Http2FaultsTest, WhatIsHeldForARequestIsCountedUntilItEnds) {
   ASSERT_TRUE(receive({{headers, end_headers | end_stream, 1, call_head()}}));
   requests_[0]->respond({{":status", "200"}});
   requests_[0]->send(std::string(200'000, 'x'));
-  EXPECT_GT(session_->holdings().kept_bytes, 0U);
+  EXPECT_GT(session_->holdings().retained_bytes, 0U);
   EXPECT_GE(session_->holdings().unsent_bytes, 200'000U);
   ASSERT_TRUE(receive({{rst_stream, none, 1, big_endian(8)}}));
-  EXPECT_EQ(session_->holdings().kept_bytes, 0U);
+  EXPECT_EQ(session_->holdings().retained_bytes, 0U);
   EXPECT_EQ(session_->holdings().unsent_bytes, 0U);
 }
 

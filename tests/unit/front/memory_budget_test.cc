@@ -1,6 +1,6 @@
 // The rules by which clients share memory and time, without a socket.
 
-#include "conclave/front/memory/memory_account.h"
+#include "conclave/front/memory/memory_budget.h"
 
 #include <deque>
 #include <functional>
@@ -22,11 +22,11 @@ namespace {
 constexpr std::uint64_t kMiB = 1 << 20;
 using Positions = std::vector<std::size_t>;
 
-class MemoryAccountTest : public testing::Test {
+class MemoryBudgetTest : public testing::Test {
  protected:
   // A connection with one response, which grows as far as it may, up to `bytes_max`.
   struct Lister {
-    explicit Lister(std::shared_ptr<MemoryAccount> account) : share(std::move(account)) {}
+    explicit Lister(std::shared_ptr<MemoryBudget> budget) : share(std::move(budget)) {}
     std::uint64_t grow(std::uint64_t bytes_max) {
       while (bytes < bytes_max && space.ask() == ResponseSpace::Verdict::go) {
         space.grew(bytes += kMiB / 16, false);
@@ -38,24 +38,24 @@ class MemoryAccountTest : public testing::Test {
       unsent.set(bytes);
     }
 
-    Share share;
+    BudgetShare share;
     etcdserverpb::RangeResponse response;
     ResponseSpace space{share, response};
-    Charge unsent{share, Use::unsent};
+    Charge unsent{share, MemoryKind::unsent};
     std::uint64_t bytes = 0;
   };
 
-  const std::shared_ptr<MemoryAccount> account_ = std::make_shared<MemoryAccount>(384 * kMiB);
+  const std::shared_ptr<MemoryBudget> budget_ = std::make_shared<MemoryBudget>(384 * kMiB);
 };
 
-TEST_F(MemoryAccountTest, OneResponseAtATimeMayBeLargerThanTheAccount) {
-  Lister first(account_);
-  Lister second(account_);
+TEST_F(MemoryBudgetTest, OneResponseAtATimeMayBeLargerThanTheBudget) {
+  Lister first(budget_);
+  Lister second(budget_);
   EXPECT_EQ(first.grow(1000 * kMiB), 1000 * kMiB);
-  EXPECT_FALSE(account_->is_exceeded());
-  EXPECT_FALSE(account_->take_demand());
+  EXPECT_FALSE(budget_->is_exceeded());
+  EXPECT_FALSE(budget_->take_pressure());
   EXPECT_LT(second.grow(1000 * kMiB), 50 * kMiB);
-  EXPECT_TRUE(account_->take_demand());
+  EXPECT_TRUE(budget_->take_pressure());
   first.leave_unread();
   EXPECT_LT(second.grow(1000 * kMiB), 50 * kMiB);
   first.unsent.set(0);
@@ -63,86 +63,86 @@ TEST_F(MemoryAccountTest, OneResponseAtATimeMayBeLargerThanTheAccount) {
   EXPECT_EQ(second.grow(1000 * kMiB), 1000 * kMiB);
 }
 
-TEST_F(MemoryAccountTest, GreedyConnectionsLeaveRoomForAnother) {
+TEST_F(MemoryBudgetTest, GreedyConnectionsLeaveRoomForAnother) {
   std::deque<Lister> greedy;
-  for (int i = 0; i < 50; ++i) greedy.emplace_back(account_);
+  for (int i = 0; i < 50; ++i) greedy.emplace_back(budget_);
   for (std::uint64_t bytes = 0; bytes < 10 * kMiB; bytes += kMiB / 16) {
     for (Lister& each : greedy) each.grow(bytes);
   }
-  EXPECT_LE(account_->held().output(), 128 * kMiB);
-  EXPECT_EQ(Lister(account_).grow(kMiB), kMiB);
+  EXPECT_LE(budget_->held().output(), 128 * kMiB);
+  EXPECT_EQ(Lister(budget_).grow(kMiB), kMiB);
 }
 
-TEST_F(MemoryAccountTest, AClientThatDoesNotReadWaitsAlone) {
-  Lister paused(account_);
+TEST_F(MemoryBudgetTest, AClientThatDoesNotReadWaitsAlone) {
+  Lister paused(budget_);
   paused.grow(60 * kMiB);
   paused.leave_unread();
   etcdserverpb::RangeResponse next;
   EXPECT_EQ(ResponseSpace(paused.share, next).ask(), ResponseSpace::Verdict::wait);
-  EXPECT_FALSE(account_->take_demand());
-  EXPECT_EQ(Lister(account_).grow(500 * kMiB), 500 * kMiB);
+  EXPECT_FALSE(budget_->take_pressure());
+  EXPECT_EQ(Lister(budget_).grow(500 * kMiB), 500 * kMiB);
 }
 
 // The node works on the first few responses of a client. One behind them must not hold them up.
-TEST_F(MemoryAccountTest, TheFirstPartOfAResponseDoesNotOverdraw) {
-  Lister first(account_);
+TEST_F(MemoryBudgetTest, TheFirstPartOfAResponseDoesNotOvercommit) {
+  Lister first(budget_);
   first.grow(kMiB);
   std::deque<etcdserverpb::TxnResponse> responses;
   std::deque<ResponseSpace> queued;
   for (int i = 0; i < 60; ++i) {
     queued.emplace_back(first.share, responses.emplace_back()).grew(kMiB, false);
   }
-  EXPECT_EQ(account_->held().output(), 61 * kMiB);
+  EXPECT_EQ(budget_->held().output(), 61 * kMiB);
   EXPECT_EQ(first.grow(5 * kMiB), 5 * kMiB);
 }
 
-TEST_F(MemoryAccountTest, ResponsesWithSeveralRangesOrWithoutAClientAreRefused) {
-  Lister repeating(account_);
+TEST_F(MemoryBudgetTest, ResponsesWithSeveralRangesOrWithoutAClientAreRefused) {
+  Lister repeating(budget_);
   repeating.space.limit_size();
   EXPECT_LT(repeating.grow(1000 * kMiB), 193 * kMiB);
   EXPECT_EQ(repeating.space.ask(), ResponseSpace::Verdict::refuse);
-  Lister gone(account_);
+  Lister gone(budget_);
   gone.space.close();
   EXPECT_EQ(gone.space.ask(), ResponseSpace::Verdict::refuse);
 }
 
-TEST_F(MemoryAccountTest, WhoHoldsMostAndReadsLeastIsEnded) {
-  std::deque<Share> shares;
+TEST_F(MemoryBudgetTest, WhoHoldsMostAndReadsLeastIsEnded) {
+  std::deque<BudgetShare> shares;
   std::deque<Charge> charges;
-  std::vector<Holder> holders;
+  std::vector<ConnectionUsage> usages;
   for (const auto& [bytes, is_slow] : {std::pair(150 * kMiB, false), std::pair(kMiB, true),
                                        std::pair(100 * kMiB, true), std::pair(100 * kMiB, false)}) {
-    charges.emplace_back(shares.emplace_back(account_), Use::unsent).set(bytes);
-    holders.push_back({&shares.back().held(), is_slow});
+    charges.emplace_back(shares.emplace_back(budget_), MemoryKind::unsent).set(bytes);
+    usages.push_back({&shares.back().held(), is_slow});
   }
-  EXPECT_EQ(beyond_the_account(holders, 384 * kMiB), Positions{});
-  EXPECT_EQ(beyond_the_account(holders, 300 * kMiB), Positions{2});
-  EXPECT_EQ(in_the_way(holders, 384 * kMiB), Positions{2});
-  holders[2].is_slow = false;
-  EXPECT_EQ(in_the_way(holders, 384 * kMiB), Positions{}) << "the small one would not help";
-  EXPECT_EQ(beyond_the_account(holders, 300 * kMiB), Positions{0});
+  EXPECT_EQ(choose_over_budget(usages, 384 * kMiB), Positions{});
+  EXPECT_EQ(choose_over_budget(usages, 300 * kMiB), Positions{2});
+  EXPECT_EQ(choose_slow_clients(usages, 384 * kMiB), Positions{2});
+  usages[2].is_slow = false;
+  EXPECT_EQ(choose_slow_clients(usages, 384 * kMiB), Positions{}) << "the small one would not help";
+  EXPECT_EQ(choose_over_budget(usages, 300 * kMiB), Positions{0});
   charges.clear();
-  EXPECT_EQ(account_->held().counted(), 0U);
+  EXPECT_EQ(budget_->held().counted(), 0U);
 }
 
-TEST_F(MemoryAccountTest, AClientIsSlowIfItWouldNeedOverTenSeconds) {
-  Share share(account_);
-  Charge unsent(share, Use::unsent);
+TEST_F(MemoryBudgetTest, AClientIsSlowIfItWouldNeedOverTenSeconds) {
+  BudgetShare share(budget_);
+  Charge unsent(share, MemoryKind::unsent);
   unsent.set(100 * kMiB);
-  Pace pace;
-  pace.look(share.held(), 0);
-  EXPECT_FALSE(pace.is_slow()) << "it has had no time yet";
-  pace.look(share.held(), 6 * kMiB);
-  EXPECT_FALSE(pace.is_slow());
-  pace.look(share.held(), 10 * kMiB);
-  EXPECT_TRUE(pace.is_slow());
+  SlowClientDetector detector;
+  detector.sample(share.held(), 0);
+  EXPECT_FALSE(detector.is_slow()) << "it has had no time yet";
+  detector.sample(share.held(), 6 * kMiB);
+  EXPECT_FALSE(detector.is_slow());
+  detector.sample(share.held(), 10 * kMiB);
+  EXPECT_TRUE(detector.is_slow());
 }
 
-TEST_F(MemoryAccountTest, ConnectionsTakeTurnsAtCostlyRequests) {
+TEST_F(MemoryBudgetTest, ConnectionsTakeTurnsAtCostlyRequests) {
   struct Costly final : Waiter {
     Costly(Admission& admission, std::string& order, char name)
         : admission(admission), order(order), name(name) {}
-    void on_admitted(Need) override {
+    void on_admitted(Resource) override {
       order += name;
       admission.spend(10 * kMiB);
     }
@@ -152,13 +152,13 @@ TEST_F(MemoryAccountTest, ConnectionsTakeTurnsAtCostlyRequests) {
   };
   Admission admission;
   admission.spend(10 * kMiB);
-  const auto busy = std::make_shared<Client>(account_);
-  const auto other = std::make_shared<Client>(account_);
+  const auto busy = std::make_shared<Client>(budget_);
+  const auto other = std::make_shared<Client>(budget_);
   std::string order;
   std::deque<Costly> calls;
   for (const char name : std::string("aaab")) {
     Costly& call = calls.emplace_back(admission, order, name);
-    EXPECT_FALSE(admission.admit(name == 'a' ? busy : other, call, Need::time));
+    EXPECT_FALSE(admission.admit(name == 'a' ? busy : other, call, Resource::time));
   }
   while (admission.begin_turn()) order += '|';
   EXPECT_EQ(order, "a|b|a|a|");
@@ -248,12 +248,12 @@ TEST(PackedRangesTest, PackedResponsesReadTheSame) {
   }
 }
 
-TEST_F(MemoryAccountTest, AfterAnUnreadListTheLastToComeIsNext) {
+TEST_F(MemoryBudgetTest, AfterAnUnreadListTheLastToComeIsNext) {
   std::deque<Lister> unread;
-  for (int i = 0; i < 20; ++i) unread.emplace_back(account_).grow(200 * kMiB);
-  Lister last(account_);
+  for (int i = 0; i < 20; ++i) unread.emplace_back(budget_).grow(200 * kMiB);
+  Lister last(budget_);
   EXPECT_LT(last.grow(200 * kMiB), 200 * kMiB);
-  account_->choose_next_overdraft(/*was_abused=*/true);
+  budget_->choose_next_overcommit(/*was_evicted=*/true);
   unread.pop_front();
   for (Lister& each : unread) EXPECT_LT(each.grow(200 * kMiB), 200 * kMiB);
   EXPECT_EQ(last.grow(200 * kMiB), 200 * kMiB);
