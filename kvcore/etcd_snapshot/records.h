@@ -46,7 +46,7 @@ class HistoryCheck {
 
 // A storage that holds nothing. replica's reader and writer of snapshots work on a storage, and the
 // classes derived from this one stream through them.
-class PassingStorage : public mvcc::Storage {
+class ForwardingStorage : public mvcc::Storage {
  public:
   Result<void> commit(const mvcc::Batch&) override { return {}; }
   Result<void> sync() override { return {}; }
@@ -62,18 +62,18 @@ class PassingStorage : public mvcc::Storage {
 };
 
 // Hands on each lease and each checked record that a replica::SnapshotReader reads.
-class SnapshotTap final : public PassingStorage {
+class SnapshotTap final : public ForwardingStorage {
  public:
-  using Taker = std::function<Result<void>(mvcc::Table table, const std::string& key,
-                                           const std::string& value)>;
+  using Consumer = std::function<Result<void>(mvcc::Table table, const std::string& key,
+                                              const std::string& value)>;
   // `take` may be empty.
-  SnapshotTap(HistoryCheck& history, Taker take) : history_(&history), take_(std::move(take)) {}
+  SnapshotTap(HistoryCheck& history, Consumer take) : history_(&history), take_(std::move(take)) {}
 
   Result<void> commit(const mvcc::Batch& batch) override;
 
  private:
   HistoryCheck* history_;
-  Taker take_;
+  Consumer take_;
 };
 
 }  // namespace conclave::etcd_snapshot

@@ -68,7 +68,7 @@ Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& di
 // One start of a member. Errc::corrupt from a step means that the member is damaged.
 class Start {
  public:
-  Start(const NodeOptions& options, const DataDirectory& directory, const AskOthers& ask,
+  Start(const NodeOptions& options, const DataDirectory& directory, const QueryPeers& ask,
         Random& random)
       : options_(options), directory_(directory), ask_(ask), random_(random) {}
 
@@ -97,7 +97,7 @@ class Start {
 
   const NodeOptions& options_;
   const DataDirectory& directory_;
-  const AskOthers& ask_;
+  const QueryPeers& ask_;
   Random& random_;
   OpenedMember member_;
   std::optional<Identity> written_;  // what the file `member` says
@@ -487,7 +487,7 @@ Result<void> Start::find_others() {
 }  // namespace
 
 Result<OpenedMember> open_member(const NodeOptions& options, const DataDirectory& directory,
-                                 const AskOthers& ask, Random& random) {
+                                 const QueryPeers& ask, Random& random) {
   return Start(options, directory, ask, random).run();
 }
 

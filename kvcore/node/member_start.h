@@ -32,13 +32,13 @@ struct OpenedMember {
 replica::Options replica_options(const NodeOptions& options, const Identity& identity);
 
 // Asks the members at these peer URLs to describe their cluster.
-using AskOthers = std::function<Result<ClusterDescription>(const std::vector<std::string>& urls)>;
+using QueryPeers = std::function<Result<ClusterDescription>(const std::vector<std::string>& urls)>;
 
 // Opens the data directory, or fills a new one; replica/membership/start_kind.h tells the two
 // apart. A lost store is made anew from the log, if that holds everything. Any other damaged member
 // puts its data aside and gets everything from the others, but only after one of them has answered;
 // otherwise it reports the damage and keeps its data. Blocks. Errors: those of Node::start().
 Result<OpenedMember> open_member(const NodeOptions& options, const DataDirectory& directory,
-                                 const AskOthers& ask, Random& random);
+                                 const QueryPeers& ask, Random& random);
 
 }  // namespace conclave::server

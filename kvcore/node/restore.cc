@@ -22,7 +22,7 @@ namespace {
 namespace fs = std::filesystem;
 
 // Joins the reader's commits of a MiB each, since every commit waits for the disk.
-class JoinedCommits final : public etcd_snapshot::PassingStorage {
+class JoinedCommits final : public etcd_snapshot::ForwardingStorage {
  public:
   explicit JoinedCommits(mvcc::Storage& storage) : storage_(&storage) {}
 

@@ -214,7 +214,7 @@ Result<void> Replica::process(Instant now) {
     quota_.watch(now);
     go_on_with_own_calls(now);
     reads_.begin_round(now);
-    while (core_.raft.has_ready() || backlog_.may_go_on()) {
+    while (core_.raft.has_ready() || backlog_.can_continue()) {
       if (core_.raft.has_ready()) take_ready(now);
       if (Result<void> applied = apply_slice(now); !applied) return applied;
       proposals_.send_delayed(now);

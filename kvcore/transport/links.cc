@@ -95,7 +95,7 @@ Result<void> Links::Parts::listen() {
   listener = *std::move(opened);
   loop = std::make_unique<EventLoop>(builder.AddCompletionQueue());
   hub = std::make_shared<DirectHub>(
-      DirectConnection::Patience{options.ping_interval, options.ping_timeout},
+      DirectConnection::KeepAlive{options.ping_interval, options.ping_timeout},
       options.dial_timeout);
   offers = std::make_unique<SnapshotOffers>(*loop, disk, kOfferIdleTimeout);
   reception = std::unique_ptr<Reception>(

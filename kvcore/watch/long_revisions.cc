@@ -19,7 +19,7 @@ bool gets_the_same(const mvcc::WatchSpec& left, const mvcc::WatchSpec& right) {
 
 }  // namespace
 
-LongRevisions::Making::Making(const mvcc::Store& store, const Wanted& wanted)
+LongRevisions::Job::Job(const mvcc::Store& store, const Wanted& wanted)
     : walk(store, wanted.revision, wanted.spec),
       header(wanted.header),
       bytes_max(wanted.bytes_max) {}
@@ -32,34 +32,34 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
   if (fetched_.revision == wanted.revision && gets_the_same(fetched_.spec, wanted.spec)) {
     if (auto shared = share_fetched()) return shared;
   }
-  if (making_ && making_->walk.revision() < store_.compact_revision()) drop_making();
-  bool is_own = making_ && making_->walk.revision() == wanted.revision &&
-                gets_the_same(making_->walk.spec(), wanted.spec);
+  if (job_ && job_->walk.revision() < store_.compact_revision()) drop_job();
+  bool is_own = job_ && job_->walk.revision() == wanted.revision &&
+                gets_the_same(job_->walk.spec(), wanted.spec);
   if (!is_own) {
-    Making own(store_, wanted);
+    Job own(store_, wanted);
     mvcc::WalkBudget little = kLittleOfRevision;
     advance(own, little);
     budget.take(kLittleOfRevision.work - little.work);
     if (own.is_done) return own.responses;
-    is_own = !making_ || (making_->is_done && ++making_->passed_over > skips_max);
+    is_own = !job_ || (job_->is_done && ++job_->passed_over > skips_max);
     if (is_own) {
-      drop_making();
-      making_.emplace(std::move(own));
+      drop_job();
+      job_.emplace(std::move(own));
     }
   }
-  if (!making_) return nullptr;
-  Making& making = *making_;
-  if (!making.is_done) {
-    lacks_room_ = !find_room(making, wanted.room);
+  if (!job_) return nullptr;
+  Job& job = *job_;
+  if (!job.is_done) {
+    lacks_room_ = !find_room(job, wanted.room);
     if (lacks_room_) return nullptr;
-    making.measuring ? measure(making, budget) : advance(making, budget);
-    if (room_ != nullptr) room_->grew(making.byte_count(), false);
+    job.measuring ? measure(job, budget) : advance(job, budget);
+    if (room_ != nullptr) room_->grew(job.byte_count(), false);
   }
-  if (!is_own || !making.is_done) return nullptr;
+  if (!is_own || !job.is_done) return nullptr;
   charge_to(wanted.room);
-  if (room_ != nullptr) std::exchange(room_, nullptr)->grew(making.byte_count(), true);
-  std::shared_ptr<const Responses> responses = std::move(making.responses);
-  making_.reset();
+  if (room_ != nullptr) std::exchange(room_, nullptr)->grew(job.byte_count(), true);
+  std::shared_ptr<const Responses> responses = std::move(job.responses);
+  job_.reset();
   const Bodies& bodies = responses->bodies;
   fetched_ = {wanted.revision,
               wanted.spec,
@@ -69,10 +69,9 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
 }
 
 // Stays in the room that it has for as long as it may grow there.
-bool LongRevisions::find_room(const Making& making,
-                              const std::shared_ptr<api::ResponseRoom>& room) {
+bool LongRevisions::find_room(const Job& job, const std::shared_ptr<api::ResponseRoom>& room) {
   using Verdict = api::ResponseRoom::Verdict;
-  if (making.measuring || (room_ != nullptr && room_->ask() == Verdict::go)) return true;
+  if (job.measuring || (room_ != nullptr && room_->ask() == Verdict::go)) return true;
   if (room != nullptr && room->ask() != Verdict::go) return false;
   charge_to(room);
   return true;
@@ -83,9 +82,9 @@ void LongRevisions::charge_to(const std::shared_ptr<api::ResponseRoom>& room) {
   room_ = room;
 }
 
-void LongRevisions::drop_making() {
+void LongRevisions::drop_job() {
   charge_to(nullptr);
-  making_.reset();
+  job_.reset();
 }
 
 // Null if a part of the responses is freed.
@@ -100,61 +99,61 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::share_fetched() {
 }
 
 // A response that doubled as it grew would be copied in one step, and be in memory twice.
-void LongRevisions::measure(Making& making, mvcc::WalkBudget& budget) {
-  if (!making.measuring) return;
+void LongRevisions::measure(Job& job, mvcc::WalkBudget& budget) {
+  if (!job.measuring) return;
   mvcc::EncodedEvents events;
-  const bool is_measured = making.measuring->step(budget, events);
-  making.measured_bytes += events.bytes.size();
-  if (making.measured_bytes > making.bytes_max) {
-    *making.responses = {{}, true};
-    std::string().swap(making.events.bytes);
-    making.is_done = true;
+  const bool is_measured = job.measuring->step(budget, events);
+  job.measured_bytes += events.bytes.size();
+  if (job.measured_bytes > job.bytes_max) {
+    *job.responses = {{}, true};
+    std::string().swap(job.events.bytes);
+    job.is_done = true;
   } else if (is_measured) {
-    making.measuring.reset();
-    making.events.bytes.reserve(making.measured_bytes + making.header.size());
+    job.measuring.reset();
+    job.events.bytes.reserve(job.measured_bytes + job.header.size());
   }
 }
 
-void LongRevisions::advance(Making& making, mvcc::WalkBudget& budget) const {
-  std::string& bytes = making.events.bytes;
-  making.is_done = making.walk.step(budget, making.events);
-  if (making.body_bytes + bytes.size() > making.bytes_max) {
-    *making.responses = {{}, true};
+void LongRevisions::advance(Job& job, mvcc::WalkBudget& budget) const {
+  std::string& bytes = job.events.bytes;
+  job.is_done = job.walk.step(budget, job.events);
+  if (job.body_bytes + bytes.size() > job.bytes_max) {
+    *job.responses = {{}, true};
     std::string().swap(bytes);
-    making.is_done = true;
+    job.is_done = true;
     return;
   }
-  if (making.walk.spec().fragment) {
-    cut_fragments(making);
+  if (job.walk.spec().fragment) {
+    cut_fragments(job);
   } else {
-    making.events.ends.clear();
-    if (!making.is_done && making.measured_bytes == 0 && bytes.size() > 2 * kStepOfRevision.bytes) {
-      making.measuring.emplace(making.walk);
-      making.measured_bytes = bytes.size();
+    job.events.ends.clear();
+    if (!job.is_done && job.measured_bytes == 0 && bytes.size() > 2 * kStepOfRevision.bytes) {
+      job.measuring.emplace(job.walk);
+      job.measured_bytes = bytes.size();
     }
   }
-  if (!making.is_done || bytes.empty()) return;
-  bytes += making.header;  // the fields of a message may come in any order
-  making.body_bytes += bytes.size();
-  making.responses->bodies.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
+  if (!job.is_done || bytes.empty()) return;
+  bytes += job.header;  // the fields of a message may come in any order
+  job.body_bytes += bytes.size();
+  job.responses->bodies.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
 }
 
 // Makes bodies of the fragments that are full. The last event always stays, since only the end of
 // the walk shows whether its fragment is the last.
-void LongRevisions::cut_fragments(Making& making) const {
+void LongRevisions::cut_fragments(Job& job) const {
   etcdserverpb::WatchResponse mark;
   mark.set_fragment(true);
-  mvcc::EncodedEvents& events = making.events;
+  mvcc::EncodedEvents& events = job.events;
   std::size_t begin = 0;
   for (std::size_t i = 0; i + 1 < events.ends.size(); ++i) {
     if (events.ends[i + 1] - begin <= fragment_bytes_) continue;
-    std::string body = making.header;
+    std::string body = job.header;
     mark.AppendToString(&body);
     body.append(events.bytes, begin, events.ends[i] - begin);
-    making.responses->bodies.push_back(std::make_shared<const std::string>(std::move(body)));
+    job.responses->bodies.push_back(std::make_shared<const std::string>(std::move(body)));
     begin = events.ends[i];
   }
-  making.body_bytes += begin;
+  job.body_bytes += begin;
   events.bytes.erase(0, begin);
   std::erase_if(events.ends, [begin](std::size_t end) { return end <= begin; });
   for (std::size_t& end : events.ends) end -= begin;
@@ -165,7 +164,7 @@ void LongRevisions::tick(Instant now) {
   if (std::exchange(was_asked_, false)) last_asked_ = now;
   const bool has_lost_client =
       room_ != nullptr && room_->ask() == api::ResponseRoom::Verdict::refuse;
-  if (now - last_asked_ > kKept || has_lost_client) drop_making();
+  if (now - last_asked_ > kKept || has_lost_client) drop_job();
   if (!std::exchange(fetched_.was_taken, false)) fetched_.fragments.clear();
 }
 

@@ -48,8 +48,8 @@ class LongRevisions {
   void tick(Instant now);
 
  private:
-  struct Making {
-    Making(const mvcc::Store& store, const Wanted& wanted);
+  struct Job {
+    Job(const mvcc::Store& store, const Wanted& wanted);
     std::uint64_t byte_count() const { return body_bytes + events.bytes.size(); }
 
     mvcc::EventWalk walk;
@@ -75,17 +75,17 @@ class LongRevisions {
   };
 
   std::shared_ptr<const Responses> share_fetched();
-  bool find_room(const Making& making, const std::shared_ptr<api::ResponseRoom>& room);
+  bool find_room(const Job& job, const std::shared_ptr<api::ResponseRoom>& room);
   void charge_to(const std::shared_ptr<api::ResponseRoom>& room);
-  void drop_making();
-  static void measure(Making& making, mvcc::WalkBudget& budget);
-  void advance(Making& making, mvcc::WalkBudget& budget) const;
-  void cut_fragments(Making& making) const;
+  void drop_job();
+  static void measure(Job& job, mvcc::WalkBudget& budget);
+  void advance(Job& job, mvcc::WalkBudget& budget) const;
+  void cut_fragments(Job& job) const;
 
   const mvcc::Store& store_;
   const std::uint64_t fragment_bytes_;
-  std::optional<Making> making_;
-  std::shared_ptr<api::ResponseRoom> room_;  // in which making_ counts
+  std::optional<Job> job_;
+  std::shared_ptr<api::ResponseRoom> room_;  // in which job_ counts
   bool lacks_room_ = false;
   Fetched fetched_;
   bool was_asked_ = false;  // since the last tick

@@ -79,7 +79,7 @@ std::size_t ReadWalks::count_max(std::uint64_t client) const {
 }
 
 // A hash or a count makes no long response, and needs no room.
-bool ReadWalks::may_go_on(const Entry& entry, bool is_oldest) const {
+bool ReadWalks::can_continue(const Entry& entry, bool is_oldest) const {
   if (entry.walk && entry.byte_count() < api::ResponseRoom::kShortBytes) return true;
   if (entry.room != nullptr) return entry.room->ask() != Verdict::wait;
   return is_oldest || made_bytes_ < limits_.bytes;
@@ -90,7 +90,7 @@ std::optional<std::size_t> ReadWalks::next_of(std::uint64_t client, const Queue&
   std::optional<std::size_t> first;
   auto entry = queue.entries.begin();
   for (std::size_t position = 0; position < under_way; ++position, ++entry) {
-    if ((first && position < queue.turn) || !may_go_on(*entry, position == 0)) continue;
+    if ((first && position < queue.turn) || !can_continue(*entry, position == 0)) continue;
     if (position >= queue.turn) return position;
     first = position;
   }

@@ -111,7 +111,7 @@ class ReadWalks {
   };
 
   std::size_t count_max(std::uint64_t client) const;
-  bool may_go_on(const Entry& entry, bool is_oldest) const;
+  bool can_continue(const Entry& entry, bool is_oldest) const;
   std::optional<std::size_t> next_of(std::uint64_t client, const Queue& queue) const;
   std::optional<Next> next() const;
   void append(Entry entry);

@@ -27,14 +27,14 @@ class FileShrinking {
       least_in_use_bytes_ = size_in_use_bytes;
       fell_at_ = now;
     }
-    if (now - fell_at_ < kCalm || now < next_at_) return false;
+    if (now - fell_at_ < kQuietPeriod || now < next_at_) return false;
     next_at_ = now + kPause;
     return true;
   }
 
  private:
   // The copy is smaller, and sooner made, once a compaction has removed all that it will.
-  static constexpr std::chrono::seconds kCalm{2};
+  static constexpr std::chrono::seconds kQuietPeriod{2};
   // After a copy that failed or did not help for long. The alert waits for twice as long.
   static constexpr std::chrono::minutes kPause{5};
 

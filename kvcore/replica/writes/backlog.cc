@@ -47,7 +47,7 @@ bool Backlog::parse(const raft::Entry& entry) {
 
 Result<void> Replica::apply_slice(Instant now) {
   raft::Index last_applied = 0;
-  while (backlog_.may_go_on()) {
+  while (backlog_.can_continue()) {
     const Result<const raft::Entry*> entry = backlog_.prepare_next();
     if (!entry) return entry.error();
     if (*entry == nullptr) break;

@@ -37,12 +37,12 @@ class Backlog {
   raft::Index blocked_entry() const;
 
   void begin_slice() { slice_ = core_.options.apply_slice; }
-  bool may_go_on() const { return !slice_.spent() && has_more(); }
+  bool can_continue() const { return !slice_.spent() && has_more(); }
   // What is left of the slice.
   mvcc::WalkBudget& slice() { return slice_; }
 
   // Works on the next entry. Returns it once only StateMachine::apply() is left to do, and null if
-  // the slice ends before. may_go_on() must be true. Errc::corrupt: the entry cannot be read.
+  // the slice ends before. can_continue() must be true. Errc::corrupt: the entry cannot be read.
   Result<const raft::Entry*> prepare_next();
   // The request in that entry, if it is a normal one with a payload.
   const Proposal& proposal() const { return *parsed_->proposal; }

@@ -36,8 +36,8 @@ class GroupCommit {
   bool begin_wait(Instant now) {
     note_idle(now);
     if (now >= std::exchange(busy_until_, Instant::min())) return false;
-    if (chances_to_skip_ > 0) {
-      --chances_to_skip_;
+    if (waits_to_skip_ > 0) {
+      --waits_to_skip_;
       return false;
     }
     return true;
@@ -49,7 +49,7 @@ class GroupCommit {
     } else if (credit_ >= kCostOfLoneWait) {
       credit_ -= kCostOfLoneWait;
     } else {
-      chances_to_skip_ = std::exchange(pause_, std::min(2 * pause_, kLongestPause));
+      waits_to_skip_ = std::exchange(pause_, std::min(2 * pause_, kLongestPause));
     }
   }
 
@@ -67,7 +67,7 @@ class GroupCommit {
   Instant busy_until_ = Instant::min();
   int credit_ = 0;
   int pause_ = kFirstPause;
-  int chances_to_skip_ = 0;
+  int waits_to_skip_ = 0;
 };
 
 }  // namespace conclave::replica

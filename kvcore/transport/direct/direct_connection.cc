@@ -53,11 +53,11 @@ void DirectConnection::on_ready(std::uint32_t events) {
 
 // The peer's ping may wait behind many packets, and this end may not read yet. So the peer gets a
 // sign of life in both cases without asking.
-void DirectConnection::look_after(std::chrono::milliseconds passed, const Patience& patience) {
+void DirectConnection::look_after(std::chrono::milliseconds passed, const KeepAlive& keep_alive) {
   const std::lock_guard lock(mutex_);
-  if (silence_ >= patience.ping_interval + patience.ping_timeout) return fail();
+  if (silence_ >= keep_alive.ping_interval + keep_alive.ping_timeout) return fail();
   if (is_reading_) silence_ += passed;
-  if (silence_ > patience.ping_interval) return send_signal(kPingFrame);
+  if (silence_ > keep_alive.ping_interval) return send_signal(kPingFrame);
   if (owes_frame_ || !is_reading_) send_signal(kPongFrame);
 }
 

@@ -29,7 +29,7 @@ class DirectConnection {
     std::function<void(std::string packet)> deliver;
     std::function<void()> broken;
   };
-  struct Patience {
+  struct KeepAlive {
     std::chrono::milliseconds ping_interval{};
     std::chrono::milliseconds ping_timeout{};
   };
@@ -48,7 +48,7 @@ class DirectConnection {
   void begin_reading();
   void on_ready(std::uint32_t events);
   // Pings a silent peer, and breaks if it stays silent. `passed`: since the last call.
-  void look_after(std::chrono::milliseconds passed, const Patience& patience);
+  void look_after(std::chrono::milliseconds passed, const KeepAlive& keep_alive);
   // Delivers what has arrived, and closes the socket.
   void close();
 

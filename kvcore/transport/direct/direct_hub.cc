@@ -22,8 +22,9 @@ constexpr std::chrono::milliseconds kCallerSilenceMax{500};
 
 }  // namespace
 
-DirectHub::DirectHub(DirectConnection::Patience patience, std::chrono::milliseconds opening_timeout)
-    : patience_(patience),
+DirectHub::DirectHub(DirectConnection::KeepAlive keep_alive,
+                     std::chrono::milliseconds opening_timeout)
+    : keep_alive_(keep_alive),
       opening_timeout_(opening_timeout),
       epoll_(std::make_shared<const UniqueFd>(epoll_create1(EPOLL_CLOEXEC))),
       wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
@@ -124,8 +125,8 @@ void DirectHub::set_lent(bool is_lent) {
 
 void DirectHub::run() {
   const std::chrono::milliseconds pause =
-      std::clamp(std::min(patience_.ping_interval, patience_.ping_timeout) / 4, kHubLookPauseMin,
-                 kHubLookPauseMax);
+      std::clamp(std::min(keep_alive_.ping_interval, keep_alive_.ping_timeout) / 4,
+                 kHubLookPauseMin, kHubLookPauseMax);
   std::list<Attempt> attempts;
   Clock::time_point next_look = Clock::now() + pause;
   while (true) {
@@ -195,7 +196,7 @@ void DirectHub::look_after(std::chrono::milliseconds passed) {
     const std::lock_guard lock(mutex_);
     all = connections_;
   }
-  for (const auto& [number, connection] : all) connection->look_after(passed, patience_);
+  for (const auto& [number, connection] : all) connection->look_after(passed, keep_alive_);
 }
 
 }  // namespace conclave::transport

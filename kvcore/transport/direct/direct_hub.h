@@ -28,7 +28,7 @@ class DirectHub final : public Inbox {
   using PassOn = std::function<void(int connection)>;        // takes the descriptor
   using Dialled = std::function<void(DirectSocket socket)>;  // without a descriptor if it failed
 
-  DirectHub(DirectConnection::Patience patience, std::chrono::milliseconds opening_timeout);
+  DirectHub(DirectConnection::KeepAlive keep_alive, std::chrono::milliseconds opening_timeout);
   ~DirectHub() { stop(); }
   DirectHub(const DirectHub&) = delete;
   DirectHub& operator=(const DirectHub&) = delete;
@@ -77,7 +77,7 @@ class DirectHub final : public Inbox {
   std::optional<Ticket> find_ticket(const std::string& name);
   void look_after(std::chrono::milliseconds passed);
 
-  const DirectConnection::Patience patience_;
+  const DirectConnection::KeepAlive keep_alive_;
   const std::chrono::milliseconds opening_timeout_;
   const std::shared_ptr<const UniqueFd> epoll_;
   const UniqueFd wake_;
