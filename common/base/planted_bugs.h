@@ -51,21 +51,21 @@ struct PlantedBugs {
   bool timeout_reported_as_refusal = false;  // reports an unknown outcome as "not carried out"
   // an entry proposed before a restart answers a new call
   bool entry_before_restart_answers = false;
-  bool wiped_member_heard = false;       // accepts messages from a member that lost its data
-  bool progress_goes_back = false;       // tells a watcher a lower progress than another member did
-  bool vote_back_too_early = false;      // a damaged member votes before it has caught up
-  bool lost_parts_taken_for_new = false;  // a member without log and store starts as a new one
-  bool level_ignores_absent = false;     // the cluster's level rises while a member is away
-  bool proposes_above_level = false;     // proposes an entry that an older member cannot apply
-  bool snapshot_lacks_leases = false;    // a snapshot omits the leases
-  bool snapshot_lacks_accounts = false;  // a snapshot omits users and rights
-  bool entry_needs_no_right = false;     // applies entries without checking their user's rights
-  bool snapshot_before_store = false;    // reads a snapshot before the store has its state
-  bool watchers_miss_snapshot = false;   // watchers never learn what a snapshot skipped
-  bool log_installed_first = false;      // a snapshot replaces the log before the store
-  bool applied_index_apart = false;      // commits the applied index apart from its data
-  bool log_released_too_early = false;   // drops entries that the disk may not have yet
-  bool start_proves_commit = false;      // trusts a commit that may only be in the cache
+  bool wiped_member_heard = false;   // accepts messages from a member that lost its data
+  bool progress_goes_back = false;   // tells a watcher a lower progress than another member did
+  bool vote_back_too_early = false;  // a damaged member votes before it has caught up
+  bool lost_parts_taken_for_new = false;    // a member without log and store starts as a new one
+  bool level_ignores_absent = false;        // the cluster's level rises while a member is away
+  bool proposes_above_level = false;        // proposes an entry that an older member cannot apply
+  bool snapshot_lacks_leases = false;       // a snapshot omits the leases
+  bool snapshot_lacks_accounts = false;     // a snapshot omits users and rights
+  bool entry_needs_no_right = false;        // applies entries without checking their user's rights
+  bool snapshot_before_store = false;       // reads a snapshot before the store has its state
+  bool watchers_miss_snapshot = false;      // watchers never learn what a snapshot skipped
+  bool log_installed_first = false;         // a snapshot replaces the log before the store
+  bool applied_index_apart = false;         // commits the applied index apart from its data
+  bool log_released_too_early = false;      // drops entries that the disk may not have yet
+  bool start_proves_commit = false;         // trusts a commit that may only be in the cache
   bool snapshot_members_unnoticed = false;  // links ignore members that came with a snapshot
   bool stall_counts_in_full = false;        // cluster time jumps by the whole length of a stall
   bool lease_time_lost = false;             // a new leader ignores the time in heartbeats
@@ -82,7 +82,11 @@ struct PlantedBugs {
   bool turn_kept_by_nobody = false;  // a client that stops waiting for a lock stays in the queue
   bool turn_kept_at_stop = false;    // a member that stops leaves its waiters in the queue
   bool hung_store_keeps_leader = false;  // a leader whose store hangs never hands over
-  bool turn_taken_back = false;      // a cancelled call removes the key of a later one
+  bool turn_taken_back = false;          // a cancelled call removes the key of a later one
+  // a member that applies nothing does not notice it, and keeps its watch streams
+  bool stalled_member_keeps_streams = false;
+  // a Lock call that was given up leaves its key if a snapshot covers its entry
+  bool turn_kept_after_snapshot = false;
 
   // lease
   bool expiry_not_checked_again = false;  // expires a lease that was renewed after the proposal

@@ -176,6 +176,7 @@ void Replica::detect_stall() {
                                       .batch = checkpoints_.awaited_batch(),
                                       .time_for_batch = checkpoints_.time_for_batch(),
                                       .entry = core_.is_grouped() ? backlog_.blocked_entry() : 0});
+  if (CONCLAVE_PLANTED(stalled_member_keeps_streams)) core_.stall.is_behind = false;
   if (core_.stall.is_behind && !was_behind) turns_.refuse_all();
 }
 

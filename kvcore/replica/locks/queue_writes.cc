@@ -3,6 +3,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "conclave/base/planted_bugs.h"
+
 namespace conclave::replica {
 
 // Each new record pays for checking two old ones, so that the records of keys that have gone are
@@ -48,6 +50,7 @@ void QueueWrites::write_to(SnapshotHead& head) const {
 }
 
 void QueueWrites::arrived(const SnapshotHead& head) {
+  if (CONCLAVE_PLANTED(turn_kept_after_snapshot)) return;
   arrived_.assign(head.queue_writes().begin(), head.queue_writes().end());
 }
 
