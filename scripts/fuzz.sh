@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Lets clang's fuzzer loose on a parser of what strangers send (tests/fuzz/parsers.h).
 #
-#   scripts/fuzz.sh http1 | http2 | grpc | web | values | etcd_snapshot [SECONDS]    600 by default
+#   scripts/fuzz.sh http1 | http2 | grpc | web | values | etcd_snapshot | bridge_http [SECONDS]    600 by default
 #
 # What it learns is kept in build-fuzz/corpus, and it goes on from there. An input that breaks a promise is kept in
 # build-fuzz: mend the fault, and add the input to tests/fuzz/corpus, which the tests replay.

@@ -64,7 +64,7 @@ case "$what" in
     ;;
   peers | long)
     packages=()
-    if [ "$what" = long ]; then packages=(debhelper debootstrap systemd-container); fi
+    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container); fi
     wants_current_etcd=true
     ;;
   *)

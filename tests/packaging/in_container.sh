@@ -63,7 +63,7 @@ apt_get install g++ cmake make
 # shellcheck disable=SC2046  # several flags
 g++ -std=c++20 main.cc $(pkg-config --cflags --libs conclave) -o by_pkg_config
 ./by_pkg_config 127.0.0.1:2379
-printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(app CXX)' 'find_package(Conclave 0.2 REQUIRED)' \
+printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(app CXX)' 'find_package(Conclave 0.3 REQUIRED)' \
   'add_executable(app main.cc)' 'target_link_libraries(app Conclave::lock Conclave::embedded)' > CMakeLists.txt
 cmake -B app . && cmake --build app
 app/app 127.0.0.1:2379
