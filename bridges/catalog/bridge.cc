@@ -69,9 +69,9 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   const Result<void> started = server.start(
       http::with_monitoring(server, source.monitor(), std::bind_front(&Bridge::handle, &bridge)));
   if (!started) return started.error();
-  const Result<const Directory*> opened = source.open(store, options.directory, options.log, stop);
-  if (!opened || *opened == nullptr) return opened ? Result<void>() : opened.error();
-  const Directory& directory = **opened;
+  if (auto opened = source.open(store, options.directory, options.log, stop); !opened)
+    return opened;
+  const Directory& directory = source.directory();
   std::shared_ptr<const DirectoryView> view = directory.view();
   const auto show = [&] {
     server.post([&bridge, view, status = directory.status()] { bridge.show(view, status); });

@@ -24,15 +24,15 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   const auto pages =
       http::serve_monitoring(options.metrics_url, source.monitor(add_metrics), options.log);
   if (!pages) return pages.error();
-  const Result<const Directory*> opened = source.open(store, options.directory, options.log, stop);
-  if (!opened || *opened == nullptr) return opened ? Result<void>() : opened.error();
+  if (auto opened = source.open(store, options.directory, options.log, stop); !opened)
+    return opened;
   source.set_ready();
   const Url address{"http", options.listen.host, server->port()};
   options.log.inform("answers for " + options.zone.domain + " on " + address.address());
   DnsOptions zone_options = options.zone;
   zone_options.own_addresses = server->addresses();
   DnsZone zone(zone_options, std::random_device()());
-  DirectoryReader reader(**opened);
+  DirectoryReader reader(source.directory());
   const auto answer = [&](std::string_view query, bool over_udp, std::string_view client) {
     ++(over_udp ? over_udp_count : over_tcp_count);
     zone.show(reader.view());

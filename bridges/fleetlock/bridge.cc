@@ -67,9 +67,7 @@ void Bridge::answer(const Job& job, const Result<RolloutAdmission>& asked) {
   if (!permit) return job.reply.send(response_to(job.call, asked->refusal));
   if (!permit->resumed) ++given_;
   job.reply.send({});
-  if (!permit->resumed && options_.tell) {
-    options_.tell(job.call.group + ": " + job.call.id + " may reboot");
-  }
+  if (!permit->resumed) options_.log.inform(job.call.group + ": " + job.call.id + " may reboot");
 }
 
 void Bridge::release(const Job& job) {
@@ -78,7 +76,7 @@ void Bridge::release(const Job& job) {
   if (!freed) return job.reply.send(response_to(job.call, freed.error()));
   if (*freed) ++returned_;
   job.reply.send({});
-  if (*freed && options_.tell) options_.tell(job.call.group + ": " + job.call.id + " is back");
+  if (*freed) options_.log.inform(job.call.group + ": " + job.call.id + " is back");
 }
 
 void Bridge::add_metrics(MetricsText& text) const {
@@ -93,7 +91,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   const auto bound = http::Server::bind(options.listener);
   if (!bound) return bound.error();
   http::Server& server = **bound;
-  Bridge bridge(store, options.fleetlock);
+  Bridge bridge(store, options);
   http::Health health{false, "the store has not answered yet"};  // for the server's thread
   const auto add_metrics = [&](MetricsText& text) {
     bridge.add_metrics(text);

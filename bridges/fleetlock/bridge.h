@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -21,11 +20,11 @@ namespace conclave::fleetlock {
 // With the time for the store's answers, it stays below the 25 s that some clients wait.
 inline constexpr std::chrono::seconds kLongPollMax(20);
 
-struct FleetLockOptions {
+struct ServeOptions {
   std::vector<std::string> groups{};  // that are served; empty: all
   Duration long_poll = kLongPollMax;
-  // Gets a line for each permit that is given or given back. Called on any thread; may be empty.
-  std::function<void(const std::string&)> tell{};
+  http::ServerOptions listener{};
+  http::OperatorLog log{};  // is informed of each permit that is given or given back
 };
 
 // Serves FleetLock from standing rollouts. It keeps nothing: each answer is read from the store.
@@ -37,7 +36,7 @@ struct FleetLockOptions {
 // waits for the calls to the store that are under way.
 class Bridge {
  public:
-  Bridge(Store& store, FleetLockOptions options) : store_(store), options_(std::move(options)) {}
+  Bridge(Store& store, ServeOptions options) : store_(store), options_(std::move(options)) {}
 
   void handle(const http::Request& request, const http::Reply& reply);
   void add_metrics(MetricsText& text) const;
@@ -49,7 +48,7 @@ class Bridge {
   void release(const Job& job);
 
   Store& store_;
-  const FleetLockOptions options_;
+  const ServeOptions options_;
   std::atomic<std::uint64_t> given_ = 0;
   std::atomic<std::uint64_t> returned_ = 0;
   // Apart, so that hosts which wait never hold up one that gives its permit back. A host for whose
@@ -57,12 +56,6 @@ class Bridge {
   http::ThreadPool polls_{256, 0};
   http::ThreadPool asks_{16, 20'000};
   http::ThreadPool releases_{16, 20'000};
-};
-
-struct ServeOptions {
-  FleetLockOptions fleetlock{};
-  http::ServerOptions listener{};
-  http::OperatorLog log{};
 };
 
 // Runs the whole bridge until a stop is requested. Errors: those of http::Server.

@@ -5,15 +5,12 @@
 
 namespace conclave::http {
 
-Result<const Directory*> DirectorySource::open(Store& store, const DirectoryOptions& options,
-                                               const OperatorLog& log,
-                                               const std::stop_token& stop) {
+Result<void> DirectorySource::open(Store& store, const DirectoryOptions& options,
+                                   const OperatorLog& log, const std::stop_token& stop) {
   Result<Directory> opened = open_patiently(store, options, log.warn, stop);
-  if (!opened && stop.stop_requested()) return nullptr;
   if (!opened) return opened.error();
-  const Directory& directory = directory_.emplace(*std::move(opened));
-  outages_.emplace(directory, log.warn);
-  return &directory;
+  outages_.emplace(directory_.emplace(*std::move(opened)), log.warn);
+  return {};
 }
 
 Monitor DirectorySource::monitor(std::function<void(MetricsText&)> more) const {

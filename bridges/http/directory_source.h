@@ -17,10 +17,11 @@ namespace conclave::http {
 // uses the monitor before destroying this.
 class DirectorySource {
  public:
-  // Blocks until the registry has been read, and from then on warns of outages. Returns null if a
-  // stop is requested first. Errors: those of Directory::open() that waiting cannot cure.
-  Result<const Directory*> open(Store& store, const DirectoryOptions& options,
-                                const OperatorLog& log, const std::stop_token& stop);
+  // Blocks until the registry has been read, and from then on warns of outages. Errors: those of
+  // Directory::open() that waiting cannot cure; any, if a stop is requested first.
+  Result<void> open(Store& store, const DirectoryOptions& options, const OperatorLog& log,
+                    const std::stop_token& stop);
+  const Directory& directory() const { return directory_.value(); }
   // Makes /health succeed. Call it after open(), when the bridge can answer its clients.
   void set_ready() { ready_ = &directory_.value(); }
   // `more` adds the bridge's own metrics, and may be empty.

@@ -16,6 +16,8 @@ Response health_page(const Monitor& monitor) {
   return json_response(health.serves ? 200 : 503, Body::of(page.dump() + "\n"));
 }
 
+}  // namespace
+
 Response metrics_page(const Server& server, const Monitor& monitor) {
   MetricsText text;
   if (monitor.metrics) monitor.metrics(text);
@@ -23,8 +25,6 @@ Response metrics_page(const Server& server, const Monitor& monitor) {
   return {
       200, {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}}, Body::of(text.take())};
 }
-
-}  // namespace
 
 Handler with_monitoring(const Server& server, Monitor monitor, Handler rest) {
   return [&server, monitor = std::move(monitor), rest = std::move(rest)](const Request& request,

@@ -30,6 +30,9 @@ struct Monitor {
   std::function<void(MetricsText& text)> metrics{};
 };
 
+// The metrics of the monitor and of `server`, for Prometheus.
+Response metrics_page(const Server& server, const Monitor& monitor);
+
 // A handler that answers these two, and gives all other requests to `rest` (empty: 404):
 //   /health    200 or 503, {"health":"true","reason":""}, as the store's members do
 //   /metrics   those of the monitor and of `server`, for Prometheus

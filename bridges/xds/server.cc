@@ -10,8 +10,11 @@
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/base/os/stop.h"
+#include "conclave/http/directory_source.h"
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
+#include "conclave/xds/ads.h"
 #include "conclave/xds/host_lookups.h"
 #include "conclave/xds/peer_sockets.h"
 #include "conclave/xds/unfinished_requests.h"
@@ -85,15 +88,14 @@ struct Call {
   }
 };
 
-}  // namespace
-
-class XdsServer::Loop {
+// Threads: bind(), start() and the destructor from one thread; the rest from any.
+class XdsServer {
  public:
-  explicit Loop(AdsLimits limits) : limits_(limits) {}
-  Loop(const Loop&) = delete;
-  Loop& operator=(const Loop&) = delete;
+  XdsServer() = default;
+  XdsServer(const XdsServer&) = delete;
+  XdsServer& operator=(const XdsServer&) = delete;
 
-  ~Loop() {
+  ~XdsServer() {
     if (!server_) return;
     ports_->shut_down(*server_, 0ms);
     {
@@ -104,11 +106,13 @@ class XdsServer::Loop {
     thread_.join();
   }
 
-  Result<void> bind(const Url& url, const tls::Files& tls) {
+  Result<void> bind(Url url, const std::optional<tls::Files>& tls) {
+    url.scheme = tls ? "https" : "http";
     listener::keep_grpc_initialised();
     grpc::ServerBuilder builder;
     set_limits(builder);
-    auto ports = listener::Listener::open({url}, tls, builder, kReservedDescriptors);
+    auto ports =
+        listener::Listener::open({url}, tls.value_or(tls::Files()), builder, kReservedDescriptors);
     if (!ports) return ports.error();
     ports_ = *std::move(ports);
     builder.RegisterAsyncGenericService(&service_);
@@ -125,7 +129,7 @@ class XdsServer::Loop {
   Result<void> start(std::shared_ptr<const DirectoryView> view) {
     {
       const std::lock_guard lock(mutex_);
-      ads_.emplace(BootClock::now(), std::move(view), limits_);
+      ads_.emplace(BootClock::now(), std::move(view), AdsLimits());
     }
     return ports_->start([this](int socket, const std::function<void(int)>& pass_on) {
       sockets_.add(socket);
@@ -279,7 +283,6 @@ class XdsServer::Loop {
     for (Lookup& lookup : ads().take_lookups(BootClock::now())) lookups_.ask(std::move(lookup));
   }
 
-  const AdsLimits limits_;
   PeerSockets sockets_;
   grpc::AsyncGenericService service_;
   std::unique_ptr<listener::Listener> ports_;
@@ -298,35 +301,7 @@ class XdsServer::Loop {
   std::thread thread_;
 };
 
-XdsServer::XdsServer(std::unique_ptr<Loop> loop) : loop_(std::move(loop)) {}
-XdsServer::~XdsServer() = default;
-
-Result<std::unique_ptr<XdsServer>> XdsServer::bind(XdsOptions options) {
-  options.url.scheme = options.tls ? "https" : "http";
-  auto loop = std::make_unique<Loop>(options.limits);
-  const Result<void> bound = loop->bind(options.url, options.tls.value_or(tls::Files()));
-  if (!bound) return bound.error();
-  return std::unique_ptr<XdsServer>(new XdsServer(std::move(loop)));
-}
-
-Url XdsServer::url() const {
-  return loop_->url();
-}
-
-Result<void> XdsServer::start(std::shared_ptr<const DirectoryView> view) {
-  return loop_->start(std::move(view));
-}
-
-void XdsServer::show(std::shared_ptr<const DirectoryView> view) {
-  loop_->show(std::move(view));
-}
-
-std::vector<std::string> XdsServer::take_notes() {
-  return loop_->take_notes();
-}
-
-void XdsServer::add_metrics(MetricsText& text) const {
-  const AdsCounts counts = loop_->counts();
+void add_xds_metrics(MetricsText& text, const AdsCounts& counts) {
   text.gauge("conclave_xds_streams", "Streams of clients.", static_cast<double>(counts.streams));
   const auto add_by_type = [&text](const auto& values) {
     for (const Type type : kTypes) {
@@ -341,6 +316,41 @@ void XdsServer::add_metrics(MetricsText& text) const {
   text.counter("conclave_xds_ended_streams_total",
                "Streams that were ended for a limit or a fault of the client.",
                static_cast<double>(counts.ended));
+}
+
+}  // namespace
+
+Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
+  XdsServer server;
+  if (Result<void> bound = server.bind(options.listener.url, options.listener.tls); !bound)
+    return bound;
+  http::DirectorySource source;
+  const auto pages = http::serve_monitoring(
+      options.metrics_url,
+      source.monitor([&server](MetricsText& text) { add_xds_metrics(text, server.counts()); }),
+      options.log);
+  if (!pages) return pages.error();
+  if (auto opened = source.open(store, options.directory, options.log, stop); !opened)
+    return opened;
+  const Directory& directory = source.directory();
+  std::shared_ptr<const DirectoryView> view = directory.view();
+  if (Result<void> started = server.start(view); !started) return started;
+  source.set_ready();
+  // On a thread of its own, so that a full stderr holds up no client.
+  const std::jthread notes([&](const std::stop_token& end) {
+    for (bool goes_on = true; goes_on;) {
+      goes_on = sleep_for(std::chrono::milliseconds(250), end);
+      for (const std::string& line : server.take_notes()) options.log.warn(line);
+    }
+  });
+  options.log.inform("serves xDS on " + server.url().address());
+  while (!stop.stop_requested()) {
+    auto next = directory.next(view, stop);
+    if (!next) break;
+    view = *std::move(next);
+    server.show(view);
+  }
+  return {};
 }
 
 }  // namespace conclave::xds

@@ -11,7 +11,7 @@ namespace conclave::cli {
 namespace {
 
 Result<fleetlock::ServeOptions> fleetlock_flags(const Arguments& arguments) {
-  fleetlock::FleetLockOptions options{arguments.list("groups"), arguments.duration("long-poll")};
+  fleetlock::ServeOptions options{arguments.list("groups"), arguments.duration("long-poll")};
   if (options.long_poll > fleetlock::kLongPollMax) {
     return Error{Errc::invalid_argument, "--long-poll is 20s at most: clients give up soon after"};
   }
@@ -23,11 +23,11 @@ Result<fleetlock::ServeOptions> fleetlock_flags(const Arguments& arguments) {
     return Error{Errc::invalid_argument, "no client can name the group " + go_quoted(*wrong) +
                                              R"(: FleetLock allows letters, digits, "." and "-")"};
   }
-  const http::OperatorLog log = operator_log(arguments);
-  options.tell = log.inform;
   Result<http::ServerOptions> listener = listener_options(arguments);
   if (!listener) return listener.error();
-  return fleetlock::ServeOptions{std::move(options), *std::move(listener), log};
+  options.listener = *std::move(listener);
+  options.log = operator_log(arguments);
+  return options;
 }
 
 int run_fleetlock(const Invocation& invocation) {

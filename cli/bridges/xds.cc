@@ -9,7 +9,7 @@
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/xds/bootstrap.h"
-#include "conclave/xds/bridge.h"
+#include "conclave/xds/server.h"
 
 namespace conclave::cli {
 namespace {
@@ -31,23 +31,28 @@ constexpr Flag kXdsFlags[] = {
     {.name = "id",
      .kind = FlagKind::text,
      .help = "with --bootstrap: the client's name in the log (without it: the host's name)",
-     .input = InputKind::name},
+     .input = InputKind::name,
+     .needs = "bootstrap"},
     {.name = "zone",
      .kind = FlagKind::text,
      .help = "with --bootstrap: the client's zone",
-     .input = InputKind::name},
+     .input = InputKind::name,
+     .needs = "bootstrap"},
     {.name = "client-cacert",
      .kind = FlagKind::text,
      .help = "with --bootstrap: the client's PEM file with the authority of --cert-file",
-     .input = InputKind::path},
+     .input = InputKind::path,
+     .needs = "bootstrap"},
     {.name = "client-cert",
      .kind = FlagKind::text,
      .help = "with --bootstrap: the client's PEM file with its certificate",
-     .input = InputKind::path},
+     .input = InputKind::path,
+     .needs = "bootstrap client-key"},
     {.name = "client-key",
      .kind = FlagKind::text,
      .help = "the key of --client-cert",
-     .input = InputKind::path},
+     .input = InputKind::path,
+     .needs = "bootstrap client-cert"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 
@@ -62,7 +67,12 @@ constexpr std::string_view kXdsDetails =
     "The port opens once the registry has been read. While the store is unreachable, the last\n"
     "answers stay; while the bridge is, clients keep what they have.";
 
-Result<std::string> xds_bootstrap_text(const Arguments& arguments) {
+struct BootstrapFlags {
+  std::string (*make_file)(const xds::BootstrapOptions&);
+  xds::BootstrapOptions options;
+};
+
+Result<BootstrapFlags> xds_bootstrap_flags(const Arguments& arguments) {
   const Result<Url> listen = listen_url(arguments);
   if (!listen) return listen.error();
   const Url& url = *listen;
@@ -73,9 +83,6 @@ Result<std::string> xds_bootstrap_text(const Arguments& arguments) {
     return wrong(
         "--bootstrap needs the address at which clients reach the bridge as --listen, not " +
         url.address());
-  }
-  if (arguments.has("client-cert") != arguments.has("client-key")) {
-    return wrong("--client-cert and --client-key go together");
   }
   if (arguments.has("trusted-ca-file") && !arguments.has("client-cert")) {
     return wrong("with --trusted-ca-file, a client needs --client-cert and --client-key");
@@ -91,28 +98,23 @@ Result<std::string> xds_bootstrap_text(const Arguments& arguments) {
       .ca_file = arguments.text("client-cacert"),
       .certificate_file = arguments.text("client-cert"),
       .key_file = arguments.text("client-key")};
-  return kind == "grpc" ? xds::grpc_bootstrap(options) : xds::envoy_bootstrap(options);
+  return BootstrapFlags{kind == "grpc" ? xds::grpc_bootstrap : xds::envoy_bootstrap, options};
 }
 
 Result<xds::ServeOptions> xds_flags(const Arguments& arguments) {
-  for (const char* flag : {"id", "zone", "client-cacert", "client-cert", "client-key"}) {
-    if (!arguments.has(flag)) continue;
-    return Error{Errc::invalid_argument, "--" + std::string(flag) + " is only for --bootstrap"};
-  }
   const Result<http::ServerOptions> listener = listener_options(arguments);
   if (!listener) return listener.error();
   const Result<std::optional<Url>> metrics = metrics_url(arguments);
   if (!metrics) return metrics.error();
-  return xds::ServeOptions{{.url = listener->url, .tls = listener->tls},
-                           *metrics,
-                           directory_options(arguments),
+  return xds::ServeOptions{*listener, *metrics, directory_options(arguments),
                            operator_log(arguments)};
 }
 
 int run_xds(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  if (arguments.has("bootstrap")) return print(xds_bootstrap_text(arguments));
-  return run_bridge(arguments, xds_flags(arguments), xds::serve);
+  if (!arguments.has("bootstrap")) return run_bridge(arguments, xds_flags(arguments), xds::serve);
+  const Result<BootstrapFlags> flags = xds_bootstrap_flags(arguments);
+  return flags ? print(flags->make_file(flags->options)) : fail(flags.error());
 }
 
 constexpr VerbRow kXdsRows[] = {

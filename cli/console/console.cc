@@ -76,7 +76,7 @@ void limit_browsing(const Arguments& arguments, ConsoleFlags& flags) {
     prefixes = {""};
     shown = "all keys and values";
   }
-  flags.site.scope.browsable_prefixes = std::move(prefixes);
+  flags.site.source.scope.browsable_prefixes = std::move(prefixes);
   if (has_certificate) {
     flags.remarks.push_back("visitors who need no login use the certificate of --cert, and see " +
                             shown);
@@ -103,8 +103,7 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
   }
   ConsoleFlags flags{*std::move(listener),
                      {.access = *std::move(access),
-                      .expected = source->expected,
-                      .scope = source->scope,
+                      .source = *source,
                       .title = arguments.text("title"),
                       .color = color,
                       .command_line = std::bind_front(console_command_line, connection),

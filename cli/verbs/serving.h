@@ -58,7 +58,7 @@ int run_bridge(const Arguments& arguments, const Result<Options>& options,
   if (!options) return fail(options.error());
   return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
     const Result<void> served = serve(client, *options, stop);
-    return served ? 0 : fail(served.error());
+    return served || stop.stop_requested() ? 0 : fail(served.error());
   });
 }
 

@@ -11,6 +11,7 @@
 #include "conclave/console/serving/page_files.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/console/serving/recipe_metrics.h"
+#include "conclave/http/monitoring.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::console {
@@ -150,19 +151,11 @@ Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
 
 }  // namespace
 
-Site::Site(const http::Server& server, SiteOptions options)
-    : server_(server), options_(std::move(options)) {}
-
-Site::~Site() {
-  stop_.request_stop();
-}
-
-Result<std::unique_ptr<Site>> Site::open(const http::Server& server, SiteOptions options) {
-  std::unique_ptr<Site> site(new Site(server, std::move(options)));
-  Result<ViewerPointer> anonymous = site->connect("", "");
+Result<void> Site::open() {
+  Result<ViewerPointer> anonymous = connect("", "");
   if (!anonymous) return anonymous.error();
-  site->anonymous_ = *std::move(anonymous);
-  return site;
+  anonymous_ = *std::move(anonymous);
+  return {};
 }
 
 Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::string& password) {
@@ -175,11 +168,12 @@ Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::st
   store.on_login_refused = nullptr;
   Result<Client> client = Client::connect(std::move(store));
   if (!client) return client.error();
-  const auto wake = [this] {
+  InformerOptions source = options_.source;
+  source.is_anonymous = user.empty();
+  source.on_change = [this] {
     if (!is_waking_.exchange(true)) server_.post([this] { wake_waiters(); });
   };
-  return std::make_shared<Viewer>(
-      *std::move(client), InformerOptions{options_.expected, options_.scope, user.empty(), wake});
+  return std::make_shared<Viewer>(*std::move(client), std::move(source));
 }
 
 Site::ViewerPointer Site::viewer_of(std::string_view token) {
@@ -331,7 +325,7 @@ void Site::serve_action(const ViewerPointer& viewer, const http::Request& reques
   const std::string refusal = action_refusal(options_.access, viewer != anonymous_);
   if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
   answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
-    const Result<void> done = act_as(as, options_.scope, action, stop_.get_token());
+    const Result<void> done = act_as(as, options_.source.scope, action, stop_.get_token());
     options_.tell(command + (done ? ": done" : ": " + done.error().message));
     return done ? answer_of(200, Json::object()) : error_answer(done.error());
   });
@@ -381,12 +375,10 @@ void Site::serve_metrics(const http::Request& request, const http::Reply& reply)
       refusal.headers.emplace_back("WWW-Authenticate", "Basic realm=\"conclave\"");
       return send_protected(reply, std::move(refusal));
     }
-    MetricsText text;
-    (*viewer)->informer.look([&text](const Model& model) { add_recipe_metrics(text, model); });
-    server_.add_metrics(text);
-    send_protected(reply, {200,
-                           {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}},
-                           http::Body::of(text.take())});
+    const auto add = [&viewer](MetricsText& text) {
+      (*viewer)->informer.look([&text](const Model& model) { add_recipe_metrics(text, model); });
+    };
+    send_protected(reply, http::metrics_page(server_, {.metrics = add}));
   };
   if (!anonymous_->needs_login()) return serve(anonymous_);
   constexpr std::string_view kBasic = "Basic ";
@@ -403,11 +395,11 @@ Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
   const auto bound = http::Server::bind(listener);
   if (!bound) return bound.error();
   http::Server& server = **bound;
-  const auto site = Site::open(server, std::move(options));
-  if (!site) return site.error();
-  Result<void> started = server.start(std::bind_front(&Site::handle, site->get()));
+  Site site(server, std::move(options));
+  if (Result<void> opened = site.open(); !opened) return opened;
+  Result<void> started = server.start(std::bind_front(&Site::handle, &site));
   if (started && on_start(server.url())) {
-    while (sleep_for(std::chrono::seconds(10), stop)) server.post([&site] { (*site)->tidy_up(); });
+    while (sleep_for(std::chrono::seconds(10), stop)) server.post([&site] { site.tidy_up(); });
   }
   server.stop();
   return started;

@@ -22,8 +22,7 @@ namespace conclave::console {
 struct SiteOptions {
   ClientOptions store{};  // its user is ignored: visitors bring their own
   AccessRules access{};
-  Names expected{};
-  Scope scope{};
+  InformerOptions source{};  // the site sets is_anonymous and on_change for each viewer
   std::string title{};
   std::string color{};
   // Makes a line for the user's shell from the words after `conclave`.
@@ -44,9 +43,12 @@ struct SiteOptions {
 // Threads: handle() on the server's thread. Stop the server before destroying the site.
 class Site {
  public:
-  // Errors: those of Client::connect().
-  static Result<std::unique_ptr<Site>> open(const http::Server& server, SiteOptions options);
-  ~Site();
+  Site(const http::Server& server, SiteOptions options)
+      : server_(server), options_(std::move(options)) {}
+  ~Site() { stop_.request_stop(); }
+
+  // Connects the anonymous viewer; call it first. Errors: those of Client::connect().
+  Result<void> open();
 
   void handle(const http::Request& request, const http::Reply& reply);
   // Lets go of idle sessions; to be called now and then on the server's thread.
@@ -68,7 +70,6 @@ class Site {
     std::string stamp{};
   };
 
-  Site(const http::Server& server, SiteOptions options);
   Result<ViewerPointer> connect(const std::string& user, const std::string& password);
   // Null: the visitor has to log in.
   ViewerPointer viewer_of(std::string_view token);
