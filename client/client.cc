@@ -108,19 +108,13 @@ Result<Client> Client::connect(ClientOptions options) {
 }
 
 Result<GetResult> Client::get(Get get, const CallOptions& options) {
-  return impl_->await<GetResult>(
-      options, CallKind::read,
-      [impl = impl_.get(), get = std::move(get)](Instant deadline, auto done) {
-        impl->core->get(get, deadline, std::move(done));
-      });
+  return impl_->await<GetResult>(options, CallKind::read,
+                                 impl_->bind(&StoreCore::get, std::move(get)));
 }
 
 Result<PutResult> Client::put(Put put, const CallOptions& options) {
-  return impl_->await<PutResult>(
-      options, CallKind::write,
-      [impl = impl_.get(), put = std::move(put)](Instant deadline, auto done) {
-        impl->core->put(put, deadline, std::move(done));
-      });
+  return impl_->await<PutResult>(options, CallKind::write,
+                                 impl_->bind(&StoreCore::put, std::move(put)));
 }
 
 Result<PutResult> Client::put(std::string key, std::string value, const CallOptions& options) {
@@ -128,82 +122,57 @@ Result<PutResult> Client::put(std::string key, std::string value, const CallOpti
 }
 
 Result<DeleteResult> Client::erase(Delete erase, const CallOptions& options) {
-  return impl_->await<DeleteResult>(
-      options, CallKind::write,
-      [impl = impl_.get(), erase = std::move(erase)](Instant deadline, auto done) {
-        impl->core->erase(erase, deadline, std::move(done));
-      });
+  return impl_->await<DeleteResult>(options, CallKind::write,
+                                    impl_->bind(&StoreCore::erase, std::move(erase)));
 }
 
 Result<TxnResult> Client::txn(Txn txn, const CallOptions& options) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
-  return impl_->await<TxnResult>(
-      options, kind, [impl = impl_.get(), txn = std::move(txn)](Instant deadline, auto done) {
-        impl->core->txn(txn, deadline, std::move(done));
-      });
+  return impl_->await<TxnResult>(options, kind, impl_->bind(&StoreCore::txn, std::move(txn)));
 }
 
 Result<std::int64_t> Client::compact(std::int64_t revision, bool physical,
                                      const CallOptions& options) {
-  return impl_->await<std::int64_t>(
-      options, CallKind::write,
-      [impl = impl_.get(), revision, physical](Instant deadline, auto done) {
-        impl->core->compact(revision, physical, deadline, std::move(done));
-      });
+  return impl_->await<std::int64_t>(options, CallKind::write,
+                                    impl_->bind(&StoreCore::compact, revision, physical));
 }
 
 void Client::async_get(Get get, const CallOptions& options, Store::Done<GetResult> done) {
-  impl_->begin<GetResult>(options, CallKind::read,
-                          std::bind_front(&StoreCore::get, impl_->core.get(), std::move(get)),
+  impl_->begin<GetResult>(options, CallKind::read, impl_->bind(&StoreCore::get, std::move(get)),
                           std::move(done));
 }
 
 void Client::async_put(Put put, const CallOptions& options, Store::Done<PutResult> done) {
-  impl_->begin<PutResult>(options, CallKind::write,
-                          std::bind_front(&StoreCore::put, impl_->core.get(), std::move(put)),
+  impl_->begin<PutResult>(options, CallKind::write, impl_->bind(&StoreCore::put, std::move(put)),
                           std::move(done));
 }
 
 void Client::async_txn(Txn txn, const CallOptions& options, Store::Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
-  impl_->begin<TxnResult>(options, kind,
-                          std::bind_front(&StoreCore::txn, impl_->core.get(), std::move(txn)),
+  impl_->begin<TxnResult>(options, kind, impl_->bind(&StoreCore::txn, std::move(txn)),
                           std::move(done));
 }
 
 Result<Grant> Client::grant(Duration ttl, LeaseId id, const CallOptions& options) {
-  return impl_->await<Grant>(options, CallKind::write,
-                             [impl = impl_.get(), ttl, id](Instant deadline, auto done) {
-                               impl->core->grant(ttl, id, deadline, std::move(done));
-                             });
+  return impl_->await<Grant>(options, CallKind::write, impl_->bind(&StoreCore::grant, ttl, id));
 }
 
 Result<void> Client::revoke(LeaseId id, const CallOptions& options) {
-  return impl_->await<void>(options, CallKind::write,
-                            [impl = impl_.get(), id](Instant deadline, auto done) {
-                              impl->core->revoke(id, deadline, std::move(done));
-                            });
+  return impl_->await<void>(options, CallKind::write, impl_->bind(&StoreCore::revoke, id));
 }
 
 Result<Renewal> Client::renew(LeaseId id, const CallOptions& options) {
-  return impl_->await<Renewal>(options, CallKind::read,
-                               [impl = impl_.get(), id](Instant deadline, auto done) {
-                                 impl->core->renew(id, deadline, std::move(done));
-                               });
+  return impl_->await<Renewal>(options, CallKind::read, impl_->bind(&StoreCore::renew, id));
 }
 
 Result<LeaseInfo> Client::lease_info(LeaseId id, bool with_keys, const CallOptions& options) {
   return impl_->await<LeaseInfo>(options, CallKind::read,
-                                 [impl = impl_.get(), id, with_keys](Instant deadline, auto done) {
-                                   impl->core->lease_info(id, with_keys, deadline, std::move(done));
-                                 });
+                                 impl_->bind(&StoreCore::lease_info, id, with_keys));
 }
 
 Result<std::vector<LeaseId>> Client::leases(const CallOptions& options) {
   return impl_->await<std::vector<LeaseId>>(options, CallKind::read,
-                                            [impl = impl_.get()](Instant deadline, auto done) {
-                                              impl->core->leases(deadline, std::move(done));
-                                            });
+                                            impl_->bind(&StoreCore::leases));
 }
 
 Store& Client::store() {

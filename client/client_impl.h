@@ -32,17 +32,17 @@ struct Client::Impl {
     if (call.stop.stop_requested()) return Error{Errc::cancelled, "stopped before it was sent"};
     const Instant deadline = deadline_of(call);
     const auto answer = std::make_shared<client::Answer<T>>();
-    const auto bell = std::make_shared<guests::Bell>(loop);
-    loop.run_or_post([answer, bell, deadline, start = std::move(start)] {
+    const auto wakeup = std::make_shared<guests::Wakeup>(loop);
+    loop.run_or_post([answer, wakeup, deadline, start = std::move(start)] {
       if (!answer->begin()) return;
-      start(deadline, [answer, bell](Result<T> result) {
+      start(deadline, [answer, wakeup](Result<T> result) {
         answer->set(std::move(result));
-        bell->ring();
+        wakeup->notify();
       });
     });
     {
-      const std::stop_callback on_stop(call.stop, [&bell] { bell->ring(); });
-      bell->wait();
+      const std::stop_callback on_stop(call.stop, [&wakeup] { wakeup->notify(); });
+      wakeup->wait();
     }
     return answer->wait(call.stop, code_after_stop(kind));
   }
@@ -54,6 +54,12 @@ struct Client::Impl {
              Store::Done<T> handler) {
     call_with_handler<T>(loop, call.stop, code_after_stop(kind),
                          std::bind_front(std::move(start), deadline_of(call)), std::move(handler));
+  }
+
+  // Makes the `start` of a call from a method of the core and its arguments before the deadline.
+  template <class Method, class... Arguments>
+  auto bind(Method method, Arguments... arguments) const {
+    return std::bind_front(method, core.get(), std::move(arguments)...);
   }
 
   Instant deadline_of(const CallOptions& call) const {

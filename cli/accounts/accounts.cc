@@ -1,7 +1,9 @@
 // The verbs `auth`, `user` and `role`.
 #include <cstdio>
 #include <iostream>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include <unistd.h>
 
@@ -15,6 +17,13 @@ namespace {
 
 using namespace etcdserverpb;  // NOLINT: a file of calls with this package's messages
 
+template <class Reply, class Request>
+Result<Reply> call_auth(Client& client, const Arguments& arguments, const char* method,
+                        const Request& request, CallKind kind) {
+  const std::string path = std::string("/etcdserverpb.Auth/") + method;
+  return call<Reply>(client, arguments, path.c_str(), request, kind);
+}
+
 // Makes one call, and prints `text_of(reply)`, or the reply itself in the format that --write-out
 // names.
 template <class Reply, class Request, class TextOf>
@@ -24,8 +33,7 @@ int ask(const Arguments& arguments, const char* method, const Request& request, 
   if (!printer) return fail(printer.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const std::string path = std::string("/etcdserverpb.Auth/") + method;
-  const auto reply = call<Reply>(*client, arguments, path.c_str(), request, kind);
+  const auto reply = call_auth<Reply>(*client, arguments, method, request, kind);
   if (!reply) return fail(reply.error());
   return print((*printer)->account(text_of(*reply), *reply));
 }
@@ -49,10 +57,33 @@ Request named(const Arguments& arguments) {
   return request;
 }
 
+// The command line of `user add` or `user passwd`.
+struct PasswordFlags {
+  std::string user{};
+  std::optional<std::string> password{};  // none: it has to be read
+  bool is_interactive = true;
+  bool has_no_password = false;
+};
+
+PasswordFlags user_add_flags(const Arguments& arguments) {
+  NamedPassword given = split_name(arguments.operands.at(0));
+  if (!given.password && arguments.has("new-user-password")) {
+    given.password = arguments.text("new-user-password");
+  }
+  return {.user = std::move(given.name),
+          .password = std::move(given.password),
+          .is_interactive = arguments.is_set("interactive"),
+          .has_no_password = arguments.is_set("no-password")};
+}
+
+PasswordFlags user_passwd_flags(const Arguments& arguments) {
+  return {.user = arguments.operands.at(0), .is_interactive = arguments.is_set("interactive")};
+}
+
 // Reads the password from the terminal, twice in case of a typing error, or with
 // --interactive=false from the first line of standard input.
-Result<std::string> new_password(const Arguments& arguments, const std::string& user) {
-  if (!arguments.is_set("interactive")) {
+Result<std::string> read_new_password(const std::string& user, bool is_interactive) {
+  if (!is_interactive) {
     std::string line;
     std::getline(std::cin, line);
     // In UTF-16 the byte of a line's end may be half of a letter.
@@ -74,6 +105,15 @@ Result<std::string> new_password(const Arguments& arguments, const std::string& 
   return Error{Errc::invalid_argument, "the passwords differ"};
 }
 
+Result<std::string> new_password(const PasswordFlags& flags) {
+  if (flags.has_no_password) return std::string();
+  Result<std::string> password =
+      flags.password ? *flags.password : read_new_password(flags.user, flags.is_interactive);
+  if (!password) return password;
+  if (const Result<void> good = check_new_password(*password); !good) return good.error();
+  return password;
+}
+
 std::string lines(const auto& names) {
   std::string text;
   for (const std::string& name : names) text += name + "\n";
@@ -81,32 +121,23 @@ std::string lines(const auto& names) {
 }
 
 int run_user_add(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  const NamedPassword given = split_name(arguments.operands.at(0));
+  const PasswordFlags flags = user_add_flags(invocation.arguments);
+  const Result<std::string> password = new_password(flags);
+  if (!password) return fail(password.error());
   AuthUserAddRequest request;
-  request.set_name(given.name);
-  if (arguments.is_set("no-password")) {
-    request.mutable_options()->set_no_password(true);
-  } else if (given.password || arguments.has("new-user-password")) {
-    request.set_password(given.password.value_or(arguments.text("new-user-password")));
-  } else {
-    const auto password = new_password(arguments, given.name);
-    if (!password) return fail(password.error());
-    request.set_password(*password);
-  }
-  if (const auto good = check_new_password(request.password()); !good) return fail(good.error());
-  return change<AuthUserAddResponse>(arguments, "UserAdd", request,
-                                     "User " + given.name + " created\n");
+  request.set_name(flags.user);
+  request.set_password(*password);
+  if (flags.has_no_password) request.mutable_options()->set_no_password(true);
+  return change<AuthUserAddResponse>(invocation.arguments, "UserAdd", request,
+                                     "User " + flags.user + " created\n");
 }
 
 int run_user_passwd(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  auto request = named<AuthUserChangePasswordRequest>(arguments);
-  const auto password = new_password(arguments, request.name());
+  const Result<std::string> password = new_password(user_passwd_flags(invocation.arguments));
   if (!password) return fail(password.error());
-  if (const auto good = check_new_password(*password); !good) return fail(good.error());
+  auto request = named<AuthUserChangePasswordRequest>(invocation.arguments);
   request.set_password(*password);
-  return change<AuthUserChangePasswordResponse>(arguments, "UserChangePassword", request,
+  return change<AuthUserChangePasswordResponse>(invocation.arguments, "UserChangePassword", request,
                                                 "Password updated\n");
 }
 
@@ -116,24 +147,28 @@ int run_user_delete(const Invocation& invocation) {
                                         "User " + request.name() + " deleted\n");
 }
 
+// All calls use one client, so that the password is asked for only once.
 int run_user_get(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
   const auto request = named<AuthUserGetRequest>(arguments);
   const bool in_detail = arguments.is_set("detail");
-  AuthUserGetResponse user;
-  const int status = ask<AuthUserGetResponse>(
-      arguments, "UserGet", request, CallKind::read, [&](const AuthUserGetResponse& reply) {
-        user = reply;
-        return in_detail ? "User: " + request.name() + "\n" : user_text(request.name(), reply);
-      });
-  for (const std::string& role : user.roles()) {
+  auto printer = printer_of(arguments);
+  if (!printer) return fail(printer.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const auto user =
+      call_auth<AuthUserGetResponse>(*client, arguments, "UserGet", request, CallKind::read);
+  if (!user) return fail(user.error());
+  int status = print((*printer)->account(
+      in_detail ? "User: " + request.name() + "\n" : user_text(request.name(), *user), *user));
+  for (const std::string& name : user->roles()) {
     if (status != 0 || !in_detail) break;
     AuthRoleGetRequest detail;
-    detail.set_role(role);
-    const int shown = ask<AuthRoleGetResponse>(
-        arguments, "RoleGet", detail, CallKind::read,
-        [&](const AuthRoleGetResponse& reply) { return "\n" + role_text(role, reply); });
-    if (shown != 0) return shown;
+    detail.set_role(name);
+    const auto role =
+        call_auth<AuthRoleGetResponse>(*client, arguments, "RoleGet", detail, CallKind::read);
+    status = role ? print((*printer)->account("\n" + role_text(name, *role), *role))
+                  : fail(role.error());
   }
   return status;
 }
@@ -207,8 +242,7 @@ int run_auth_enable(const Invocation& invocation) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto ask_for = [&]<class Request>(const char* method, const Request& request) {
-    const std::string path = std::string("/etcdserverpb.Auth/") + method;
-    return call<AuthEnableResponse>(*client, arguments, path.c_str(), request, CallKind::write);
+    return call_auth<AuthEnableResponse>(*client, arguments, method, request, CallKind::write);
   };
   auto enabled = ask_for("AuthEnable", AuthEnableRequest());
   if (!enabled && enabled.error().reason == ErrorReason::root_role_missing) {

@@ -44,9 +44,9 @@ class RunningTask {
 
 // Defers a user's signal handlers and pthread_cancel(). Either could keep a guest from leaving,
 // and then no session would be renewed.
-class Undisturbed {
+class SignalBlocker {
  public:
-  Undisturbed() {
+  SignalBlocker() {
     sigset_t deferred;
     sigfillset(&deferred);
     // The kernel would end the process instead of calling the handler.
@@ -56,12 +56,12 @@ class Undisturbed {
     ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state_);
     ::pthread_sigmask(SIG_BLOCK, &deferred, &mask_);
   }
-  ~Undisturbed() {
+  ~SignalBlocker() {
     ::pthread_sigmask(SIG_SETMASK, &mask_, nullptr);
     ::pthread_setcancelstate(cancel_state_, nullptr);
   }
-  Undisturbed(const Undisturbed&) = delete;
-  Undisturbed& operator=(const Undisturbed&) = delete;
+  SignalBlocker(const SignalBlocker&) = delete;
+  SignalBlocker& operator=(const SignalBlocker&) = delete;
 
  private:
   sigset_t mask_{};
@@ -72,12 +72,12 @@ class Undisturbed {
 constexpr std::uintptr_t kStackOfGuest_bytes = std::uintptr_t{256} << 10;
 
 // The addresses at which this thread's stack still has that much room.
-struct RoomyStack {
+struct StackRange {
   std::uintptr_t lowest = 0;
   std::uintptr_t end = 0;
 };
 
-RoomyStack roomy_stack() {
+StackRange usable_stack() {
   pthread_attr_t attributes;
   if (::pthread_getattr_np(::pthread_self(), &attributes) != 0) return {};
   void* bottom = nullptr;
@@ -98,7 +98,7 @@ bool is_background_thread() {
 // Not a thread that is short of stack, nor a fiber, whose stack has an unknown size. Nor a thread
 // that had a low priority at its first call: all clients would wait until it gets a processor.
 bool can_be_guest() {
-  thread_local const RoomyStack stack = is_background_thread() ? RoomyStack() : roomy_stack();
+  thread_local const StackRange stack = is_background_thread() ? StackRange() : usable_stack();
   const auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
   return here >= stack.lowest && here < stack.end;
 }
@@ -238,10 +238,10 @@ void LoopExecutor::enqueue(Queued queued) {
 
 void LoopExecutor::run_or_post(Task task) {
   if (!takes_guests_ || !runs_here() || !can_be_guest()) return enqueue({.task = std::move(task)});
-  const Undisturbed undisturbed;
+  const SignalBlocker blocker;
   // A write that is sent on a connection that has closed meanwhile would have an unknown outcome.
   poller_->catch_up();
-  const guests::LateRings rings;
+  const guests::DeferredWakeups deferred;
   deliver(std::move(task));
 }
 
@@ -272,7 +272,7 @@ bool LoopExecutor::is_idle() {
 // If another thread runs the tasks, it may be the one that sets `done`. That would not end a poll.
 void LoopExecutor::work_until(const std::atomic<bool>& done) {
   if (!takes_guests_ || !can_be_guest()) return;
-  const Undisturbed undisturbed;
+  const SignalBlocker blocker;
   poller_->poll_while([&] { return is_idle() && !done; });
 }
 

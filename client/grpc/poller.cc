@@ -55,7 +55,7 @@ void Poller::run() {
   bool ok = false;
   while (queue_->Next(&tag, &ok)) {
     {
-      const guests::LateRings rings;
+      const guests::DeferredWakeups deferred;
       static_cast<Tag*>(tag)->completed(ok);
       const std::lock_guard lock(mutex_);
       if (!std::exchange(has_served_, false) || dependents_ > 0) continue;
@@ -103,7 +103,7 @@ bool Poller::poll_once(Clock::duration timeout) {
   void* tag = nullptr;
   bool ok = false;
   if (queue_->AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;
-  const guests::LateRings rings;
+  const guests::DeferredWakeups deferred;
   static_cast<Tag*>(tag)->completed(ok);
   return true;
 }

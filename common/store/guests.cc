@@ -7,7 +7,7 @@
 namespace conclave::guests {
 namespace {
 
-thread_local LateRings* late_rings = nullptr;
+thread_local DeferredWakeups* deferred_wakeups = nullptr;
 
 }  // namespace
 
@@ -30,41 +30,41 @@ void request_stop(Executor& executor, std::stop_source source) {
   source.request_stop();
 }
 
-Bell::Bell(Executor& executor) : host_(dynamic_cast<Host*>(&executor)) {}
+Wakeup::Wakeup(Executor& executor) : host_(dynamic_cast<Host*>(&executor)) {}
 
-void Bell::ring() {
+void Wakeup::notify() {
   {
     const std::lock_guard lock(mutex_);
-    has_rung_ = true;
+    is_notified_ = true;
     if (!std::exchange(has_sleeper_, false)) return;
     if (host_ != nullptr) host_->count_sleepers(-1);
   }
-  if (late_rings != nullptr) return late_rings->bells_.push_back(shared_from_this());
+  if (deferred_wakeups != nullptr) return deferred_wakeups->wakeups_.push_back(shared_from_this());
   wake_.notify_one();
 }
 
-void Bell::wait(std::optional<Duration> timeout) {
-  if (host_ != nullptr && !has_rung_) host_->work_until(has_rung_);
+void Wakeup::wait(std::optional<Duration> timeout) {
+  if (host_ != nullptr && !is_notified_) host_->work_until(is_notified_);
   std::unique_lock lock(mutex_);
-  if (!has_rung_) {
+  if (!is_notified_) {
     has_sleeper_ = true;
     if (host_ != nullptr) host_->count_sleepers(+1);
-    const auto has_rung = [this] { return has_rung_.load(); };
+    const auto is_notified = [this] { return is_notified_.load(); };
     if (timeout) {
-      wake_.wait_for(lock, *timeout, has_rung);
+      wake_.wait_for(lock, *timeout, is_notified);
     } else {
-      wake_.wait(lock, has_rung);
+      wake_.wait(lock, is_notified);
     }
     if (std::exchange(has_sleeper_, false) && host_ != nullptr) host_->count_sleepers(-1);
   }
-  has_rung_ = false;
+  is_notified_ = false;
 }
 
-LateRings::LateRings() : outer_(std::exchange(late_rings, this)) {}
+DeferredWakeups::DeferredWakeups() : outer_(std::exchange(deferred_wakeups, this)) {}
 
-LateRings::~LateRings() {
-  late_rings = outer_;
-  for (const std::shared_ptr<Bell>& bell : bells_) bell->wake_.notify_one();
+DeferredWakeups::~DeferredWakeups() {
+  deferred_wakeups = outer_;
+  for (const std::shared_ptr<Wakeup>& wakeup : wakeups_) wakeup->wake_.notify_one();
 }
 
 }  // namespace conclave::guests

@@ -52,39 +52,39 @@ void post_to_own_thread(Executor& executor, Executor::Task task);
 void request_stop(Executor& executor, std::stop_source source);
 
 // Wakes the one thread that waits for a task. Create it with std::make_shared.
-class Bell : public std::enable_shared_from_this<Bell> {
+class Wakeup : public std::enable_shared_from_this<Wakeup> {
  public:
-  explicit Bell(Executor& executor);
+  explicit Wakeup(Executor& executor);
 
   // From any thread.
-  void ring();
-  // Returns when the bell has rung since the last return, or after the timeout.
+  void notify();
+  // Returns when notify() has been called since the last return, or after the timeout.
   void wait(std::optional<Duration> timeout = std::nullopt);
 
  private:
-  friend class LateRings;
+  friend class DeferredWakeups;
 
   Host* host_;  // may be null; used only while a thread is in wait(), which keeps it alive
   std::mutex mutex_;
   std::condition_variable wake_;
-  std::atomic<bool> has_rung_ = false;  // changed under mutex_
-  bool has_sleeper_ = false;            // guarded by mutex_
+  std::atomic<bool> is_notified_ = false;  // changed under mutex_
+  bool has_sleeper_ = false;               // guarded by mutex_
 };
 
-// While it exists, the bells that this thread rings wake nobody; its destructor does. A guest thus
+// While it exists, notify() on this thread wakes nobody; its destructor does. A guest thus
 // leaves the executor before the woken thread can take its processor and find the executor busy.
-class LateRings {
+class DeferredWakeups {
  public:
-  LateRings();
-  ~LateRings();
-  LateRings(const LateRings&) = delete;
-  LateRings& operator=(const LateRings&) = delete;
+  DeferredWakeups();
+  ~DeferredWakeups();
+  DeferredWakeups(const DeferredWakeups&) = delete;
+  DeferredWakeups& operator=(const DeferredWakeups&) = delete;
 
  private:
-  friend class Bell;
+  friend class Wakeup;
 
-  LateRings* outer_;
-  std::vector<std::shared_ptr<Bell>> bells_;
+  DeferredWakeups* outer_;
+  std::vector<std::shared_ptr<Wakeup>> wakeups_;
 };
 
 }  // namespace conclave::guests

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -35,26 +34,10 @@ class Completion {
     return std::move(*value_);
   }
 
-  // Wakes wait_for() without a value.
-  void nudge() {
-    const std::lock_guard lock(mutex_);
-    nudged_ = true;
-    changed_.notify_all();
-  }
-
-  // Waits for a value, a nudge or the timeout; returns whether there is a value.
-  bool wait_for(std::chrono::milliseconds timeout) {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, timeout, [&] { return value_.has_value() || nudged_; });
-    nudged_ = false;
-    return value_.has_value();
-  }
-
  private:
   std::mutex mutex_;
   std::condition_variable changed_;
   std::optional<T> value_;
-  bool nudged_ = false;
 };
 
 // Runs `begin(set)` as a task and waits for the first call of set(value). T is a Result; in a

@@ -3,7 +3,8 @@
 #include <utility>
 #include <variant>
 
-#include "conclave/session/guest_call.h"
+#include "conclave/machine/own_thread.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 
@@ -56,11 +57,7 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
 }
 
 Result<TxnResult> GuardedTxn::commit(Timeout timeout) const {
-  Store& store = *store_;
-  return read(session::await_as_guest<Result<TxnResult>>(
-      store, [&store, timeout, txn = build()](Store::Done<TxnResult> done) mutable {
-        store.txn(std::move(txn), timeout.deadline_from(store.executor().now()), std::move(done));
-      }));
+  return read(session::commit(*store_, build(), timeout.length()));
 }
 
 void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) const {

@@ -17,7 +17,7 @@ namespace conclave::session {
 template <class T>
 class GuestReply {
  public:
-  explicit GuestReply(Executor& executor) : bell_(std::make_shared<guests::Bell>(executor)) {}
+  explicit GuestReply(Executor& executor) : wakeup_(std::make_shared<guests::Wakeup>(executor)) {}
 
   // Does nothing after the first call.
   void set(T value) {
@@ -26,26 +26,26 @@ class GuestReply {
       if (value_) return;
       value_.emplace(std::move(value));
     }
-    bell_->ring();
+    wakeup_->notify();
   }
   // Ends wait_for() without a value.
-  void nudge() { bell_->ring(); }
+  void nudge() { wakeup_->notify(); }
 
   T wait() {
-    for (;; bell_->wait()) {
+    for (;; wakeup_->wait()) {
       const std::lock_guard lock(mutex_);
       if (value_) return std::move(*value_);
     }
   }
   // Waits for a value, a nudge or the timeout; returns whether there is a value.
   bool wait_for(Duration timeout) {
-    bell_->wait(timeout);
+    wakeup_->wait(timeout);
     const std::lock_guard lock(mutex_);
     return value_.has_value();
   }
 
  private:
-  std::shared_ptr<guests::Bell> bell_;
+  std::shared_ptr<guests::Wakeup> wakeup_;
   std::mutex mutex_;
   std::optional<T> value_;
 };

@@ -87,6 +87,8 @@ TEST_F(AccountsTest, AFileThatSetsAPasswordAlsoLogsIn) {
 TEST_F(AccountsTest, ALoginTriesThePasswordWithoutItsLineEndAndThenAsGiven) {
   EXPECT_EQ(as("ann:secret\r", {"get", name_ + "/a"}).status, 0);
   EXPECT_EQ(piped("secret\\r\\n", {"--user", "ann", "get", name_ + "/a"}).status, 0);
+  EXPECT_EQ(piped("secret\\n", {"--user", "ann", "user", "get", "ann", "--detail"}).status, 0)
+      << "it asks only once";
   etcdctl({"--user", "root:r", "user", "add", "bo :old\r"});
   const Words show{"user", "get", "bo "};
   EXPECT_EQ(as("bo :old\r", show).status, 0);

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "conclave/session/guest_call.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
 #include "conclave/session/turn/turn_key.h"
@@ -84,11 +84,8 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& sess
 }
 
 Result<QueueState> read_queue_state(Store& store, const std::string& name, Duration timeout) {
-  const Result<GetResult> read = await_as_guest<Result<GetResult>>(
-      store, [&store, &name, timeout](Store::Done<GetResult> done) {
-        store.get(read_queue(name, SortOrder::ascending, 0), store.executor().now() + timeout,
-                  std::move(done));
-      });
+  const Result<GetResult> read =
+      session::read(store, read_queue(name, SortOrder::ascending, 0), timeout);
   if (!read) return read.error();
   return queue_state(name, *read);
 }

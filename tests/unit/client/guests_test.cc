@@ -39,17 +39,17 @@ class Guests : public testing::Test {
 
   // Returns the thread that has run the answer's task.
   std::thread::id call(std::size_t reply_bytes = 0) {
-    const auto bell = std::make_shared<guests::Bell>(loop_);
+    const auto wakeup = std::make_shared<guests::Wakeup>(loop_);
     std::thread::id thread;
-    loop_.run_or_post([&, bell] {
+    loop_.run_or_post([&, wakeup] {
       begin(
-          [&thread, bell] {
+          [&thread, wakeup] {
             thread = std::this_thread::get_id();
-            bell->ring();
+            wakeup->notify();
           },
           reply_bytes);
     });
-    bell->wait();
+    wakeup->wait();
     return thread;
   }
 
@@ -147,12 +147,12 @@ TEST_F(Guests, SignalsWaitWhileAGuestRunsATask) {
     return sigismember(&mask, SIGUSR1) == 1;
   };
   bool was_blocked = false;
-  const auto bell = std::make_shared<guests::Bell>(loop_);
-  loop_.run_or_post([&, bell] {
+  const auto wakeup = std::make_shared<guests::Wakeup>(loop_);
+  loop_.run_or_post([&, wakeup] {
     was_blocked = loop_.on_loop_thread() || is_blocked();
-    bell->ring();
+    wakeup->notify();
   });
-  bell->wait();
+  wakeup->wait();
   EXPECT_TRUE(was_blocked);
   EXPECT_FALSE(is_blocked());
 }
@@ -167,8 +167,8 @@ TEST_F(Guests, TasksOfManyThreadsRunOneAtATimeInOrderAndTimersGoOn) {
   loop_.run_or_post([&] { loop_.run_at(loop_.now(), tick); });
   std::atomic<int> running = 0;
   const auto visit = [&] {
-    const auto bell = std::make_shared<guests::Bell>(loop_);
-    for (int posted = 0, ran = 0; ticks < kTicks; bell->wait()) {
+    const auto wakeup = std::make_shared<guests::Wakeup>(loop_);
+    for (int posted = 0, ran = 0; ticks < kTicks; wakeup->wait()) {
       for (int i = 0; i < 5; ++i) {
         loop_.run_or_post([&, number = posted++] {
           EXPECT_EQ(++running, 1);
@@ -176,7 +176,7 @@ TEST_F(Guests, TasksOfManyThreadsRunOneAtATimeInOrderAndTimersGoOn) {
           --running;
         });
       }
-      loop_.run_or_post([bell] { bell->ring(); });
+      loop_.run_or_post([wakeup] { wakeup->notify(); });
     }
   };
   {
