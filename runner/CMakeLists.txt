@@ -6,14 +6,14 @@ conclave_batch(hosts conclave_runner_hosts permit/checkpoint.cc permit/limit_fie
 conclave_batch(permits conclave_runner_permits permit/command_permit.cc permit/permit_acquirer.cc
   permit/rollout_policy.cc permit/semaphore_policy.cc permit/settling.cc policies/rollout_watch.cc)
 conclave_batch(hooks conclave_runner_hooks hooks/guarded_hooks.cc hooks/demotion_socket.cc hooks/hook_guardian.cc
-  hooks/candidacy.cc hooks/candidacy_end.cc hooks/hook_machine.cc hooks/priority_source.cc)
+  hooks/candidacy.cc hooks/hook_machine.cc hooks/priority_source.cc)
 conclave_batch(policies conclave_runner_policies policies/election.cc policies/election_setup.cc
   policies/election_wait.cc policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc
   health/check_options.cc)
 conclave_batch(supervisor conclave_runner_supervisor guardian/repeated_command.cc supervisor/queue_text.cc
   supervisor/signals.cc supervisor/supervisor.cc supervisor/wait_machine.cc)
 conclave_room(runner
-  SOURCES guardian/command_start.cc guardian/deadline.cc guardian/guarded_command.cc
+  SOURCES guardian/command_start.cc guardian/connection.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc guardian/terminal.cc
           run_end.cc ${health} ${hooks} ${hosts} ${permits}
           ${policies} ${supervisor}

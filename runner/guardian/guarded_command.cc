@@ -2,34 +2,18 @@
 
 #include <cerrno>
 #include <csignal>
-#include <cstring>
-#include <system_error>
 
-#include <fcntl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/guardian.h"
 #include "conclave/runner/guardian/process_tree.h"
 
 namespace conclave {
-namespace {
-
-// Room for the longest name and the longest key that a process can be given in its environment.
-constexpr int kLongestMessage = 512 * 1024;
-
-}  // namespace
 
 Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
                                                GuardOptions options, std::span<char> command_line) {
-  int pair[2];
-  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
-    return Error{Errc::io, "cannot make a socket pair: " + std::generic_category().message(errno)};
-  }
-  UniqueFd ours(pair[0]);
-  UniqueFd theirs(pair[1]);
-  ::setsockopt(ours.get(), SOL_SOCKET, SO_SNDBUF, &kLongestMessage, sizeof(kLongestMessage));
   // If the guardian is killed, its descendants become children of this process instead of init's.
   if (!options.repeated) adopt_orphans();
   // While SIGCHLD is ignored, the kernel discards exit statuses.
@@ -39,25 +23,17 @@ Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
   const bool has_children = ::waitid(P_ALL, 0, &any, WEXITED | WNOHANG | WNOWAIT) == 0;
   std::vector<pid_t> strangers = has_children ? descendants() : std::vector<pid_t>();
   const pid_t keeper = ::getpid();
-  const pid_t guardian = ::fork();
-  if (guardian < 0) {
-    return Error{Errc::io, "cannot fork: " + std::generic_category().message(errno)};
-  }
-  if (guardian == 0) {
-    ours.reset();
-    run_guardian(std::move(theirs), keeper, std::move(command), options, command_line);
-  }
-  return GuardedCommand(std::move(ours), guardian, options.repeated, std::move(strangers));
+  UniqueFd ours;
+  const auto guardian = fork_connected(ours, "lock-guardian", command_line, [&](UniqueFd theirs) {
+    run_guardian(std::move(theirs), keeper, std::move(command), options);
+  });
+  if (!guardian) return guardian.error();
+  return GuardedCommand(std::move(ours), *guardian, options.repeated, std::move(strangers));
 }
 
 int GuardedCommand::send(const ToGuardian& message) {
-  const std::string bytes = encode(message);
-  ssize_t sent = 0;
-  do {
-    // Does not block: a stopped guardian reads nothing, and this process has signals to handle.
-    sent = ::send(connection_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-  } while (sent < 0 && errno == EINTR);
-  return sent < 0 ? errno : 0;
+  // Does not block: a stopped guardian reads nothing, and this process has signals to handle.
+  return send_packet(connection_, encode(message), /*may_block=*/false);
 }
 
 void GuardedCommand::start(Duration ttl, Instant valid_until,
@@ -111,15 +87,9 @@ void GuardedCommand::terminate() {
 std::optional<CommandEnd> GuardedCommand::poll_end() {
   if (end_) return end_;
   continue_if_stopped(guardian_);
-  char bytes[256];
-  ssize_t size = 0;
-  // If the guardian ends before it has read the last extension, the kernel reports ECONNRESET once,
-  // and after that delivers the report that the guardian sent.
-  do {
-    size = ::recv(connection_.get(), bytes, sizeof(bytes), MSG_DONTWAIT);
-  } while (size < 0 && (errno == EINTR || errno == ECONNRESET));
-  if (size < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return std::nullopt;
-  if (size > 0) end_ = decode_command_end({bytes, static_cast<std::size_t>(size)});
+  const std::optional<std::string> packet = receive_packet(connection_);
+  if (!packet) return std::nullopt;
+  end_ = decode_command_end(*packet);
   if (!end_) {
     kill_all_descendants(strangers_);
     end_ = CommandEnd{.started = true, .cause = EndCause::abandoned};

@@ -1,15 +1,12 @@
 #include "conclave/runner/guardian/guardian.h"
 
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
 #include <optional>
-#include <string_view>
 #include <utility>
 
 #include <poll.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
@@ -19,6 +16,7 @@
 #include "conclave/base/check.h"
 #include "conclave/base/clock.h"
 #include "conclave/runner/guardian/command_start.h"
+#include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/message.h"
 #include "conclave/runner/guardian/notice.h"
@@ -157,9 +155,7 @@ class Guardian {
   }
 
   [[noreturn]] void report() {
-    const std::string bytes = encode(end_);
-    [[maybe_unused]] const ssize_t sent =
-        ::send(connection_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    send_packet(connection_, encode(end_), /*may_block=*/true);
     ::_exit(0);
   }
 
@@ -199,22 +195,16 @@ class Guardian {
   }
 
   void hear_keeper() {
-    // The length is asked for first: a message has no upper limit, and a short read would cut it.
-    std::string bytes;
-    ssize_t size = ::recv(connection_.get(), nullptr, 0, MSG_PEEK | MSG_TRUNC | MSG_DONTWAIT);
-    if (size > 0) {
-      bytes.resize(static_cast<std::size_t>(size));
-      size = ::recv(connection_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
-    }
-    if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (size <= 0) {
+    const std::optional<std::string> packet = receive_packet(connection_);
+    if (!packet) return;
+    if (packet->empty()) {
       if (!schedule_) ::_exit(0);
       schedule_->end(EndCause::abandoned, BootClock::now());
       // poll() would report the closed connection again and again.
       connection_.reset();
       return;
     }
-    const auto message = decode_to_guardian(bytes);
+    const auto message = decode_to_guardian(*packet);
     // Ignoring an unreadable message would leave the keeper waiting for an answer.
     CONCLAVE_CHECK(message, "the keeper is of the same program");
     obey(*message);
@@ -303,17 +293,8 @@ void fork_for_each_start(const UniqueFd& connection) {
 }  // namespace
 
 void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> command,
-                  const GuardOptions& options, std::span<char> command_line) {
+                  const GuardOptions& options) {
   const pid_t job = ::getpgid(keeper);
-  // Signals sent to the keeper's process group, or to all processes of its name, must not reach the
-  // guardian.
-  ::setpgid(0, 0);
-  constexpr std::string_view name = "lock-guardian";
-  ::prctl(PR_SET_NAME, name.data());
-  if (command_line.size() > name.size()) {
-    std::fill(command_line.begin(), command_line.end(), '\0');
-    std::copy(name.begin(), name.end(), command_line.begin());
-  }
   if (options.repeated) fork_for_each_start(connection);
   Guardian(std::move(connection), job, std::move(command), options).run();
 }

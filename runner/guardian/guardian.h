@@ -1,6 +1,5 @@
 #pragma once
 
-#include <span>
 #include <string>
 #include <vector>
 
@@ -30,10 +29,8 @@ struct GuardOptions {
 // and exits. With `repeated`, forks such a guardian for each `start`, until the connection closes.
 //
 // `keeper` is the process at the other end of the connection. Signals sent to the guardian itself
-// are passed on to the command. `command_line` is the memory of the process's arguments (the bytes
-// of argv). The guardian writes its own name there, so that `pkill -f` for the keeper does not
-// match it.
+// are passed on to the command.
 [[noreturn]] void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> command,
-                               const GuardOptions& options, std::span<char> command_line);
+                               const GuardOptions& options);
 
 }  // namespace conclave

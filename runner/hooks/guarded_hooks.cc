@@ -1,54 +1,34 @@
 #include "conclave/runner/hooks/guarded_hooks.h"
 
 #include <cerrno>
-#include <system_error>
 
 #include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
+#include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/process_tree.h"
 #include "conclave/runner/hooks/hook_guardian.h"
 
 namespace conclave::runner {
 namespace {
 
-// Room for the longest value that a process can be given in its environment.
-constexpr int kLongestHookRequest = 512 * 1024;
-
 bool send_hook_request(const UniqueFd& connection, HookRequest request, const ToGuardian& body,
                        election::StopReason reason = {}) {
   const std::string bytes =
       std::string{static_cast<char>(request), static_cast<char>(reason)} + encode(body);
   // An extension may be dropped, since the next one replaces it.
-  const int flags = MSG_NOSIGNAL | (request == HookRequest::extend ? MSG_DONTWAIT : 0);
-  ssize_t sent = 0;
-  do {
-    sent = ::send(connection.get(), bytes.data(), bytes.size(), flags);
-  } while (sent < 0 && errno == EINTR);
-  return sent >= 0;
+  return send_packet(connection, bytes, /*may_block=*/request != HookRequest::extend) == 0;
 }
 
 }  // namespace
 
 Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
                                            std::span<char> command_line) {
-  int pair[2];
-  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
-    return Error{Errc::io, "cannot make a socket pair: " + std::generic_category().message(errno)};
-  }
-  UniqueFd ours(pair[0]);
-  UniqueFd theirs(pair[1]);
-  ::setsockopt(ours.get(), SOL_SOCKET, SO_SNDBUF, &kLongestHookRequest, sizeof(int));
-  const pid_t guardian = ::fork();
-  if (guardian < 0) {
-    return Error{Errc::io, "cannot fork: " + std::generic_category().message(errno)};
-  }
-  if (guardian == 0) {
-    ours.reset();
+  UniqueFd ours;
+  const auto guardian = fork_connected(ours, "hook-guardian", command_line, [&](UniqueFd theirs) {
     run_hook_guardian(std::move(theirs), setting, command_line);
-  }
-  return GuardedHooks(std::move(ours), guardian);
+  });
+  if (!guardian) return guardian.error();
+  return GuardedHooks(std::move(ours), *guardian);
 }
 
 bool GuardedHooks::order(const election::Order& order, Instant valid_until,
@@ -81,19 +61,15 @@ void GuardedHooks::pass_signal(int signal) {
 std::optional<GuardedHooks::Message> GuardedHooks::next() {
   if (is_gone()) return std::nullopt;
   continue_if_stopped(guardian_);
-  char bytes[256];
-  ssize_t size = 0;
-  do {
-    size = ::recv(connection_.get(), bytes, sizeof(bytes), MSG_DONTWAIT);
-  } while (size < 0 && (errno == EINTR || errno == ECONNRESET));
-  if (size < 0 && errno == EAGAIN) return std::nullopt;
-  if (size <= 0) {
+  const std::optional<std::string> packet = receive_packet(connection_);
+  if (!packet) return std::nullopt;
+  if (packet->empty()) {
     // The guardians of its hooks and its command have the connection, too, so they have ended.
     connection_.reset();
     return std::nullopt;
   }
-  const auto end = decode_command_end({bytes + 1, static_cast<std::size_t>(size - 1)});
-  return Message{static_cast<election::Report>(bytes[0]), end.value_or(CommandEnd{})};
+  const auto end = decode_command_end(packet->substr(1));
+  return Message{static_cast<election::Report>(packet->front()), end.value_or(CommandEnd{})};
 }
 
 bool take_over_demotion(const std::string& identity, int cancel_fd) {

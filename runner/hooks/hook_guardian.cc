@@ -1,7 +1,6 @@
 #include "conclave/runner/hooks/hook_guardian.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <optional>
@@ -10,13 +9,13 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
 
@@ -70,15 +69,10 @@ class HookGuardian {
  private:
   bool read_request() {
     if (!connection_.valid()) return false;
-    std::string bytes;
-    ssize_t size = ::recv(connection_.get(), nullptr, 0, MSG_PEEK | MSG_TRUNC | MSG_DONTWAIT);
-    if (size > 0) {
-      bytes.resize(static_cast<std::size_t>(size));
-      size = ::recv(connection_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
-    }
-    if (size < 0 && (errno == EAGAIN || errno == EINTR)) return false;
-    if (size < 0 && errno == ECONNRESET) return true;
-    if (size <= 0) {
+    const std::optional<std::string> packet = receive_packet(connection_);
+    if (!packet) return false;
+    const std::string& bytes = *packet;
+    if (bytes.empty()) {
       connection_.reset();
       if (machine_.is_demotion_due()) listener_ = listen_for_next_process(setting_.identity);
       machine_.abandon(BootClock::now());
@@ -129,7 +123,7 @@ class HookGuardian {
     using Kind = HookAction::Kind;
     if (action.kind == Kind::report) {
       const std::string bytes = static_cast<char>(action.report) + encode(command_end_);
-      ::send(connection_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+      send_packet(connection_, bytes, /*may_block=*/true);
       return;
     }
     const bool is_command = action.job == HookJob::command;
@@ -247,15 +241,6 @@ void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
   sigset_t all;
   sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
-  // Signals for the supervisor's process group, or for all processes of its name, must not reach
-  // the guardian.
-  ::setpgid(0, 0);
-  constexpr std::string_view name = "hook-guardian";
-  ::prctl(PR_SET_NAME, std::string(name).c_str());
-  if (command_line.size() > name.size()) {
-    std::ranges::fill(command_line, '\0');
-    std::ranges::copy(name, command_line.begin());
-  }
   // The supervisor's other guardians end when its ends of their connections are closed everywhere.
   for (int fd = STDERR_FILENO + 1; fd < connection.get(); ++fd) {
     if (::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);

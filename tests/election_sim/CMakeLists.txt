@@ -5,7 +5,6 @@ conclave_test(election_sim_test
           model_guardian.cc ${standing}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
           ${CMAKE_SOURCE_DIR}/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy.cc
-          ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy_end.cc
   LINKS recipe_process
   LABELS sim core
   TIMEOUT 300)

@@ -1,8 +1,8 @@
-#include "conclave/runner/hooks/candidacy_end.h"
-
 #include <csignal>
 
 #include <gtest/gtest.h>
+
+#include "conclave/runner/hooks/candidacy.h"
 
 namespace conclave::runner {
 namespace {
