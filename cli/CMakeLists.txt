@@ -23,7 +23,7 @@ cli_folder(accounts accounts.cc)
 
 cli_folder(completion completion_verbs.cc typed_line.cc)
 
-cli_folder(turns queue_pace.cc queue_text.cc supervised.cc turn_queue.cc)
+cli_folder(turns queue_text.cc supervised.cc turn_queue.cc)
 
 cli_folder(lock lock.cc lock_verbs.cc)
 
@@ -31,7 +31,7 @@ cli_folder(election elect.cc election_operator.cc election_verbs.cc)
 
 cli_folder(once once.cc once_text.cc once_verbs.cc)
 
-cli_folder(semaphore checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc semaphore_verbs.cc
+cli_folder(semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc semaphore_verbs.cc
   semaphore_watch.cc)
 
 cli_folder(rollout plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc rollout_text.cc rollout_verbs.cc)

@@ -15,8 +15,7 @@ conclave_batch(supervisor conclave_runner_supervisor guardian/repeated_command.c
 conclave_room(runner
   SOURCES guardian/command_start.cc guardian/connection.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc guardian/terminal.cc
-          run_end.cc ${health} ${hooks} ${hosts} ${permits}
-          ${policies} ${supervisor}
+          run_end.cc ${health} ${hooks} ${hosts} ${permits} ${policies} ${supervisor}
   DEPENDS base api store client machine session lock election once semaphore rollout registry tls
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_lightly(conclave_runner)

@@ -70,16 +70,14 @@ int listen(const Arguments& arguments, const std::string& name) {
 // Prints the present leader's value, for scripts; with --write-out json, everything that is known
 // about the leader.
 int show_leader(const Arguments& arguments, const std::string& name) {
-  const std::string format = arguments.text("write-out");
-  if (format != "simple" && format != "json") {
-    return fail({Errc::invalid_argument, "--leader goes with --write-out simple or json"});
-  }
+  const Result<bool> json = wants_json(arguments, "--leader");
+  if (!json) return fail(json.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto leader = Election::leader(*client, name);
   if (!leader) return fail(of_store(leader.error()));
   int status = 0;
-  if (format == "json") {
+  if (*json) {
     status = print(leader_json(name, *leader));
   } else if (*leader) {
     status = print((*leader)->value + "\n");

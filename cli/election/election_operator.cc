@@ -6,6 +6,7 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/cli/turns/turn_queue.h"
 #include "conclave/election/election.h"
 #include "conclave/runner/policies/election.h"
 
@@ -66,16 +67,10 @@ Json election_json(const ElectionStatus& status) {
   return out;
 }
 
-Result<bool> wants_election_json(const Arguments& arguments, const std::string& flag) {
-  const std::string format = arguments.text("write-out");
-  if (format == "simple" || format == "json") return format == "json";
-  return Error{Errc::invalid_argument, flag + " goes with --write-out simple or json"};
-}
-
 }  // namespace
 
 int list_elections(const Arguments& arguments, const std::string& name) {
-  const Result<bool> json = wants_election_json(arguments, "--list");
+  const Result<bool> json = wants_json(arguments, "--list");
   if (!json) return fail(json.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
@@ -93,7 +88,7 @@ int list_elections(const Arguments& arguments, const std::string& name) {
 }
 
 int hand_over_election(const Arguments& arguments, const std::string& name) {
-  const Result<bool> json = wants_election_json(arguments, "--hand-over");
+  const Result<bool> json = wants_json(arguments, "--hand-over");
   if (!json) return fail(json.error());
   std::optional<Instant> deadline;
   if (arguments.has("timeout")) {

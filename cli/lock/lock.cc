@@ -15,6 +15,7 @@
 #include "conclave/lock/detached_lock.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/lock/lock_token.h"
+#include "conclave/lock/mutex.h"
 
 namespace conclave::cli {
 namespace {
@@ -54,7 +55,15 @@ Result<runner::LockRequest> lock_request(const Arguments& arguments) {
   return request;
 }
 
-int list_all_locks(const Arguments& arguments) {
+int list_queue(const Arguments& arguments, const std::string& name, bool in_json) {
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const auto queue = Mutex::list(*client, name);
+  if (!queue) return fail(of_store(queue.error()));
+  return print(in_json ? queue_json(name, *queue) : queue_text(name, *queue));
+}
+
+int list_all_locks(const Arguments& arguments, bool in_json) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   auto list = list_locks(*client);
@@ -66,7 +75,7 @@ int list_all_locks(const Arguments& arguments) {
     return fail(error);
   }
   std::erase_if(list->queues, [](const ListedQueue& one) { return one.kind != QueueKind::lock; });
-  if (arguments.text("write-out") == "json") {
+  if (in_json) {
     const auto json = [](const ListedQueue& one) { return queue_object(one.name, one.queue); };
     Json out = Json::object().add("revision", list->revision);
     return print(out.add("locks", Json::array(list->queues, json)).line());
@@ -129,18 +138,16 @@ int take_lock(const Invocation& invocation) {
 int run_lock(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
   const bool lists = arguments.is_set("list");
-  const std::string format = arguments.text("write-out");
-  if ((lists || arguments.is_set("detach")) && format != "simple" && format != "json") {
-    const std::string flag = lists ? "--list" : "--detach";
-    return fail({Errc::invalid_argument, flag + " goes with --write-out simple or json"});
-  }
+  const bool is_text_or_json = lists || arguments.is_set("detach");
+  const Result<bool> json = wants_json(arguments, lists ? "--list" : "--detach");
+  if (is_text_or_json && !json) return fail(json.error());
   if (arguments.operands.empty()) {
-    if (lists) return list_all_locks(arguments);
+    if (lists) return list_all_locks(arguments, *json);
     return fail(lock_usage("too few arguments: conclave lock NAME"));
   }
   const std::string& name = arguments.operands.front();
   if (name.empty()) return fail({Errc::invalid_argument, "NAME must not be empty"});
-  if (lists) return list_queue(arguments, name);
+  if (lists) return list_queue(arguments, name, *json);
   if (arguments.has("break")) return break_holder(arguments, name);
   for (const char* action : {"renew", "downgrade"}) {
     if (arguments.has(action)) return use_token(arguments, action, arguments.text(action));

@@ -6,16 +6,15 @@
 
 #include "conclave/cli/once/once_text.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
 namespace {
 
 int list_jobs(const Arguments& arguments) {
-  const std::string format = arguments.text("write-out");
-  if (format != "simple" && format != "json") {
-    return fail({Errc::invalid_argument, "--list goes with --write-out simple or json"});
-  }
+  const Result<bool> json = wants_json(arguments, "--list");
+  if (!json) return fail(json.error());
   if (!arguments.command.empty()) {
     return fail({Errc::invalid_argument, "--list runs no COMMAND: " + arguments.command.front()});
   }
@@ -24,7 +23,7 @@ int list_jobs(const Arguments& arguments) {
   if (!client) return fail(client.error());
   const auto list = Once::list(*client, name);
   if (!list) return fail(list.error());
-  return print(format == "json" ? jobs_json(*list) : jobs_text(name, *list));
+  return print(*json ? jobs_json(*list) : jobs_text(name, *list));
 }
 
 Result<OnceOptions> once_options(const Arguments& arguments) {

@@ -9,8 +9,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/cli/semaphore/semaphore_text.h"
-#include "conclave/cli/turns/queue_pace.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/poll_store.h"
 

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <chrono>
-
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/supervisor/supervisor.h"
 
@@ -13,10 +11,5 @@ Result<runner::SupervisorOptions> supervisor_options(const Invocation& invocatio
 
 // Prints the error of a supervised verb, if it has one, and returns the exit status.
 int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome);
-
-// Parts of supervisor_options().
-Result<std::chrono::seconds> ttl_of(const Arguments& arguments);
-Result<int> conflict_status_of(const Arguments& arguments);
-Result<GuardOptions> guard_options(const Arguments& arguments);
 
 }  // namespace conclave::cli

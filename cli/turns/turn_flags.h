@@ -22,8 +22,6 @@ inline constexpr Flag kQuietFlag{
 inline constexpr Flag kLeaveRunningFlag{
     .name = "leave-running",
     .help = "do not end processes that COMMAND leaves behind; they run on after the release"};
-inline constexpr Flag kListFlag{
-    .name = "list", .help = "show holder and waiters instead", .acts_on_existing = true};
 inline constexpr Flag kBreakFlag{
     .name = "break",
     .kind = FlagKind::number,

@@ -23,16 +23,10 @@ Error not_the_holder(const std::string& name, std::int64_t fence, const QueueSta
 
 }  // namespace
 
-int list_queue(const Arguments& arguments, const std::string& name) {
+Result<bool> wants_json(const Arguments& arguments, const std::string& action) {
   const std::string format = arguments.text("write-out");
-  if (format != "simple" && format != "json") {
-    return fail({Errc::invalid_argument, "--list goes with --write-out simple or json"});
-  }
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto queue = Mutex::list(*client, name);
-  if (!queue) return fail(of_store(queue.error()));
-  return print(format == "json" ? queue_json(name, *queue) : queue_text(name, *queue));
+  if (format == "simple" || format == "json") return format == "json";
+  return Error{Errc::invalid_argument, action + " goes with --write-out simple or json"};
 }
 
 int break_holder(const Arguments& arguments, const std::string& name) {

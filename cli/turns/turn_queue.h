@@ -6,13 +6,11 @@
 
 namespace conclave::cli {
 
-// The operator's commands on the queue of a lock or an election. Each returns the exit status.
-
-// Prints the holder and those who wait.
-int list_queue(const Arguments& arguments, const std::string& name);
+// For an action, such as "--list", that prints only text or JSON. Errors: invalid_argument.
+Result<bool> wants_json(const Arguments& arguments, const std::string& action);
 
 // Takes the turn from the holder whose fence --break names. If another holds it by now, nothing is
-// changed.
+// changed. Returns the exit status.
 int break_holder(const Arguments& arguments, const std::string& name);
 
 }  // namespace conclave::cli

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/cli/turns/queue_pace.h"
+#include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/runner/permit/permit_acquirer.h"
 
 namespace conclave::cli {

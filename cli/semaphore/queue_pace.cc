@@ -1,4 +1,4 @@
-#include "conclave/cli/turns/queue_pace.h"
+#include "conclave/cli/semaphore/queue_pace.h"
 
 #include <algorithm>
 #include <utility>
