@@ -27,7 +27,7 @@ cli_folder(turns queue_text.cc supervised.cc turn_queue.cc)
 
 cli_folder(lock lock.cc lock_verbs.cc)
 
-cli_folder(election elect.cc election_operator.cc election_verbs.cc)
+cli_folder(election elect.cc election_text.cc election_verbs.cc)
 
 cli_folder(once once.cc once_text.cc once_verbs.cc)
 

@@ -1,9 +1,13 @@
+#include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <cstdio>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "conclave/base/text/text.h"
-#include "conclave/cli/election/election_operator.h"
+#include "conclave/cli/election/election_text.h"
 #include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/supervised.h"
@@ -15,16 +19,113 @@
 namespace conclave::cli {
 namespace {
 
+// The flags of `elect`, but for those that supervisor_options() reads.
+struct ElectFlags {
+  enum class Action : std::uint8_t { campaign, listen, leader, list, hand_over, take_away };
+  Action action = Action::campaign;
+  std::string name{};  // empty only for --list
+  std::string format{};
+  runner::ElectionRequest request{};  // to campaign
+  bool shows_vacancies = false;
+  std::string successor{};
+  std::optional<std::chrono::milliseconds> hand_over_timeout{};
+  std::int64_t fence = 0;  // of --break
+};
+
+Error wrong_election_flag(const std::string& why) {
+  return {Errc::invalid_argument, why};
+}
+
+// The part of elect_flags() that reads a candidate's flags.
+Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments) {
+  for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
+    if (arguments.has(flag) && trimmed(arguments.text(flag)).empty()) {
+      return wrong_election_flag(std::string("--") + flag + " takes a shell line");
+    }
+  }
+  const auto check = check_options(arguments);
+  if (!check) return check.error();
+  std::vector<std::string> identity = endpoints_of(arguments);
+  std::ranges::sort(identity);
+  identity.insert(identity.end(), arguments.operands.begin(), arguments.operands.end());
+  runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
+                                                .value = arguments.operands.at(1),
+                                                .rank = arguments.number("priority"),
+                                                .preempts = arguments.is_set("preempt"),
+                                                .stays = arguments.is_set("stay")},
+                                  .hooks = {.on_leader = arguments.text("on-leader"),
+                                            .on_follower = arguments.text("on-follower"),
+                                            .on_demote = arguments.text("on-demote"),
+                                            .identity = joined(identity, "\n")},
+                                  .check = *check,
+                                  .priority_from = arguments.text("priority-from")};
+  if (arguments.has("register")) request.service = arguments.text("register");
+  if (arguments.has("hook-timeout")) {
+    request.hook_timeout = arguments.duration("hook-timeout");
+    if (request.hook_timeout->count() <= 0 || request.hook_timeout > std::chrono::hours(8760)) {
+      return wrong_election_flag("--hook-timeout is longer than 0, and at most 8760h");
+    }
+  }
+  return request;
+}
+
+Result<ElectFlags> elect_flags(const Arguments& arguments) {
+  using Action = ElectFlags::Action;
+  // A flag of a check that never runs would let the user believe that something is checked.
+  for (const Flag& flag : kCheckFlags) {
+    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
+    const bool has_use = arguments.has("check") || (is_pace && arguments.has("priority-from"));
+    if (arguments.has(flag.name) && !has_use) {
+      return wrong_election_flag(std::string("--").append(flag.name) + " needs --check");
+    }
+  }
+  ElectFlags flags{.format = arguments.text("write-out")};
+  if (!arguments.operands.empty()) {
+    flags.name = arguments.operands.front();
+    if (flags.name.empty()) return wrong_election_flag("NAME must not be empty");
+  } else if (!arguments.is_set("list")) {
+    return wrong_election_flag("elect needs a NAME; only --list goes without one");
+  }
+  Result<bool> json = false;
+  if (arguments.is_set("listen") && !flags.name.empty()) {
+    flags.action = Action::listen;
+    flags.shows_vacancies = arguments.is_set("vacancies");
+  } else if (arguments.is_set("leader") && !flags.name.empty()) {
+    flags.action = Action::leader;
+    json = wants_json(arguments, "--leader");
+  } else if (arguments.is_set("list")) {
+    flags.action = Action::list;
+    json = wants_json(arguments, "--list");
+  } else if (arguments.has("hand-over")) {
+    flags.action = Action::hand_over;
+    json = wants_json(arguments, "--hand-over");
+    flags.successor = arguments.text("hand-over");
+    if (arguments.has("timeout")) flags.hand_over_timeout = arguments.duration("timeout");
+    if (flags.hand_over_timeout && flags.hand_over_timeout->count() <= 0) {
+      return wrong_election_flag("--timeout of a hand-over must be longer than 0");
+    }
+  } else if (arguments.has("break")) {
+    flags.action = Action::take_away;
+    flags.fence = arguments.number("break");
+  } else if (arguments.operands.size() < 2) {
+    return wrong_election_flag(
+        "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break");
+  } else {
+    const auto request = candidate_flags(arguments);
+    if (!request) return request.error();
+    flags.request = *request;
+  }
+  if (!json) return json.error();
+  return flags;
+}
+
 // The leader's key as the store has it at a revision (0: the newest). If the key cannot be read, or
 // the format shows only key and value, makes the reply from `leader`.
 etcdserverpb::RangeResponse leader_reply(Client& client, const Arguments& arguments,
-                                         const Leader& leader, std::int64_t revision) {
-  if (arguments.text("write-out") != "simple") {
-    etcdserverpb::RangeRequest request;
-    request.set_key(leader.key);
-    request.set_revision(revision);
-    const auto reply = call<etcdserverpb::RangeResponse>(
-        client, arguments, "/etcdserverpb.KV/Range", request, CallKind::read);
+                                         const ElectFlags& flags, const Leader& leader,
+                                         std::int64_t revision) {
+  if (flags.format != "simple") {
+    const auto reply = read_key(client, arguments, leader.key, revision);
     if (reply && reply->kvs_size() > 0) return *reply;
   }
   etcdserverpb::RangeResponse known;
@@ -38,22 +139,33 @@ etcdserverpb::RangeResponse leader_reply(Client& client, const Arguments& argume
   return known;
 }
 
-int listen(const Arguments& arguments, const std::string& name) {
+int campaign(const Invocation& invocation, const ElectFlags& flags) {
+  const Arguments& arguments = invocation.arguments;
+  const auto printer = printer_of(arguments);
+  if (!printer) return fail(printer.error());
+  const auto options = supervisor_options(invocation);
+  if (!options) return fail(options.error());
+  const auto print_leader = [&](Client& client, const Leader& leader) {
+    return print((*printer)->get(leader_reply(client, arguments, flags, leader, 0)));
+  };
+  return finish(arguments, runner::run_candidate(*options, flags.request, print_leader));
+}
+
+int listen(Client& client, const Arguments& arguments, const ElectFlags& flags) {
   auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const bool simple = arguments.text("write-out") == "simple";
+  const bool simple = flags.format == "simple";
   // The observer would wait for ever for an unreachable store. This read comes first, so that a
   // wrong endpoint gives an error.
-  if (const auto reached = Election::leader(*client, name); !reached) return fail(reached.error());
-  Observer observer = Election::observe(*client, name);
+  if (const auto reached = Election::leader(client, flags.name); !reached)
+    return fail(reached.error());
+  Observer observer = Election::observe(client, flags.name);
   for (;;) {
     const auto change = observer.next();
     if (!change) return fail(change.error());
     if (change->gap) std::fputs("conclave: leaders may have been missed here\n", stderr);
     if (!change->leader) {
-      if (!arguments.is_set("vacancies")) continue;
+      if (!flags.shows_vacancies) continue;
       // A reply without a key; as text, two empty lines in the place of key and value.
       etcdserverpb::RangeResponse nobody;
       nobody.mutable_header()->set_revision(change->revision);
@@ -61,7 +173,8 @@ int listen(const Arguments& arguments, const std::string& name) {
       if (status != 0) return status;
       continue;
     }
-    auto reply = leader_reply(*client, arguments, *change->leader, change->leader->mod_revision);
+    auto reply =
+        leader_reply(client, arguments, flags, *change->leader, change->leader->mod_revision);
     reply.clear_count();
     if (const int status = print((*printer)->get(reply)); status != 0) return status;
   }
@@ -69,104 +182,67 @@ int listen(const Arguments& arguments, const std::string& name) {
 
 // Prints the present leader's value, for scripts; with --write-out json, everything that is known
 // about the leader.
-int show_leader(const Arguments& arguments, const std::string& name) {
-  const Result<bool> json = wants_json(arguments, "--leader");
-  if (!json) return fail(json.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto leader = Election::leader(*client, name);
+int show_leader(Client& client, const ElectFlags& flags) {
+  const auto leader = Election::leader(client, flags.name);
   if (!leader) return fail(of_store(leader.error()));
   int status = 0;
-  if (*json) {
-    status = print(leader_json(name, *leader));
+  if (flags.format == "json") {
+    status = print(leader_json(flags.name, *leader));
   } else if (*leader) {
     status = print((*leader)->value + "\n");
   }
   if (status != 0 || *leader) return status;
-  return fail({Errc::not_found, "nobody leads " + name_text(name)});
+  return fail({Errc::not_found, "nobody leads " + name_text(flags.name)});
 }
 
-int print_leader(Client& client, const Arguments& arguments, const Leader& leader) {
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  return print((*printer)->get(leader_reply(client, arguments, leader, 0)));
-}
-
-// Errors: invalid_argument, naming the flag.
-Result<runner::ElectionRequest> election_request(const Arguments& arguments) {
-  for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
-    if (arguments.has(flag) && trimmed(arguments.text(flag)).empty()) {
-      return Error{Errc::invalid_argument, std::string("--") + flag + " takes a shell line"};
-    }
+int list_elections(Client& client, const ElectFlags& flags) {
+  if (!flags.name.empty()) {
+    const auto status = Election::status(client, flags.name);
+    if (!status) return fail(of_store(status.error()));
+    return print(flags.format == "json" ? election_json(*status).line() : election_text(*status));
   }
-  const auto check = check_options(arguments);
-  if (!check) return check.error();
-  runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
-                                                .value = arguments.operands.at(1),
-                                                .rank = arguments.number("priority"),
-                                                .preempts = arguments.is_set("preempt"),
-                                                .stays = arguments.is_set("stay")},
-                                  .check = *check,
-                                  .priority_from = arguments.text("priority-from"),
-                                  .on_leader = arguments.text("on-leader"),
-                                  .on_follower = arguments.text("on-follower"),
-                                  .on_demote = arguments.text("on-demote"),
-                                  .endpoints = endpoints_of(arguments)};
-  if (arguments.has("register")) request.service = arguments.text("register");
-  if (arguments.has("hook-timeout")) {
-    const std::chrono::milliseconds timeout = arguments.duration("hook-timeout");
-    if (timeout.count() <= 0 || timeout > std::chrono::hours(8760)) {
-      return Error{Errc::invalid_argument, "--hook-timeout is longer than 0, and at most 8760h"};
-    }
-    request.hook_timeout = timeout;
-  }
-  return request;
+  const auto all = Election::list_all(client);
+  if (!all) return fail(of_store(all.error()));
+  if (flags.format == "json")
+    return print(Json::object().add("elections", Json::array(*all, election_json)).line());
+  std::string text;
+  for (const ElectionStatus& status : *all) text += election_text(status);
+  return print(text);
 }
 
-// A flag of a check that never runs would let the user believe that something is checked.
-Result<void> refuse_unused_check_flags(const Arguments& arguments) {
-  for (const Flag& flag : kCheckFlags) {
-    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
-    const bool has_use = arguments.has("check") || (is_pace && arguments.has("priority-from"));
-    if (arguments.has(flag.name) && !has_use) {
-      return Error{Errc::invalid_argument, std::string("--").append(flag.name) + " needs --check"};
-    }
+int hand_over_election(Client& client, const ElectFlags& flags) {
+  std::optional<Instant> deadline;
+  if (flags.hand_over_timeout) deadline = BootClock::now() + *flags.hand_over_timeout;
+  const auto done = Election::hand_over(client, flags.name, flags.successor, {}, deadline);
+  if (!done) {
+    Error error = runner::with_election_rights(flags.name, of_store(done.error()));
+    if (error.code == Errc::would_block) error.code = Errc::refused;
+    error.message = printable(error.message);
+    return fail(error);
   }
-  return {};
-}
-
-int campaign(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  if (const auto printer = printer_of(arguments); !printer) return fail(printer.error());
-  const auto options = supervisor_options(invocation);
-  if (!options) return fail(options.error());
-  const auto request = election_request(arguments);
-  if (!request) return fail(request.error());
-  const auto print = [&](Client& client, const Leader& leader) {
-    return print_leader(client, arguments, leader);
-  };
-  return finish(arguments, runner::run_candidate(*options, *request, print));
+  if (flags.format == "json") return print(leader_json(flags.name, done->leader));
+  const std::string who = name_text(done->leader.value);
+  if (done->former.key == done->leader.key) {
+    return print(who + " leads " + name_text(flags.name) + " already\n");
+  }
+  return print(name_text(flags.name) + " handed over from " + name_text(done->former.value) +
+               " to " + who + ", fence " + std::to_string(done->leader.fence.revision) + "\n");
 }
 
 }  // namespace
 
 int run_elect(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  if (const auto good = refuse_unused_check_flags(arguments); !good) return fail(good.error());
-  if (arguments.operands.empty()) {
-    if (arguments.is_set("list")) return list_elections(arguments, "");
-    return fail({Errc::invalid_argument, "elect needs a NAME; only --list goes without one"});
-  }
-  const std::string& name = arguments.operands.at(0);
-  if (name.empty()) return fail({Errc::invalid_argument, "NAME must not be empty"});
-  if (arguments.is_set("listen")) return listen(arguments, name);
-  if (arguments.is_set("leader")) return show_leader(arguments, name);
-  if (arguments.is_set("list")) return list_elections(arguments, name);
-  if (arguments.has("hand-over")) return hand_over_election(arguments, name);
-  if (arguments.has("break")) return break_holder(arguments, name);
-  if (arguments.operands.size() == 2) return campaign(invocation);
-  return fail({Errc::invalid_argument,
-               "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break"});
+  using Action = ElectFlags::Action;
+  const auto flags = elect_flags(invocation.arguments);
+  if (!flags) return fail(flags.error());
+  if (flags->action == Action::campaign) return campaign(invocation, *flags);
+  auto client = connect(invocation.arguments);
+  if (!client) return fail(client.error());
+  if (flags->action == Action::listen) return listen(*client, invocation.arguments, *flags);
+  if (flags->action == Action::leader) return show_leader(*client, *flags);
+  if (flags->action == Action::list) return list_elections(*client, *flags);
+  if (flags->action == Action::hand_over) return hand_over_election(*client, *flags);
+  return break_holder(*client, flags->name, flags->fence);
 }
 
 }  // namespace conclave::cli

@@ -1,6 +1,8 @@
 #include "conclave/runner/policies/lock.h"
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,53 +22,97 @@
 namespace conclave::cli {
 namespace {
 
-// In the simple format, prints only the key; in the others, the store's whole record of it.
-int print_key(Client& client, const Arguments& arguments, const std::string& key) {
-  if (arguments.text("write-out") == "simple") return print(key + "\n");
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  etcdserverpb::RangeRequest request;
-  request.set_key(key);
-  auto reply = call<etcdserverpb::RangeResponse>(client, arguments, "/etcdserverpb.KV/Range",
-                                                 request, CallKind::read);
-  if (!reply) return fail(reply.error());
-  return print((*printer)->get(*reply));
-}
+// The flags of `lock` and `unlock`, but for those that supervisor_options() reads.
+struct LockFlags {
+  enum class Action : std::uint8_t { hold, detach, list, take_away, renew, downgrade, unlock };
+  Action action = Action::hold;
+  std::string name{};  // empty only for --list
+  std::string format{};
+  runner::LockRequest request{};  // to hold or to detach
+  std::int64_t fence = 0;         // of --break
+  std::string token{};
+  std::chrono::milliseconds request_timeout{};
+};
 
-Error lock_usage(std::string text) {
-  return {Errc::invalid_argument, std::move(text) + "; see conclave lock --help"};
-}
-
-// An empty name in --also is refused: it may be a variable that is not set.
-Result<runner::LockRequest> lock_request(const Arguments& arguments) {
-  runner::LockRequest request{.names = {arguments.operands.front()},
-                              .label = arguments.text("label"),
-                              .shared = arguments.is_set("shared")};
-  if (request.label.empty() && !arguments.command.empty())
-    request.label = arguments.command.front();
-  if (!arguments.has("also")) return request;
-  const std::string text = arguments.text("also");
-  std::vector<std::string>& names = request.names;
-  for (const std::string_view name : items_of(text, ',')) {
-    if (name.empty()) return lock_usage("--also has an empty name");
-    if (std::ranges::find(names, name) == names.end()) names.emplace_back(name);
-    if (names.size() > 32) return lock_usage("at most 32 locks can be taken at once");
+Result<LockFlags> lock_flags(const Arguments& arguments) {
+  using enum LockFlags::Action;
+  const auto wrong = [](const std::string& why) {
+    return Error{Errc::invalid_argument, why + "; see conclave lock --help"};
+  };
+  LockFlags flags{.format = arguments.text("write-out"),
+                  .request_timeout = arguments.duration("command-timeout")};
+  if (arguments.verb->name == "unlock") {
+    flags.action = unlock;
+    flags.token = arguments.operands.at(1);
+  } else if (arguments.is_set("list") || arguments.is_set("detach")) {
+    flags.action = arguments.is_set("list") ? list : detach;
+    const Result<bool> json = wants_json(arguments, flags.action == list ? "--list" : "--detach");
+    if (!json) return json.error();
+  } else if (arguments.has("break")) {
+    flags.action = take_away;
+    flags.fence = arguments.number("break");
+  } else if (arguments.has("renew") || arguments.has("downgrade")) {
+    flags.action = arguments.has("renew") ? renew : downgrade;
+    flags.token = arguments.text(flags.action == renew ? "renew" : "downgrade");
   }
-  return request;
+  if (arguments.operands.empty()) {
+    if (flags.action == list) return flags;
+    return wrong("too few arguments: conclave lock NAME");
+  }
+  flags.name = arguments.operands.front();
+  if (flags.name.empty()) return Error{Errc::invalid_argument, "NAME must not be empty"};
+  if (flags.action != hold && flags.action != detach) return flags;
+  if (flags.action == detach && !arguments.has("ttl")) {
+    return wrong("--detach needs --ttl, the time for which the lock stays held");
+  }
+  auto& [names, label, shared] = flags.request;
+  names = {flags.name};
+  label = arguments.text("label");
+  if (label.empty() && !arguments.command.empty()) label = arguments.command.front();
+  shared = arguments.is_set("shared");
+  if (!arguments.has("also")) return flags;
+  const std::string also = arguments.text("also");
+  for (const std::string_view name : items_of(also, ',')) {
+    // It may be a variable that is not set.
+    if (name.empty()) return wrong("--also has an empty name");
+    if (std::ranges::find(names, name) == names.end()) names.emplace_back(name);
+    if (names.size() > 32) return wrong("at most 32 locks can be taken at once");
+  }
+  return flags;
 }
 
-int list_queue(const Arguments& arguments, const std::string& name, bool in_json) {
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto queue = Mutex::list(*client, name);
+int take_lock(const Invocation& invocation, const LockFlags& flags) {
+  const Arguments& arguments = invocation.arguments;
+  const auto options = supervisor_options(invocation);
+  if (!options) return fail(options.error());
+  if (flags.action == LockFlags::Action::detach) {
+    const auto print_token = [&](const DetachedLock& lock) {
+      Json json = Json::object().add("name", flags.name).add("token", lock.token);
+      json.add("fence", lock.guard.fence().revision).add("ttl_s", options->ttl.count());
+      return print(flags.format == "json" ? json.line() : lock.token + "\n");
+    };
+    return finish(arguments, runner::take_detached_lock(*options, flags.request, print_token));
+  }
+  const auto printer = printer_of(arguments);
+  if (!printer) return fail(printer.error());
+  // The simple format has only the key; the others have the store's whole record of it.
+  const auto print_key = [&](Client& client, const std::string& key) {
+    if (flags.format == "simple") return print(key + "\n");
+    const auto reply = read_key(client, arguments, key);
+    return reply ? print((*printer)->get(*reply)) : fail(reply.error());
+  };
+  return finish(arguments, runner::hold_lock(*options, flags.request, print_key));
+}
+
+int list_queue(Client& client, const LockFlags& flags) {
+  const auto queue = Mutex::list(client, flags.name);
   if (!queue) return fail(of_store(queue.error()));
-  return print(in_json ? queue_json(name, *queue) : queue_text(name, *queue));
+  return print(flags.format == "json" ? queue_json(flags.name, *queue)
+                                      : queue_text(flags.name, *queue));
 }
 
-int list_all_locks(const Arguments& arguments, bool in_json) {
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  auto list = list_locks(*client);
+int list_all_locks(Client& client, bool in_json) {
+  auto list = list_locks(client);
   if (!list) {
     Error error = of_store(list.error());
     if (error.reason == ErrorReason::missing_right) {
@@ -85,21 +131,16 @@ int list_all_locks(const Arguments& arguments, bool in_json) {
   return print(text.empty() ? "no lock is held\n" : text);
 }
 
-// For unlock, --renew and --downgrade.
-int use_token(const Arguments& arguments, const std::string& action, const std::string& token) {
-  const std::string& name = arguments.operands.front();
-  if (const auto held = locks::guard_of_token(name, token); !held) return fail(held.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto timeout = arguments.duration("command-timeout");
+int use_token(Client& client, const Arguments& arguments, const LockFlags& flags) {
   Result<void> done;
-  if (action == "renew") {
-    const auto renewed = DetachedLock::renew(*client, name, token, timeout);
+  if (flags.action == LockFlags::Action::renew) {
+    const auto renewed =
+        DetachedLock::renew(client, flags.name, flags.token, flags.request_timeout);
     if (!renewed) done = renewed.error();
-  } else if (action == "downgrade") {
-    done = DetachedLock::downgrade(*client, name, token, timeout);
+  } else if (flags.action == LockFlags::Action::downgrade) {
+    done = DetachedLock::downgrade(client, flags.name, flags.token, flags.request_timeout);
   } else {
-    done = DetachedLock::release(*client, name, token, timeout);
+    done = DetachedLock::release(client, flags.name, flags.token, flags.request_timeout);
   }
   if (done) return 0;
   Error error = with_needed_rights(arguments, of_store(done.error()));
@@ -109,54 +150,24 @@ int use_token(const Arguments& arguments, const std::string& action, const std::
   return fail(error);
 }
 
-int take_lock(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  const auto request = lock_request(arguments);
-  if (!request) return fail(request.error());
-  const auto options = supervisor_options(invocation);
-  if (!options) return fail(options.error());
-  if (!arguments.is_set("detach")) {
-    if (const auto printer = printer_of(arguments); !printer) return fail(printer.error());
-    const auto print = [&](Client& client, const std::string& key) {
-      return print_key(client, arguments, key);
-    };
-    return finish(arguments, runner::hold_lock(*options, *request, print));
-  }
-  if (!arguments.has("ttl")) {
-    return fail(lock_usage("--detach needs --ttl, the time for which the lock stays held"));
-  }
-  const auto print_token = [&](const DetachedLock& lock) {
-    Json json = Json::object().add("name", request->names.front()).add("token", lock.token);
-    json.add("fence", lock.guard.fence().revision).add("ttl_s", options->ttl.count());
-    return print(arguments.text("write-out") == "json" ? json.line() : lock.token + "\n");
-  };
-  return finish(arguments, runner::take_detached_lock(*options, *request, print_token));
-}
-
 }  // namespace
 
+// Also serves `unlock`.
 int run_lock(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  const bool lists = arguments.is_set("list");
-  const bool is_text_or_json = lists || arguments.is_set("detach");
-  const Result<bool> json = wants_json(arguments, lists ? "--list" : "--detach");
-  if (is_text_or_json && !json) return fail(json.error());
-  if (arguments.operands.empty()) {
-    if (lists) return list_all_locks(arguments, *json);
-    return fail(lock_usage("too few arguments: conclave lock NAME"));
+  using enum LockFlags::Action;
+  const auto flags = lock_flags(invocation.arguments);
+  if (!flags) return fail(flags.error());
+  if (flags->action == hold || flags->action == detach) return take_lock(invocation, *flags);
+  if (flags->action != list && flags->action != take_away) {
+    const auto guard = locks::guard_of_token(flags->name, flags->token);
+    if (!guard) return fail(guard.error());
   }
-  const std::string& name = arguments.operands.front();
-  if (name.empty()) return fail({Errc::invalid_argument, "NAME must not be empty"});
-  if (lists) return list_queue(arguments, name, *json);
-  if (arguments.has("break")) return break_holder(arguments, name);
-  for (const char* action : {"renew", "downgrade"}) {
-    if (arguments.has(action)) return use_token(arguments, action, arguments.text(action));
-  }
-  return take_lock(invocation);
-}
-
-int run_unlock(const Invocation& invocation) {
-  return use_token(invocation.arguments, "unlock", invocation.arguments.operands.at(1));
+  auto client = connect(invocation.arguments);
+  if (!client) return fail(client.error());
+  if (flags->action == take_away) return break_holder(*client, flags->name, flags->fence);
+  if (flags->action != list) return use_token(*client, invocation.arguments, *flags);
+  return flags->name.empty() ? list_all_locks(*client, flags->format == "json")
+                             : list_queue(*client, *flags);
 }
 
 }  // namespace conclave::cli

@@ -6,7 +6,6 @@
 namespace conclave::cli {
 
 int run_lock(const Invocation& invocation);
-int run_unlock(const Invocation& invocation);
 
 namespace {
 
@@ -102,7 +101,7 @@ constexpr VerbRow kLockRows[] = {
       .details = "Releases all locks of TOKEN. A token whose lock has expired, or was released or\n"
                  "broken, frees nothing; the exit status is then 121.",
       .example = "  conclave unlock deploy 41-694d77aa9e38260f-5c1e0b7d93a2f648"},
-     run_unlock},
+     run_lock},
 };
 
 }  // namespace

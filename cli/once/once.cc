@@ -12,22 +12,22 @@
 namespace conclave::cli {
 namespace {
 
-int list_jobs(const Arguments& arguments) {
-  const Result<bool> json = wants_json(arguments, "--list");
-  if (!json) return fail(json.error());
-  if (!arguments.command.empty()) {
-    return fail({Errc::invalid_argument, "--list runs no COMMAND: " + arguments.command.front()});
-  }
-  const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto list = Once::list(*client, name);
-  if (!list) return fail(list.error());
-  return print(*json ? jobs_json(*list) : jobs_text(name, *list));
-}
+// The flags of `once`, but for those that supervisor_options() reads.
+struct OnceFlags {
+  std::string name{};  // empty only for --list
+  bool lists = false;
+  bool in_json = false;
+  OnceOptions job{};
+};
 
-Result<OnceOptions> once_options(const Arguments& arguments) {
-  const auto wrong = [](const char* what) { return Error{Errc::invalid_argument, what}; };
+Result<OnceFlags> once_flags(const Arguments& arguments) {
+  const auto wrong = [](const std::string& why) { return Error{Errc::invalid_argument, why}; };
+  const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
+  if (arguments.is_set("list")) {
+    const Result<bool> json = wants_json(arguments, "--list");
+    if (!json) return json.error();
+    return OnceFlags{.name = name, .lists = true, .in_json = *json};
+  }
   if (arguments.operands.empty()) return wrong("once needs a NAME, or --list");
   if (!arguments.has("every")) {
     return wrong("--every is missing: the time from one run to the next, as in --every 1h");
@@ -39,20 +39,26 @@ Result<OnceOptions> once_options(const Arguments& arguments) {
                           std::clamp<std::int64_t>(arguments.number("attempts"), 0, 1'000'000)),
                       .standby = arguments.is_set("standby"),
                       .label = label.empty() ? arguments.command.front() : label};
-  if (auto good = Once::check(arguments.operands.front(), options); !good) return good.error();
-  return options;
+  if (auto good = Once::check(name, options); !good) return good.error();
+  return OnceFlags{.name = name, .job = options};
 }
 
 }  // namespace
 
 int run_once(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  if (arguments.is_set("list")) return list_jobs(arguments);
-  const auto job = once_options(arguments);
-  if (!job) return fail(job.error());
+  const auto flags = once_flags(arguments);
+  if (!flags) return fail(flags.error());
+  if (flags->lists) {
+    auto client = connect(arguments);
+    if (!client) return fail(client.error());
+    const auto list = Once::list(*client, flags->name);
+    if (!list) return fail(list.error());
+    return print(flags->in_json ? jobs_json(*list) : jobs_text(flags->name, *list));
+  }
   const auto options = supervisor_options(invocation);
   if (!options) return fail(options.error());
-  return finish(arguments, runner::run_job_if_due(*options, arguments.operands.front(), *job));
+  return finish(arguments, runner::run_job_if_due(*options, flags->name, flags->job));
 }
 
 }  // namespace conclave::cli

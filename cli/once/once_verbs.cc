@@ -37,7 +37,8 @@ constexpr Flag kOnceFlags[] = {
      .help = "do not end processes that COMMAND leaves behind; they run on beside the next run"},
     {.name = "list",
      .help = "show the last runs instead: when, how they ended, how long they took, and where",
-     .acts_on_existing = true},
+     .acts_on_existing = true,
+     .excludes = "COMMAND"},
 };
 
 constexpr std::string_view kOnceDetails =

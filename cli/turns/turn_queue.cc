@@ -29,17 +29,23 @@ Result<bool> wants_json(const Arguments& arguments, const std::string& action) {
   return Error{Errc::invalid_argument, action + " goes with --write-out simple or json"};
 }
 
-int break_holder(const Arguments& arguments, const std::string& name) {
-  const std::int64_t fence = arguments.number("break");
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto queue = Mutex::list(*client, name);
+Result<etcdserverpb::RangeResponse> read_key(Client& client, const Arguments& arguments,
+                                             const std::string& key, std::int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_revision(revision);
+  return call<etcdserverpb::RangeResponse>(client, arguments, "/etcdserverpb.KV/Range", request,
+                                           CallKind::read);
+}
+
+int break_holder(Client& client, const std::string& name, std::int64_t fence) {
+  const auto queue = Mutex::list(client, name);
   if (!queue) return fail(of_store(queue.error()));
   const auto holder = std::ranges::find(queue->contenders, Fence{fence}, &Contender::fence);
   if (holder == queue->contenders.end() || !holder->holds) {
     return fail(not_the_holder(name, fence, *queue));
   }
-  const auto broken = Mutex::break_holder(*client, name, {.revision = fence});
+  const auto broken = Mutex::break_holder(client, name, {.revision = fence});
   if (!broken) {
     Error error = of_store(broken.error());
     if (error.code == Errc::not_held) error.code = Errc::refused;

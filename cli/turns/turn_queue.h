@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "conclave/cli/verbs/context.h"
@@ -9,8 +10,12 @@ namespace conclave::cli {
 // For an action, such as "--list", that prints only text or JSON. Errors: invalid_argument.
 Result<bool> wants_json(const Arguments& arguments, const std::string& action);
 
-// Takes the turn from the holder whose fence --break names. If another holds it by now, nothing is
+// The store's record of a key at a revision (0: the newest), for a Printer.
+Result<etcdserverpb::RangeResponse> read_key(Client& client, const Arguments& arguments,
+                                             const std::string& key, std::int64_t revision = 0);
+
+// Takes the turn from the holder with that fence. If another holds it by now, nothing is
 // changed. Returns the exit status.
-int break_holder(const Arguments& arguments, const std::string& name);
+int break_holder(Client& client, const std::string& name, std::int64_t fence);
 
 }  // namespace conclave::cli

@@ -3,8 +3,11 @@
 
 #include "conclave/runner/policies/election.h"
 
+#include <charconv>
+#include <cstdint>
 #include <memory>
 #include <mutex>
+#include <string_view>
 #include <thread>
 #include <utility>
 
@@ -12,6 +15,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "conclave/base/text/text.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/election/standing/entries.h"
 #include "conclave/registry/entries.h"
@@ -52,6 +56,15 @@ class MainThreadCalls {
   UniqueFd event_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 };
 
+Result<std::int64_t> number_in(const Result<std::string>& output) {
+  if (!output) return output.error();
+  const std::string_view text = trimmed(*output);
+  std::int64_t number = 0;
+  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error == std::errc() && rest == text.data() + text.size()) return number;
+  return Error{Errc::io, "has not printed one whole number of 64 bits"};
+}
+
 class ElectionPolicy final : CandidacyPort {
  public:
   ElectionPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print,
@@ -68,16 +81,17 @@ class ElectionPolicy final : CandidacyPort {
         candidacy_(*this, {.what = what_,
                            .stays = request.candidate.stays,
                            .has_command = !options_.command.empty(),
-                           .has_demote_hook = !request.on_demote.empty()}) {}
+                           .has_demote_hook = !request.hooks.on_demote.empty()}) {}
 
   Result<Outcome> run(election::CandidateConfig config) {
     SessionOptions session_options = supervisor_.session_options();
     set_deadline(config, session_options, options_, hooks_.has_value(), BootClock::now());
     const auto sessions = session::config_of(session_options);
     if (!sessions) return sessions.error();
-    if (!request_.on_demote.empty()) {
+    if (!request_.hooks.on_demote.empty()) {
       const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-        config.inherits_demotion = take_over_demotion(identity_of(request_), StopEvent(stop).fd());
+        config.inherits_demotion =
+            take_over_demotion(request_.hooks.identity, StopEvent(stop).fd());
       });
       if (config.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
@@ -258,7 +272,8 @@ class ElectionPolicy final : CandidacyPort {
   }
   // On the thread of the ranking.
   Result<void> read_rank(const std::stop_token& stop) {
-    const Result<std::int64_t> number = processes_.priority.value().read(stop);
+    const Result<std::int64_t> number =
+        number_in(processes_.priority.value().run(request_.check.timeout, stop));
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
     to_core([rank](CandidateCore& core) { core.set_rank(rank); });
     if (!number) return number.error();

@@ -4,11 +4,11 @@
 #include <functional>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "conclave/election/election.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/runner/health/check_options.h"
+#include "conclave/runner/hooks/guarded_hooks.h"
 #include "conclave/runner/supervisor/supervisor.h"
 
 namespace conclave::runner {
@@ -17,16 +17,12 @@ namespace conclave::runner {
 struct ElectionRequest {
   // The caller sets name, value, rank, preempts and stays. The rest follows from the other fields.
   election::CandidateConfig candidate{};
-  CheckOptions check{};  // its interval and timeout also apply to `priority_from`
-  // Shell lines; each may be empty.
-  std::string priority_from{};
-  std::string on_leader{};
-  std::string on_follower{};
-  std::string on_demote{};
+  // The caller sets the shell lines and the identity.
+  HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
+  CheckOptions check{};                  // its interval and timeout also apply to `priority_from`
+  std::string priority_from{};           // a shell line; may be empty
   std::optional<std::string> service{};  // of --register
-  // Tell this candidate from one with the same name and value in another cluster.
-  std::vector<std::string> endpoints{};
 };
 
 // Prints the key of a leader that has no COMMAND, and returns the exit status of that. It may be

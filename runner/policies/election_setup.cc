@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <utility>
-#include <vector>
 
-#include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/policies/registration.h"
 
@@ -18,8 +16,8 @@ constexpr const char* kLeaderInstanceId = "leader";
 
 bool needs_hook_guardian(const ElectionRequest& request) {
   return request.candidate.stays || request.check.has_check() || !request.priority_from.empty() ||
-         !request.on_leader.empty() || !request.on_follower.empty() || !request.on_demote.empty() ||
-         request.hook_timeout || request.service;
+         !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
+         !request.hooks.on_demote.empty() || request.hook_timeout || request.service;
 }
 
 Result<election::Announcement> announcement_of(const std::string& service, const std::string& id,
@@ -43,7 +41,7 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   config.changing = config.awaits_rank = !request.priority_from.empty();
   if (config.changing) config.rank.reset();
   config.healthy = !request.check.has_check();
-  config.follows = !request.on_follower.empty() || request.service;
+  config.follows = !request.hooks.on_follower.empty() || request.service;
   config.needs_entry = has_hook_guardian || config.rank != 0 || config.preempts;
   config.requeue_delay = requeue_delay(options.ttl);
   if (has_hook_guardian || !options.command.empty()) {
@@ -75,30 +73,19 @@ void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
   config.deadline += std::chrono::milliseconds(config.only_if_free ? 5000 : 50);
 }
 
-std::string identity_of(const ElectionRequest& request) {
-  std::vector<std::string> parts = request.endpoints;
-  std::ranges::sort(parts);
-  parts.insert(parts.end(), {request.candidate.name, request.candidate.value});
-  return joined(parts, "\n");
-}
-
 Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
                                               const ElectionRequest& request) {
   CandidateProcesses processes;
   if (!needs_hook_guardian(request)) return processes;
-  const HookSetting setting{
-      .on_leader = request.on_leader,
-      .on_follower = request.on_follower,
-      .on_demote = request.on_demote,
-      .command = options.command,
-      .guard = options.guard,
-      .rules = {.ttl = options.ttl,
-                .timeout = request.hook_timeout.value_or(kDefaultHookTimeout),
-                .demotion_timeout = request.hook_timeout.value_or(options.ttl),
-                .has_command = !options.command.empty()},
-      .identity = identity_of(request)};
+  HookSetting setting = request.hooks;
+  setting.command = options.command;
+  setting.guard = options.guard;
+  setting.rules = {.ttl = options.ttl,
+                   .timeout = request.hook_timeout.value_or(kDefaultHookTimeout),
+                   .demotion_timeout = request.hook_timeout.value_or(options.ttl),
+                   .has_command = !options.command.empty()};
   // First: if the guardian of a check or of --priority-from is killed, all younger ones are, too.
-  if (!request.on_demote.empty()) {
+  if (!request.hooks.on_demote.empty()) {
     auto spare = GuardedHooks::prepare(setting, options.command_line);
     if (!spare) return spare.error();
     processes.spare.emplace(*std::move(spare));
@@ -108,7 +95,7 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
   processes.check = *std::move(check);
   if (!request.priority_from.empty()) {
     auto source =
-        PrioritySource::prepare(request.priority_from, request.check.timeout, options.command_line);
+        ShellLine::prepare(request.priority_from, /*captures_output=*/true, options.command_line);
     if (!source) return source.error();
     processes.priority.emplace(*std::move(source));
   }

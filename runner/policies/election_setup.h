@@ -3,8 +3,8 @@
 #include <optional>
 #include <string>
 
+#include "conclave/runner/health/shell_line.h"
 #include "conclave/runner/hooks/guarded_hooks.h"
-#include "conclave/runner/hooks/priority_source.h"
 #include "conclave/runner/policies/election.h"
 
 // What follows from the flags of a candidate, before it campaigns.
@@ -17,13 +17,10 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
 void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
                   const SupervisorOptions& options, bool has_hook_guardian, Instant now);
 
-// The same for each process of one candidate on this machine.
-std::string identity_of(const ElectionRequest& request);
-
 // The processes that are forked before the first thread starts.
 struct CandidateProcesses {
   std::optional<HealthCheck> check{};
-  std::optional<PrioritySource> priority{};
+  std::optional<ShellLine> priority{};
   std::optional<GuardedHooks> hooks{};  // nullopt: no flag needs a hook guardian
   std::optional<GuardedHooks> spare{};  // demotes if the other guardian is killed
 };

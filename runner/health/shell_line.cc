@@ -1,0 +1,74 @@
+#include "conclave/runner/health/shell_line.h"
+
+#include <cerrno>
+#include <optional>
+
+#include <fcntl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/runner/guardian/repeated_command.h"
+
+namespace conclave::runner {
+
+Result<ShellLine> ShellLine::prepare(const std::string& text, bool captures_output,
+                                     std::span<char> command_line) {
+  UniqueFd own_output;
+  UniqueFd read_end;
+  if (captures_output) {
+    own_output = UniqueFd(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+    int ends[2];
+    if (!own_output.valid() || ::pipe2(ends, O_CLOEXEC) != 0) {
+      return errno_error("cannot make a pipe", errno);
+    }
+    read_end = UniqueFd(ends[0]);
+    ::fcntl(read_end.get(), F_SETFL, O_NONBLOCK);
+    // The line inherits the standard output that its guardian was forked with.
+    ::dup2(UniqueFd(ends[1]).get(), STDOUT_FILENO);
+  }
+  auto line = GuardedCommand::prepare({"/bin/sh", "-c", text},
+                                      {.repeated = true, .outlasts_readers = true}, command_line);
+  if (captures_output) ::dup2(own_output.get(), STDOUT_FILENO);
+  if (!line) return line.error();
+  return ShellLine(*std::move(line), std::move(read_end));
+}
+
+Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop) {
+  const Instant deadline = BootClock::now() + timeout;
+  if (runs_) {
+    line_.end_now();
+    runs_ = !await_end(line_, stop, deadline);
+    take_output();
+  }
+  std::optional<CommandEnd> end;
+  if (!runs_) {
+    start_once(line_, {});
+    end = await_end(line_, stop, deadline);
+    runs_ = !end;
+    if (runs_) line_.terminate();
+  }
+  if (runs_ && stop.stop_requested()) {
+    runs_ = !await_end(line_, {}, BootClock::now() + 2 * KillSchedule::kGrace);
+  }
+  std::string output = take_output();
+  if (!end || BootClock::now() >= deadline) return Error{Errc::io, "has not ended in time"};
+  if (!end->started) return Error{Errc::io, "cannot be run"};
+  if (end->cause == EndCause::abandoned) {
+    return Error{Errc::io, "has lost its guardian, which was killed; start conclave again"};
+  }
+  const int ended = end->wait_status;
+  const int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
+  if (status != 0) return Error{Errc::io, "has ended with " + std::to_string(status)};
+  return output;
+}
+
+std::string ShellLine::take_output() const {
+  std::string output;
+  char bytes[4096];
+  for (ssize_t size = 0; (size = ::read(output_.get(), bytes, sizeof(bytes))) > 0;) {
+    output.append(bytes, static_cast<std::size_t>(size));
+  }
+  return output;
+}
+
+}  // namespace conclave::runner
