@@ -12,7 +12,7 @@ cli_folder(args account_requests.cc arguments.cc help.cc input_rules.cc member_r
 cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
   member_text.cc printer.cc simple.cc table.cc text.cc)
 
-cli_folder(verbs context.cc recipe_rights.cc serving.cc verb_table.cc)
+cli_folder(verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
 
 cli_folder(keys key_verbs.cc kv.cc lease.cc watch.cc)
 
@@ -36,7 +36,7 @@ cli_folder(semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc
 
 cli_folder(rollout plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc rollout_text.cc rollout_verbs.cc)
 
-cli_folder(registry check_flags.cc discover.cc register.cc registry_text.cc registry_verbs.cc)
+cli_folder(registry discover.cc register.cc registry_text.cc registry_verbs.cc)
 
 cli_folder(bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc
   catalog.cc fleetlock.cc xds.cc)

@@ -2,8 +2,7 @@
 #include <utility>
 
 #include "conclave/catalog/bridge.h"
-#include "conclave/cli/registry/directory_flags.h"
-#include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
 

@@ -2,7 +2,7 @@
 #include <string>
 #include <utility>
 
-#include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/dns/bridge.h"

@@ -3,8 +3,8 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/cli/registry/followed_directory.h"
-#include "conclave/cli/registry/selector_flags.h"
+#include "conclave/cli/verbs/directory_flags.h"
+#include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/until_signal.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/render/driver/render_job.h"

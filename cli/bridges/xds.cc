@@ -4,8 +4,7 @@
 
 #include <unistd.h>
 
-#include "conclave/cli/registry/directory_flags.h"
-#include "conclave/cli/registry/followed_directory.h"
+#include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/xds/bootstrap.h"

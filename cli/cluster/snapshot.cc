@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "conclave/cli/cluster/snapshot_file.h"
-#include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
 namespace {

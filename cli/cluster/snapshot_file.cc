@@ -13,7 +13,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/write_all.h"
-#include "conclave/cli/signals.h"
+#include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
 namespace {

@@ -15,10 +15,10 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/signals.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/node/restore.h"
+#include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
 namespace {

@@ -8,10 +8,10 @@
 
 #include "conclave/base/text/text.h"
 #include "conclave/cli/election/election_text.h"
-#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/turns/turn_queue.h"
+#include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/election/election.h"
 #include "conclave/runner/policies/election.h"

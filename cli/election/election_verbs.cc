@@ -1,7 +1,7 @@
 #include <string_view>
 
-#include "conclave/cli/registry/check_flags.h"
 #include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {

@@ -6,12 +6,13 @@
 
 #include "conclave/base/text/text.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/registry/followed_directory.h"
 #include "conclave/cli/registry/registry_text.h"
-#include "conclave/cli/registry/selector_flags.h"
+#include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/machine/actions.h"
+#include "conclave/registry/following/outage_report.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
 
@@ -137,8 +138,8 @@ int run_discover(const Invocation& invocation) {
   const DirectoryOptions& options = query->options;
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const auto directory = query->watches ? conclave::open_patiently(*client, options, say)
-                                        : Directory::open(*client, options);
+  const auto directory =
+      query->watches ? open_patiently(*client, options, say) : Directory::open(*client, options);
   if (!directory) return fail(with_needed_rights(arguments, directory.error()));
   const View view = directory->view();
   const DirectoryStatus status = directory->status();

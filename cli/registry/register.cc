@@ -1,9 +1,9 @@
 #include <string>
 #include <utility>
 
-#include "conclave/cli/registry/check_flags.h"
-#include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/verbs/check_flags.h"
+#include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/runner/policies/registration.h"
 

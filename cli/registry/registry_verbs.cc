@@ -1,8 +1,8 @@
 #include <string_view>
 
-#include "conclave/cli/registry/check_flags.h"
-#include "conclave/cli/registry/directory_flags.h"
-#include "conclave/cli/registry/selector_flags.h"
+#include "conclave/cli/verbs/check_flags.h"
+#include "conclave/cli/verbs/directory_flags.h"
+#include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {

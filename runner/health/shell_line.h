@@ -19,8 +19,8 @@ class ShellLine {
 
   // Runs the line once, and returns its captured output. Errors: io, as "has ended with 3".
   //
-  // A run has failed at its timeout, although it may ignore SIGTERM, or hang in the kernel on a dead
-  // disk. So this does not wait for its end, and the next run kills what is left.
+  // A run has failed at its timeout, although it may ignore SIGTERM, or hang in the kernel on a
+  // dead disk. So this does not wait for its end, and the next run kills what is left.
   Result<std::string> run(Duration timeout, const std::stop_token& stop);
 
  private:

@@ -2,8 +2,9 @@
 """Holds the tree against what ARCHITECTURE.md promises of it.
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
-what those may include), and the top-level folders stand in floors. Files stay short enough to be one concept. The
-project speaks of itself alone. Documents name the version that CMakeLists.txt has.
+what those may include), and the top-level folders stand in floors. cli/ only parses and prints. Files stay short
+enough to be one concept. The project speaks of itself alone.
+Documents name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
 import collections
@@ -24,6 +25,16 @@ FLOORS = ["common", "client", "kvcore", "recipes", "proxy", "embedded", "conclav
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
 GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client", "bridges/xds"}
+
+# The folders of cli/ that all verbs share. Each of the others has a group of verbs.
+SHARED_BY_VERBS = {"args", "format", "turns", "verbs"}
+# What belongs below cli/. Without a pause, a loop can hardly retry anything.
+NOT_IN_CLI = {
+    "a thread": r"std::(j?thread|async|condition_variable)|pthread_create",
+    "a poll": r"::(p?poll|p?select|epoll_p?wait)\(|<poll\.h>",
+    "a fork": r"\b(v?fork|posix_spawnp?|popen)\(|::system\(|GuardedCommand::prepare",
+    "a pause, as of a retry loop": r"\b(sleep_for|sleep_until|u?sleep|nanosleep)\(|\bBackoff\b",
+}
 
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
@@ -86,6 +97,29 @@ def check_floors(findings):
                 findings.append(f"room {room} in {own}/ depends on room {other} in {theirs}/, a floor above it")
 
 
+def check_command(findings: list[str]) -> None:
+    """A verb parses its flags, calls a function below cli/, and prints the result."""
+    for path in sorted((ROOT / "cli").rglob("*")):
+        if path.suffix not in {".h", ".cc"}:
+            continue
+        loops: list[int] = []  # the indentation of each loop around the line
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            where = f"{path.relative_to(ROOT)}:{number}"
+            found = re.match(r'#include "conclave/cli/(\w+)/', line)
+            if found and found[1] not in SHARED_BY_VERBS | {path.parent.name}:
+                findings.append(f"{where}: cli/{found[1]} has other verbs; move what both need to cli/verbs")
+            code = re.sub(r'"(\\.|[^"\\])*"|//.*', "", line)
+            findings += [f"{where}: {what} belongs below cli/" for what, pattern in NOT_IN_CLI.items()
+                         if re.search(pattern, code)]
+            if code.strip():
+                indentation = len(code) - len(code.lstrip())
+                loops = [outer for outer in loops if outer < indentation]
+                if re.match(r"\s*(for \([^:]*;|while \(|do \{)", code):
+                    loops.append(indentation)
+            if loops and "is_transient(" in code:
+                findings.append(f"{where}: a retry loop belongs below cli/")
+
+
 def check_sizes(findings, files):
     for folder, count in collections.Counter(path.parent for path in files).items():
         if count > FILES_IN_FOLDER_MAX:
@@ -133,6 +167,7 @@ def main():
     findings = []
     check_includes(findings)
     check_floors(findings)
+    check_command(findings)
     check_sizes(findings, files)
     check_words(findings, files)
     check_version(findings, files)

@@ -11,8 +11,8 @@
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/registry/selector_flags.h"
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 #include "tests/support/fresh_directory.h"

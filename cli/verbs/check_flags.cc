@@ -1,4 +1,4 @@
-#include "conclave/cli/registry/check_flags.h"
+#include "conclave/cli/verbs/check_flags.h"
 
 #include <cstdint>
 #include <cstdlib>

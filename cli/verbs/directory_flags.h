@@ -1,0 +1,24 @@
+#pragma once
+
+#include "conclave/cli/args/parse.h"
+#include "conclave/cli/args/spec.h"
+#include "conclave/registry/directory.h"
+
+namespace conclave::cli {
+
+// Of every verb that follows a directory of services.
+inline constexpr Flag kCopyFlag{
+    .name = "copy",
+    .kind = FlagKind::text,
+    .help = "file that keeps the last answer, for a start while the store is unreachable",
+    .input = InputKind::path};
+
+// The directory options for which all these verbs have flags.
+inline DirectoryOptions directory_options(const Arguments& arguments) {
+  DirectoryOptions options;
+  options.open_timeout = arguments.duration("command-timeout");
+  if (arguments.has("copy")) options.copy = arguments.text("copy");
+  return options;
+}
+
+}  // namespace conclave::cli

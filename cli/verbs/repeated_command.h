@@ -1,3 +1,0 @@
-#pragma once
-
-#include "conclave/runner/guardian/repeated_command.h"
