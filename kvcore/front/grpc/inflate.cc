@@ -23,7 +23,7 @@ std::optional<std::string> inflated(std::string_view compressed, std::size_t byt
     stream.next_out = reinterpret_cast<Bytef*>(bytes.data() + before);
     stream.avail_out = static_cast<uInt>(bytes.size() - before);
     result = ::inflate(&stream, Z_NO_FLUSH);
-    bytes.resize(bytes.size() - stream.avail_out);
+    bytes.resize(stream.total_out);
   }
   const bool is_whole = result == Z_STREAM_END && stream.avail_in == 0;
   inflateEnd(&stream);
