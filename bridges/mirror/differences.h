@@ -7,17 +7,15 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/display.h"
 #include "conclave/mirror/ports.h"
 
 namespace conclave::mirror {
 
 // Makes a key fit on one line.
-inline std::string key_text(std::string key) {
+inline std::string key_text(const std::string& key) {
   constexpr std::size_t kLengthMax = 80;
-  if (key.size() > kLengthMax) key = key.substr(0, kLengthMax) + "…";
-  std::ranges::replace_if(
-      key, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, '?');
-  return key;
+  return printable(key.size() > kLengthMax ? key.substr(0, kLengthMax) + "…" : key);
 }
 
 // The names at which the copy differs from the source for one reason. The operator is told of each

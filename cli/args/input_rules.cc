@@ -104,11 +104,6 @@ Result<std::string> warning_about(InputKind kind, std::string_view text,
   return subject + " should not " + oddity + "; it is used as given";
 }
 
-Result<std::string> as_meant(InputKind kind, std::string_view text, const std::string& subject) {
-  if (const auto checked = warning_about(kind, text, subject); !checked) return checked.error();
-  return cleaned_input(kind, text);
-}
-
 Result<void> check_new_password(std::string_view password) {
   if (is_utf8(password)) return {};
   return Error{Errc::invalid_argument, "the password is not text in UTF-8"};

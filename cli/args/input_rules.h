@@ -19,9 +19,6 @@ std::string cleaned_input(InputKind kind, std::string_view text);
 Result<std::string> warning_about(InputKind kind, std::string_view text,
                                   const std::string& subject);
 
-// cleaned_input(), or the error of warning_about().
-Result<std::string> as_meant(InputKind kind, std::string_view text, const std::string& subject);
-
 // The items of a list, empty ones too, without the blanks and line ends around them.
 std::vector<std::string_view> items_of(std::string_view text, char separator);
 

@@ -1,7 +1,6 @@
 #include <filesystem>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "conclave/cli/verbs/until_signal.h"
 #include "conclave/cli/verbs/verb_table.h"
@@ -16,7 +15,7 @@ bool names_directory(const std::string& to) {
   return to.find('/') != std::string::npos || std::filesystem::is_directory(to, unknown);
 }
 
-Result<Client> connect_to(const Arguments& arguments) {
+ClientOptions destination_flags(const Arguments& arguments) {
   ClientOptions options;
   options.endpoints = arguments.list("to");
   options.dial_timeout = arguments.duration("dial-timeout");
@@ -25,13 +24,7 @@ Result<Client> connect_to(const Arguments& arguments) {
   options.tls.cert_file = arguments.text("dest-cert");
   options.tls.key_file = arguments.text("dest-key");
   set_login(arguments, "dest-", options);
-  auto client = Client::connect(std::move(options));
-  const std::string to = arguments.text("to");
-  if (client || to.find(':') != std::string::npos) return client;
-  return Error{Errc::invalid_argument, "--to: " + to +
-                                           " is no endpoint, such as 10.1.0.1:2379, and no "
-                                           "directory; for a new directory write " +
-                                           to + "/"};
+  return options;
 }
 
 Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
@@ -42,7 +35,9 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
   const std::string& prefix = arguments.operands.at(0);
   return mirror::JobOptions{
       .copier = {prefix, arguments.is_set("once"), arguments.is_set("replace")},
-      .directory = names_directory(to) ? to : "",
+      .to = to,
+      .destination =
+          names_directory(to) ? std::nullopt : std::optional(destination_flags(arguments)),
       .dest_prefix = arguments.has("dest-prefix") ? arguments.text("dest-prefix") : prefix,
       .timeout = arguments.duration("command-timeout"),
       .quiet = arguments.is_set("quiet")};
@@ -54,13 +49,9 @@ int run_mirror(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
   const auto options = mirror_flags(arguments);
   if (!options) return fail(options.error());
-  return run_until_signal(
-      arguments, [&](Client& source, const std::stop_token& stop) -> Result<void> {
-        if (!options->directory.empty()) return mirror::run_job(*options, source, {}, say, stop);
-        Result<Client> destination = connect_to(arguments);
-        if (!destination) return destination.error();
-        return mirror::run_job(*options, source, std::move(*destination), say, stop);
-      });
+  return run_until_signal(arguments, [&options](Client& source, const std::stop_token& stop) {
+    return mirror::run_job(*options, source, say, stop);
+  });
 }
 
 }  // namespace conclave::cli

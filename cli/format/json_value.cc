@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "conclave/cli/format/text.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave::cli {
 namespace {
@@ -19,7 +19,7 @@ std::string with_stand_ins(std::string_view text) {
   std::string out;
   out.reserve(text.size());
   for (std::size_t at = 0; at < text.size();) {
-    const std::size_t length = utf8_length(text, at);
+    const std::size_t length = utf8_character_bytes(text.substr(at));
     const std::string_view letter = length == 0 ? kReplacement : text.substr(at, length);
     out += letter;
     if (letter == kReplacement) out += length == 0 ? kStandIn : kItself;

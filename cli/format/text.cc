@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave::cli {
 namespace {
@@ -27,30 +28,11 @@ void append_hex_byte(std::string& out, char byte) {
 
 }  // namespace
 
-std::size_t utf8_length(std::string_view text, std::size_t at) {
-  const auto lead = static_cast<unsigned char>(text[at]);
-  if (lead < 0x80) return 1;
-  const std::size_t length = lead >= 0xf0 && lead < 0xf5   ? 4
-                             : lead >= 0xe0 && lead < 0xf0 ? 3
-                             : lead >= 0xc2 && lead < 0xe0 ? 2
-                                                           : 0;
-  if (length == 0 || at + length > text.size()) return 0;
-  std::uint32_t point = lead & (0xff >> (length + 1));
-  for (std::size_t i = 1; i < length; ++i) {
-    const auto next = static_cast<unsigned char>(text[at + i]);
-    if ((next & 0xc0) != 0x80) return 0;
-    point = (point << 6) | (next & 0x3f);
-  }
-  const bool overlong = (length == 3 && point < 0x800) || (length == 4 && point < 0x10000);
-  const bool surrogate = point >= 0xd800 && point < 0xe000;
-  return overlong || surrogate || point > 0x10ffff ? 0 : length;
-}
-
 std::string go_quoted(std::string_view text) {
   std::string out = "\"";
   for (std::size_t at = 0; at < text.size();) {
     const char letter = text[at];
-    const std::size_t length = utf8_length(text, at);
+    const std::size_t length = utf8_character_bytes(text.substr(at));
     if (length > 1) {
       out.append(text.substr(at, length));
       at += length;

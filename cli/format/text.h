@@ -13,8 +13,6 @@ namespace conclave::cli {
 
 // A string within double quotes with Go's escapes (%q): what is not printable UTF-8 as \xNN.
 std::string go_quoted(std::string_view text);
-// The length of the UTF-8 sequence that begins at `at`; 0 if it is not well formed.
-std::size_t utf8_length(std::string_view text, std::size_t at);
 // "\x61\x62"
 std::string hex_bytes(std::string_view bytes);
 // A lease's id as `conclave lease` takes it and etcdctl writes it.

@@ -49,13 +49,13 @@ Result<std::vector<std::string>> window_list(std::string_view text) {
 }
 
 Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std::string& flag) {
-  const std::string text = as_meant(InputKind::word, arguments.text(flag), "").value();
+  const std::string text = cleaned_input(InputKind::word, arguments.text(flag));
   if (text == "none") return std::vector<std::string>();
   Result<std::vector<std::string>> items =
       flag == "window" ? window_list(text) : Result<std::vector<std::string>>(arguments.list(flag));
   if (!items) return items;
   if (items->empty()) return empty_plan_list(flag);
-  for (std::string& item : *items) item = as_meant(InputKind::word, item, "").value();
+  for (std::string& item : *items) item = cleaned_input(InputKind::word, item);
   return items;
 }
 

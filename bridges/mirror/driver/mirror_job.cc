@@ -86,16 +86,24 @@ std::uint64_t random_nonce() {
 
 }  // namespace
 
-Result<void> run_job(const JobOptions& options, Client& source, std::optional<Client> destination,
+Result<void> run_job(const JobOptions& options, Client& source,
                      const std::function<void(const std::string&)>& tell,
                      const std::stop_token& stop) {
   const auto& [prefix, once, replaces] = options.copier;
   RealProcess process(stop, tell, options.quiet);
   ClientLink source_link(source, stop);
   Peer from(source_link, process, {"the source", prefix, options.timeout, once});
-  if (!destination) {
-    DirectoryTarget target(process, options.directory, replaces);
+  if (!options.destination) {
+    DirectoryTarget target(process, options.to, replaces);
     return Copier(from, target, options.copier).run();
+  }
+  Result<Client> destination = Client::connect(*options.destination);
+  if (!destination && options.to.find(':') != std::string::npos) return destination.error();
+  if (!destination) {
+    return Error{Errc::invalid_argument, "--to: " + options.to +
+                                             " is no endpoint, such as 10.1.0.1:2379, and no "
+                                             "directory; for a new directory write " +
+                                             options.to + "/"};
   }
   ClientLink destination_link(*destination, stop);
   Peer to(destination_link, process, {"--to", options.dest_prefix, options.timeout, once});

@@ -14,15 +14,16 @@ namespace conclave::mirror {
 
 struct JobOptions {
   CopierOptions copier{};
-  std::string directory{};    // to copy to, unless there is a destination cluster
-  std::string dest_prefix{};  // in the destination cluster
-  Duration timeout{};         // of a small request
+  std::string to{};                            // a directory, or the text of the endpoints
+  std::optional<ClientOptions> destination{};  // nullopt: `to` is a directory
+  std::string dest_prefix{};                   // in the destination cluster
+  Duration timeout{};                          // of a small request
   bool quiet = false;
 };
 
 // Runs a Copier on real clients, until `stop` is requested or, with `once`, until the copy is made.
-// Without `destination` it copies to the directory. Errors: those of Copier::run().
-Result<void> run_job(const JobOptions& options, Client& source, std::optional<Client> destination,
+// Errors: those of Copier::run(), and of Client::connect() for the destination.
+Result<void> run_job(const JobOptions& options, Client& source,
                      const std::function<void(const std::string&)>& tell,
                      const std::stop_token& stop);
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/unique_fd.h"
+#include "conclave/base/os/write_all.h"
 
 namespace conclave::render {
 namespace {
@@ -74,12 +75,9 @@ Result<void> FileAccess::create(const std::filesystem::path& path, const std::st
       (mode && ::fchmod(file.get(), *mode) != 0)) {
     return failure("cannot give --owner and --mode to a file in ");
   }
-  for (std::string_view rest = text; !rest.empty();) {
-    const ssize_t written = ::write(file.get(), rest.data(), rest.size());
-    if (written < 0 && errno != EINTR) return failure("cannot write a file in ");
-    if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
+  if (write_all(file.get(), text) != 0 || ::fdatasync(file.get()) != 0) {
+    return failure("cannot write a file in ");
   }
-  if (::fdatasync(file.get()) != 0) return failure("cannot write a file in ");
   return {};
 }
 

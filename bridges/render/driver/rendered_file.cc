@@ -6,7 +6,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include <fcntl.h>
@@ -17,14 +16,17 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
+#include "conclave/base/os/write_all.h"
 #include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::render {
 namespace {
 
 Error cannot_write(const std::string& path) {
-  return {Errc::io, "cannot write " + path + ": " + std::generic_category().message(errno)};
+  const int error = errno;
+  return errno_error("cannot write " + path, error);
 }
 
 // `too_long`: the error for a line that is ended after `timeout`.
@@ -53,16 +55,13 @@ Result<void> write_in_place(const std::string& path, std::string_view text,
   UniqueFd file = open_now();
   // The FIFO has no reader yet. A blocking open() would not return when a stop is requested.
   while (!file.valid() && errno == ENXIO && std::filesystem::is_fifo(path)) {
-    if (stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    if (!sleep_for(std::chrono::milliseconds(50), stop)) {
+      return Error{Errc::cancelled, "interrupted"};
+    }
     file = open_now();
   }
   if (!file.valid() || ::fcntl(file.get(), F_SETFL, O_APPEND) != 0) return cannot_write(path);
-  while (!text.empty()) {
-    const ssize_t size = ::write(file.get(), text.data(), text.size());
-    if (size < 0 && errno != EINTR) return cannot_write(path);
-    if (size > 0) text.remove_prefix(static_cast<std::size_t>(size));
-  }
+  if (write_all(file.get(), text) != 0) return cannot_write(path);
   return {};
 }
 
@@ -81,11 +80,7 @@ Result<void> overwrite(const std::string& path, std::string_view text) {
       (errno == ENOSPC || errno == EDQUOT)) {
     return cannot_write(path);
   }
-  while (!text.empty()) {
-    const ssize_t written = ::write(file.get(), text.data(), text.size());
-    if (written < 0 && errno != EINTR) return cannot_write(path);
-    if (written > 0) text.remove_prefix(static_cast<std::size_t>(written));
-  }
+  if (write_all(file.get(), text) != 0) return cannot_write(path);
   if (::ftruncate(file.get(), size) != 0 || ::fdatasync(file.get()) != 0) return cannot_write(path);
   return {};
 }
