@@ -103,8 +103,6 @@ void PrefixFollower::on_page(Instant now, const Result<GetResult>& answer) {
 
 void PrefixFollower::start_watch() {
   if (!is_watching()) return;
-  // A new watch needs time to catch up, so earlier mismatches say nothing about it.
-  mismatch_revision_ = 0;
   actions_.emplace_back(StartWatch{{},
                                    {.key = options_.key,
                                     .range_end = options_.range_end,
@@ -117,6 +115,9 @@ void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
   if (notice.kind != WatchNotice::Kind::failed) note_answer(now);
   switch (notice.kind) {
     case WatchNotice::Kind::created:
+      // A new watch needs time to catch up, so earlier mismatches say nothing about it. They do
+      // count while the store refuses the watch, or the owner's keys would never change again.
+      mismatch_revision_ = 0;
       return;
     case WatchNotice::Kind::progress:
       revision_ = std::max(revision_, notice.revision);
@@ -206,7 +207,14 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
 void PrefixFollower::on_timer(Instant now) {
   if (now >= retry_at_) {
     retry_at_ = Instant::max();
-    phase_ == Phase::watching ? start_watch() : read_page(now);
+    if (phase_ != Phase::watching) {
+      read_page(now);
+    } else if (problem_ && options_.probe_interval == Duration(0)) {
+      // The store has refused the watch. Without probes, only a read shows what changes meanwhile.
+      reload(now);
+    } else {
+      start_watch();
+    }
   }
   if (!is_watching() || now < probe_at_) return;
   const bool counts = --probes_until_count_ <= 0;
@@ -223,7 +231,9 @@ void PrefixFollower::pause() {
 }
 
 void PrefixFollower::resume() {
-  if (std::exchange(paused_, false)) start_watch();
+  if (!std::exchange(paused_, false)) return;
+  mismatch_revision_ = 0;
+  start_watch();
 }
 
 std::vector<FollowAction> PrefixFollower::take_actions() {

@@ -1,10 +1,12 @@
 #include "conclave/machine/prefix_follower.h"
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -308,6 +310,43 @@ TEST(PrefixFollower, ProbesTakeNoEventInFlightForAReplacedStore) {
       range.pass(range.world.between(0ms, i % 50 == 0 ? 12s : 300ms));
     }
     EXPECT_EQ(copy->loads, 1) << "seed " << seed;
+  }
+}
+
+TEST(PrefixFollower, ReadsTheChangesWhileTheStoreRefusesEveryWatch) {
+  struct Case {
+    Errc refusal;
+    Duration probe_interval;
+    int loads_max;
+  };
+  for (const Case& each : {Case{Errc::resource_exhausted, 5s, 2}, Case{Errc::unavailable, 5s, 2},
+                           Case{Errc::resource_exhausted, 0s, 31}}) {
+    Range range(1, {});
+    sim::ModelStore& store = range.server.store();
+    fill(store, 2);
+    FollowOptions options = FollowOptions::of_prefix("r/");
+    options.retries_refusals = true;
+    options.probe_interval = each.probe_interval;
+    PrefixFollower follower(options);
+    std::vector<std::size_t> loads;  // the number of keys in each
+    Instant now{};
+    for (follower.start(now); now < Instant{} + 30s;) {
+      const std::vector<FollowAction> actions = follower.take_actions();
+      if (actions.empty()) follower.on_timer(now = std::max(now, follower.timer()));
+      for (const FollowAction& action : actions) {
+        if (const auto* send = std::get_if<SendGet>(&action)) {
+          follower.on_get(now, send->request, store.get(send->get));
+        } else if (std::holds_alternative<StartWatch>(action)) {
+          follower.on_watch(now,
+                            {.kind = WatchNotice::Kind::failed, .error = {each.refusal, "no"}});
+        } else if (const auto* loaded = std::get_if<Loaded>(&action)) {
+          if (loads.empty()) fill(store, 3);
+          loads.push_back(loaded->kvs.size());
+        }
+      }
+    }
+    EXPECT_EQ(loads.back(), 3U);
+    EXPECT_LE(std::ssize(loads), each.loads_max);
   }
 }
 
