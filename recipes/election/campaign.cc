@@ -1,15 +1,15 @@
 // Election::stand() and the hand-over: blocking calls on the machines in standing/.
 
-#include <condition_variable>
-#include <mutex>
 #include <utility>
+#include <variant>
 
+#include "conclave/base/os/stop.h"
 #include "conclave/election/election.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/election/standing/hand_over.h"
+#include "conclave/machine/inbox.h"
+#include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"
-#include "conclave/machine/wait_until.h"
-#include "conclave/session/await.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
 
@@ -20,38 +20,11 @@ namespace {
 constexpr Duration kOwnRequestTimeout = std::chrono::seconds(5);
 
 Result<HandOver> run_hand_over(Store& store, HandOverConfig config, const std::stop_token& stop) {
-  Executor& executor = store.executor();
-  if (!executor.runs_here()) return forked_child_error();
-  if (machine::is_own_thread(executor)) return own_thread_error();
-  const auto core = std::make_shared<HandOverCore>(store, std::move(config));
-  const auto completion = std::make_shared<session::Completion<Result<HandOver>>>();
-  executor.post([core, completion] {
-    core->start([completion](Result<HandOver> result) { completion->set(std::move(result)); });
-  });
-  const std::stop_callback on_stop(stop, [&] { executor.post([core] { core->cancel(); }); });
-  return completion->wait();
+  return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)), stop,
+                                std::nullopt, [](const HandOverMachine::Fact&) {});
 }
 
 }  // namespace
-
-// What the core has told, for the thread that waits.
-struct CampaignNews {
-  std::mutex mutex;
-  std::condition_variable_any changed;
-  std::shared_ptr<session::Claim> turn;
-  std::string key;  // in the queue, while it waits
-  bool moved = false;
-  bool is_asked = false;
-  std::optional<Finished> finished;
-  std::stop_source asked;
-
-  template <class Change>
-  void tell(Change change) {
-    const std::lock_guard lock(mutex);
-    change();
-    changed.notify_all();
-  }
-};
 
 // One candidacy on a user's session, up to the end of its first term.
 class Campaign {
@@ -66,39 +39,43 @@ class Campaign {
   // True: the turn was handed over.
   Result<bool> end(Duration timeout);
   Result<void> ask_for(const std::string& own_key, const std::string& successor);
-  std::stop_token asked() const { return news_->asked.get_token(); }
+  std::stop_token asked() const { return asked_.get_token(); }
 
  private:
+  using Turn = std::shared_ptr<session::Claim>;
+  // What the core tells the thread that waits. The string is its new key in the queue.
+  using News = std::variant<Turn, std::string, Finished>;
+
   void start();
+  // nullopt: the deadline has passed.
+  std::optional<News> next(std::optional<Instant> deadline) {
+    std::optional<News> news = inbox_->pop(core_->executor(), {}, deadline);
+    if (news && std::holds_alternative<Finished>(*news)) finished_ = std::get<Finished>(*news);
+    return news;
+  }
 
   std::string name_;
   std::shared_ptr<CandidateCore> core_;
-  std::shared_ptr<CampaignNews> news_ = std::make_shared<CampaignNews>();
+  std::shared_ptr<machine::Inbox<News>> inbox_ = std::make_shared<machine::Inbox<News>>();
+  std::stop_source asked_;
+  std::optional<Finished> finished_;
   bool ended_ = false;
 };
 
 void Campaign::start() {
   CandidateListener listener;
-  listener.order = [news = news_, core = core_.get()](const Order& order,
-                                                      const std::shared_ptr<session::Claim>& turn) {
+  listener.order = [inbox = inbox_, asked = asked_, core = core_.get()](const Order& order,
+                                                                        const Turn& turn) mutable {
     if (order.kind == Order::Kind::lead) {
       core->executor().post(
           [self = core->shared_from_this()] { self->on_report(Report::promoted); });
-      news->tell([&] { news->turn = turn; });
+      inbox->push(turn);
     } else if (order.kind == Order::Kind::stop && order.reason == StopReason::hand_over) {
-      news->asked.request_stop();
-      news->tell([&] { news->is_asked = true; });
+      asked.request_stop();
     }
   };
-  listener.waiting = [news = news_](const std::string& key) {
-    news->tell([&] {
-      news->key = key;
-      news->moved = true;
-    });
-  };
-  listener.finished = [news = news_](const Finished& finished) {
-    news->tell([&] { news->finished = finished; });
-  };
+  listener.waiting = [inbox = inbox_](const std::string& key) { inbox->push(key); };
+  listener.finished = [inbox = inbox_](const Finished& finished) { inbox->push(finished); };
   core_->executor().post([core = core_, listener = std::move(listener)] { core->start(listener); });
 }
 
@@ -112,22 +89,18 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
   session::QueuePlace place;
   Instant read_at{};
   std::optional<Instant> tell_at;
-  std::unique_lock lock(news_->mutex);
+  std::string key;
   for (;;) {
-    machine::wait_until(executor, news_->changed, lock, {}, tell_at,
-                        [this] { return news_->turn || news_->finished || news_->moved; });
-    if (news_->turn) return news_->turn;
-    if (news_->finished) {
+    const std::optional<News> news = next(tell_at);
+    if (news && std::holds_alternative<Turn>(*news)) return std::get<Turn>(*news);
+    if (finished_) {
       const Error cancelled{Errc::cancelled, "the wait was cancelled"};
-      return session::error_of_wait(news_->finished->error.value_or(cancelled),
-                                    executor.now() - started);
+      return session::error_of_wait(finished_->error.value_or(cancelled), executor.now() - started);
     }
-    const bool moved = std::exchange(news_->moved, false);
     if (!options.on_wait) continue;
-    const std::string key = news_->key;
-    lock.unlock();
+    if (news) key = std::get<std::string>(*news);
     const Instant now = executor.now();
-    if (moved || now >= read_at + session::status_lifetime(place.keys)) {
+    if (news || now >= read_at + session::status_lifetime(place.keys)) {
       auto read = session::read_place(core_->store(), name_, key, place.status.position);
       place = read ? *std::move(read) : session::QueuePlace{};
       read_at = now;
@@ -136,7 +109,6 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
     status.waited = duration_cast<std::chrono::milliseconds>(now - started);
     if (status.position > 1) options.on_wait(status);
     tell_at = executor.now() + session::status_pause(options.status_interval);
-    lock.lock();
   }
 }
 
@@ -148,15 +120,12 @@ Result<bool> Campaign::end(Duration timeout) {
     core->on_report(Report::demoted);
   });
   if (machine::is_own_thread(executor)) return machine::background_error("the resignation");
-  std::unique_lock lock(news_->mutex);
-  machine::wait_until(executor, news_->changed, lock, {}, executor.now() + timeout,
-                      [this] { return news_->finished.has_value(); });
-  const std::optional<Finished>& finished = news_->finished;
-  if (!finished) {
+  for (const Instant deadline = executor.now() + timeout; !finished_;) {
+    if (next(deadline)) continue;
     return Error{Errc::unknown_outcome, "no answer to the release; the key goes with the session"};
   }
-  if (finished->error) return *finished->error;
-  return finished->last_term == StopReason::hand_over;
+  if (finished_->error) return *finished_->error;
+  return finished_->last_term == StopReason::hand_over;
 }
 
 Result<void> Campaign::ask_for(const std::string& own_key, const std::string& successor) {
@@ -169,11 +138,7 @@ Result<void> Campaign::ask_for(const std::string& own_key, const std::string& su
   if (asked->leader.value == successor) {
     return Error{Errc::invalid_argument, "the successor has the leader's own value"};
   }
-  std::unique_lock lock(news_->mutex);
-  if (machine::wait_until(executor, news_->changed, lock, {}, deadline,
-                          [this] { return news_->is_asked; })) {
-    return {};
-  }
+  if (!sleep_for(deadline - executor.now(), asked_.get_token())) return {};
   return Error{Errc::timed_out, "the hand-over has not begun in time"};
 }
 

@@ -8,6 +8,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/election/planted_bugs.h"
 #include "conclave/election/standing/hand_over.h"
+#include "conclave/machine/operation.h"
 #include "conclave/runner/planted_bugs.h"
 
 #include "tests/election_sim/candidate_process.h"
@@ -213,10 +214,12 @@ class ElectionSimulation final : public Simulation {
         std::make_unique<RecipeProcess>(server, weather_, false, checker_.unused_sessions_lost));
     const election::HandOverConfig config{
         .name = kElectionName, .successor = successor, .deadline = process.executor().now() + 40s};
-    operators_.push_back(std::make_shared<election::HandOverCore>(process.client(), config));
-    operators_.back()->start([this, successor](const Result<HandOver>& result) {
-      checker_.on_hand_over(successor, result);
-    });
+    operators_.push_back(std::make_shared<machine::OperationDriver<election::HandOverMachine>>(
+        process.client(), std::make_shared<election::HandOverMachine>(config),
+        [this, successor](const Result<HandOver>& result) {
+          checker_.on_hand_over(successor, result);
+        }));
+    operators_.back()->start();
   }
 
   // It stands as etcdctl does, until its lease ends.
@@ -263,7 +266,7 @@ class ElectionSimulation final : public Simulation {
   std::vector<election::CandidateConfig> configs_;
   std::vector<CandidateProcess*> candidates_;  // the latest process of each host
   std::vector<std::unique_ptr<RecipeProcess>> processes_;
-  std::vector<std::shared_ptr<election::HandOverCore>> operators_;
+  std::vector<std::shared_ptr<machine::OperationDriver<election::HandOverMachine>>> operators_;
 };
 
 TEST(ElectionSimulation, HoldsUnderFaults) {

@@ -63,7 +63,7 @@ bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
 
 void CandidatePlace::on_session_opened(Instant now) {
   // Half of the time until the deadline is left for the campaign.
-  enter_at_ = std::max(enter_at_, now + std::min(requeue_delay_, (deadline_ - now) / 2));
+  enter_at_ = std::max(enter_at_, now + std::min(requeue_delay_, (deadline() - now) / 2));
 }
 
 void CandidatePlace::on_session_lost() {
@@ -81,7 +81,7 @@ void CandidatePlace::enter() {
   turn.lease = session_.link().lease;
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
   turn.only_if_free = config.only_if_free && !has_led_;
-  turn.deadline = deadline_;
+  turn.deadline = deadline();
   // A late grant can bring back the lease of an ended session, and a late request then the key.
   // Without its entry that would pass for a foreign candidate's, whom others follow at once.
   turn.enters_with = session_.entry_key();
@@ -149,7 +149,6 @@ bool CandidatePlace::decide(session::Moment moment) {
   ready_.since_ms = moment.wall_clock_ms;
   state_ = State::holding;
   has_led_ = true;
-  deadline_ = Instant::max();
   return true;
 }
 

@@ -30,7 +30,7 @@ class CandidatePlace {
   };
 
   CandidatePlace(CandidateContext& context, CandidateSession& session, const CandidateRole& role)
-      : context_(context), session_(session), role_(role), deadline_(context.config.deadline) {}
+      : context_(context), session_(session), role_(role) {}
 
   // Takes the step that is due. Returns true if the service is to be promoted now.
   bool advance(session::Moment moment, bool is_eligible);
@@ -59,7 +59,7 @@ class CandidatePlace {
   const std::string& key() const { return key_; }
   Fence fence() const { return fence_; }
   const Mark& ready() const { return ready_; }
-  Instant deadline() const { return deadline_; }
+  Instant deadline() const { return has_led_ ? Instant::max() : context_.config.deadline; }
   std::optional<StopReason> last_term() const { return last_term_; }
 
  private:
@@ -80,7 +80,6 @@ class CandidatePlace {
   std::string key_;                      // the latest, also after it has left the queue
   Fence fence_;                          // of `key_`, once that has had the turn
   Mark ready_;                           // what the leader publishes; valid while holding
-  Instant deadline_;                     // Instant::max() from the first term on
   bool has_led_ = false;                 // never reset
   std::optional<StopReason> last_term_;  // why the last term ended, unless it was resumed
   Instant enter_at_{};                   // it does not enter earlier

@@ -46,11 +46,11 @@ std::string why_absent(const Snapshot& snapshot, const std::string& value) {
 HandOverMachine::HandOverMachine(HandOverConfig config)
     : config_(std::move(config)), keys_(config_.name), reader_(config_.name) {}
 
-void HandOverMachine::start(Instant now) {
+void HandOverMachine::start(Clocks clocks) {
   if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
-  answer_by_ = now + kFirstAnswerTimeout;
-  reader_.want(now, SnapshotReader::Interest::queue);
-  advance(now);
+  answer_by_ = clocks.now + kFirstAnswerTimeout;
+  reader_.want(clocks.now, SnapshotReader::Interest::queue);
+  advance(clocks.now);
 }
 
 void HandOverMachine::advance(Instant now) {
@@ -116,7 +116,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   }
   sending_ = true;
   actions_.emplace_back(
-      machine::SendTxn{++request_, request_txn(keys_, snapshot, *successor, {.by_operator = true}),
+      machine::SendTxn{0, request_txn(keys_, snapshot, *successor, {.by_operator = true}),
                        now + machine::kRequestTimeout});
 }
 
@@ -158,37 +158,39 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
                                    " has failed; it keeps the turn, and repeats the demotion")});
 }
 
-void HandOverMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
-  if (!sending_ || request != request_) return;
+void HandOverMachine::on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
   sending_ = false;
   if (answer) {
     if (answer->succeeded) may_be_stored_ = is_stored_ = true;
   } else if (machine::is_transient(answer.error().code)) {
     if (answer.error().code != Errc::unavailable) may_be_stored_ = true;
-    send_at_ = now + kPauseBeforeAskingAgain;
+    send_at_ = clocks.now + kPauseBeforeAskingAgain;
   } else {
     return end(answer.error());
   }
-  reader_.refresh(now);
-  advance(now);
+  reader_.refresh(clocks.now);
+  advance(clocks.now);
 }
 
-void HandOverMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-  if (const Result<void> read = reader_.on_get(now, request, answer); !read) end(read.error());
-  advance(now);
+void HandOverMachine::on_get(Clocks clocks, std::uint64_t request,
+                             const Result<GetResult>& answer) {
+  const Result<void> read = reader_.on_get(clocks.now, request, answer);
+  if (!read) end(read.error());
+  advance(clocks.now);
 }
 
-void HandOverMachine::on_watch(Instant now, machine::WatchId watch, const WatchNotice& notice) {
-  if (const Result<void> heard = reader_.on_watch(now, watch, notice); !heard) end(heard.error());
-  advance(now);
+void HandOverMachine::on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
+  const Result<void> heard = reader_.on_watch(clocks.now, watch, notice);
+  if (!heard) end(heard.error());
+  advance(clocks.now);
 }
 
-void HandOverMachine::on_timer(Instant now) {
-  reader_.on_timer(now);
-  advance(now);
+void HandOverMachine::on_timer(Clocks clocks) {
+  reader_.on_timer(clocks.now);
+  advance(clocks.now);
 }
 
-void HandOverMachine::cancel() {
+void HandOverMachine::give_up(Clocks, bool) {
   if (!may_be_stored_ && !sending_) return fail(Errc::cancelled, "the hand-over was cancelled");
   end(Error{Errc::cancelled, "the wait was cancelled; the hand-over goes on"});
 }
@@ -198,7 +200,7 @@ void HandOverMachine::fail(Errc code, const std::string& why) {
 }
 
 void HandOverMachine::end(Result<HandOver> result) {
-  if (!std::exchange(ended_, true)) actions_.emplace_back(HandOverEnded{std::move(result)});
+  if (!std::exchange(ended_, true)) actions_.emplace_back(Ended{std::move(result)});
 }
 
 std::vector<HandOverMachine::Action> HandOverMachine::take_actions() {
@@ -207,22 +209,6 @@ std::vector<HandOverMachine::Action> HandOverMachine::take_actions() {
 
 Instant HandOverMachine::timer() const {
   return std::min({answer_by_, config_.deadline, send_at_, reader_.timer()});
-}
-
-void HandOverCore::start(Done done) {
-  done_ = std::move(done);
-  machine_.start(executor().now());
-  run();
-}
-
-void HandOverCore::cancel() {
-  machine_.cancel();
-  run();
-}
-
-void HandOverCore::report(HandOverEnded ended) {
-  stop();
-  if (const Done done = std::exchange(done_, nullptr)) done(std::move(ended.result));
 }
 
 }  // namespace conclave::election

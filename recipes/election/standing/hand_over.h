@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <variant>
@@ -11,7 +10,7 @@
 #include "conclave/base/result.h"
 #include "conclave/election/election.h"
 #include "conclave/election/standing/snapshot_reader.h"
-#include "conclave/machine/driver.h"
+#include "conclave/machine/operation.h"
 
 namespace conclave::election {
 
@@ -23,25 +22,27 @@ struct HandOverConfig {
   std::string own_key{};
 };
 
-struct HandOverEnded {
-  Result<HandOver> result;
-};
-
 // An operator's side of a hand-over: checks that it is possible, stores the request, and follows
-// the election until the successor's promotion has succeeded or cannot any more.
+// the election until the successor's promotion has succeeded or cannot any more. It is an
+// operation (machine/operation.h).
 class HandOverMachine {
  public:
+  using Clocks = machine::Clocks;
+  using Value = HandOver;
+  using Ended = machine::Ended<HandOver>;
+  using Fact = std::variant<Ended>;
   using Action = std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch,
-                              machine::StopWatch, HandOverEnded>;
+                              machine::StopWatch, Ended>;
 
   explicit HandOverMachine(HandOverConfig config);
 
-  void start(Instant now);
-  void cancel();
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  void on_watch(Instant now, machine::WatchId watch, const WatchNotice& notice);
-  void on_timer(Instant now);
+  void start(Clocks clocks);
+  // Only for a stop request, since the machine keeps HandOverConfig::deadline itself.
+  void give_up(Clocks clocks, bool cancelled);
+  void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer);
+  void on_txn(Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice);
+  void on_timer(Clocks clocks);
 
   std::vector<Action> take_actions();
   Instant timer() const;
@@ -58,8 +59,7 @@ class HandOverMachine {
   SnapshotReader reader_;
   std::vector<Action> actions_;
   Instant answer_by_ = Instant::max();  // of the first read
-  std::uint64_t request_ = 0;
-  bool sending_ = false;
+  bool sending_ = false;                // the only transaction is unanswered
   Instant send_at_ = Instant::max();
   bool may_be_stored_ = false;
   bool is_stored_ = false;
@@ -68,24 +68,6 @@ class HandOverMachine {
   std::string successor_key_;
   bool successor_had_turn_ = false;
   bool ended_ = false;
-};
-
-// Runs it. Threads: the executor's tasks. Lifetime: the caller keeps it until `done` is called.
-class HandOverCore final : public machine::Driver<HandOverCore> {
- public:
-  using Done = std::function<void(Result<HandOver>)>;
-  HandOverCore(Store& store, HandOverConfig config) : Driver(store), machine_(std::move(config)) {}
-
-  void start(Done done);
-  void cancel();
-
- private:
-  friend Driver;
-  HandOverMachine& machine() { return machine_; }
-  void report(HandOverEnded ended);
-
-  HandOverMachine machine_;
-  Done done_;
 };
 
 }  // namespace conclave::election
