@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <limits>
-#include <random>
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
 #include "conclave/client/convert.h"
@@ -18,11 +18,6 @@ using client::GrpcChannelFactory;
 using client::StoreCore;
 
 namespace {
-
-std::uint64_t draw_seed() {
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
-}
 
 Result<client::Credentials> credentials_of(const ClientOptions& options,
                                            client::LoopExecutor& loop) {
@@ -94,7 +89,7 @@ Result<Client> Client::connect(ClientOptions options) {
   CoreOptions core{.endpoints = given.endpoints,
                    .dial_timeout = dial_timeout,
                    .credentials = *std::move(credentials),
-                   .seed = draw_seed()};
+                   .seed = random_seed()};
   const Result<void> opened = impl->await<void>(
       {}, CallKind::read, [raw = impl.get(), &core](Instant, const Store::Done<void>& done) {
         auto made = StoreCore::open(raw->loop, *raw->channels, std::move(core));

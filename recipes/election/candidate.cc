@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "conclave/base/backoff.h"
+#include "conclave/base/os/random_seed.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/machine/own_thread.h"
 
@@ -205,8 +206,7 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
       .stop_margin = sessions->ttl / 5,
       .requeue_delay = std::min<Duration>(sessions->ttl / 2, std::chrono::seconds(5))};
   auto thread = std::make_shared<election::CandidateThread>(
-      std::make_shared<election::CandidateCore>(store, std::move(config), *sessions,
-                                                election::draw_candidate_seed()),
+      std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed()),
       std::move(options));
   thread->start();
   return Candidate(std::move(thread));

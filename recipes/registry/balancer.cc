@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <map>
-#include <random>
+
+#include "conclave/base/os/random_seed.h"
 
 namespace conclave {
 namespace {
@@ -22,9 +23,7 @@ std::uint64_t place_of(std::string_view text) {
 }
 
 std::uint64_t seed_of(const BalancerOptions& options) {
-  if (options.seed != 0) return options.seed;
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
+  return options.seed != 0 ? options.seed : random_seed();
 }
 
 bool was_tried(const InstancePointer& known, std::span<const InstancePointer> tried) {

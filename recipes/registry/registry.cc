@@ -1,10 +1,10 @@
 #include "conclave/registry/registry.h"
 
-#include <random>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/random_seed.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry_core.h"
@@ -18,11 +18,6 @@ namespace {
 using registry::RegistrationCore;
 using registry::RegistryCore;
 
-std::uint64_t draw() {
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
-}
-
 Result<void> check_name(const std::string& service, const std::string& id) {
   if (Result<void> good = session::check_part("service", service); !good) return good;
   return session::check_part("id", id);
@@ -35,7 +30,7 @@ Result<Registry> Registry::open(Store& store, RegistryOptions options) {
   if (!config) return config.error();
   if (Result<void> good = options.forms.check(); !good) return good.error();
   const auto core =
-      std::make_shared<RegistryCore>(store, *config, std::move(options.forms), draw());
+      std::make_shared<RegistryCore>(store, *config, std::move(options.forms), random_seed());
   store.executor().post([core] { core->start(); });
   return Registry(core);
 }
@@ -56,7 +51,7 @@ Registry::~Registry() {
 Result<Registration> Registry::announce(Instance instance) {
   CONCLAVE_CHECK(core_, "announce() of a Registry that was moved from");
   if (Result<void> good = instance.check(); !good) return good.error();
-  const auto registration = core_->make_registration(std::move(instance), draw());
+  const auto registration = core_->make_registration(std::move(instance), random_seed());
   core_->store().executor().post([core = core_, registration] { core->announce(registration); });
   return Registration(registration);
 }

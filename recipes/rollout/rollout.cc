@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <memory>
-#include <random>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/random_seed.h"
 #include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
@@ -35,8 +35,7 @@ Result<RolloutAdmission> ask(Store& store, const std::string& name, const Rollou
   if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
     return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
   }
-  std::random_device device;
-  const std::uint64_t seed = (static_cast<std::uint64_t>(device()) << 32) | device();
+  const std::uint64_t seed = random_seed();
   using rollout::AcquireMachine;
   return machine::run_operation(store, std::make_shared<AcquireMachine>(name, request, waits, seed),
                                 wait.stop, wait.deadline,

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <random>
 #include <string>
 #include <utility>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/guest_call.h"
 #include "conclave/session/loss_wait.h"
@@ -18,11 +18,6 @@ namespace {
 
 using session::SessionConfig;
 using session::SessionCore;
-
-std::uint64_t draw_seed() {
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
-}
 
 void start_closing(const std::shared_ptr<SessionCore>& core, Handler<void> done) {
   if (!core->executor().runs_here()) return done(forked_child_error());
@@ -80,7 +75,7 @@ Result<SessionConfig> session::config_of(const SessionOptions& options) {
 Result<Session> Session::open(Store& store, SessionOptions options, std::stop_token stop) {
   const Result<SessionConfig> config = session::config_of(options);
   if (!config) return config.error();
-  const auto core = std::make_shared<SessionCore>(store, *config, draw_seed());
+  const auto core = std::make_shared<SessionCore>(store, *config, random_seed());
   const std::stop_callback on_stop(stop, [core] {
     guests::post_to_own_thread(core->executor(), [core] {
       core->close({Errc::cancelled, "opening the session was cancelled"}, [](Result<void>) {});
@@ -106,7 +101,7 @@ void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait
     const Instant now = store.executor().now();
     const Duration left = std::max(deadline.value_or(Instant::max()), now) - now;
     config->open_timeout = std::min(config->open_timeout, left);
-    const auto core = std::make_shared<SessionCore>(store, *config, draw_seed());
+    const auto core = std::make_shared<SessionCore>(store, *config, random_seed());
     core->open([core, finish](const Result<void>& opened) {
       finish(opened ? Result<Session>(Session(core)) : opened.error());
     });

@@ -1,9 +1,9 @@
 #include "conclave/shards/shard_member.h"
 
-#include <random>
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/random_seed.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/key_part.h"
 #include "conclave/shards/shards_core.h"
@@ -15,11 +15,6 @@ using shards::ShardsConfig;
 using shards::ShardsCore;
 
 constexpr std::int64_t kShardsMax = 4096;
-
-std::uint64_t draw() {
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
-}
 
 Result<void> check(const std::string& group, const ShardOptions& options) {
   if (Result<void> good = session::check_part("group", group); !good) return good;
@@ -44,7 +39,7 @@ Result<ShardMember> ShardMember::join(Session& session, std::string group, Shard
                                    .shards = options.shards,
                                    .join_delay = Timeout(options.join_delay).length(),
                                    .lease = session.lease(),
-                                   .nonce = draw()});
+                                   .nonce = random_seed()});
   core->executor().post([core] { core->start(); });
   return ShardMember(core);
 }

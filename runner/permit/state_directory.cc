@@ -3,7 +3,6 @@
 #include <array>
 #include <cerrno>
 #include <cstdint>
-#include <random>
 #include <system_error>
 
 #include <fcntl.h>
@@ -14,6 +13,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/text.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/queue.h"
@@ -84,8 +84,7 @@ Result<std::string> StateDirectory::own_number() {
 }
 
 std::string StateDirectory::draw_token() {
-  std::random_device device;
-  return session::hex16((static_cast<std::uint64_t>(device()) << 32) | device());
+  return session::hex16(random_seed());
 }
 
 Result<bool> StateDirectory::try_lock(const std::string& name) {

@@ -15,6 +15,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/text.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/election/standing/entries.h"
@@ -97,7 +98,7 @@ class ElectionPolicy final : CandidacyPort {
       if (signal != 0) return Outcome{.signal = signal};
     }
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
-                                            election::draw_candidate_seed());
+                                            random_seed());
     to_core([listener = listener()](CandidateCore& core) { core.start(listener); });
     const HealthCheck ranking({.fall = 1, .interval = request_.check.pace.interval},
                               std::bind_front(&ElectionPolicy::read_rank, this));

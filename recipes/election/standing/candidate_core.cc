@@ -1,6 +1,5 @@
 #include "conclave/election/standing/candidate_core.h"
 
-#include <random>
 #include <utility>
 
 namespace conclave::election {
@@ -16,11 +15,6 @@ CandidateConfig with_sessions(CandidateConfig config, bool opens_sessions) {
 
 }  // namespace
 
-std::uint64_t draw_candidate_seed() {
-  std::random_device device;
-  return (std::uint64_t{device()} << 32) | device();
-}
-
 class CandidateCore::SessionWatch final : public session::SessionMember {
  public:
   explicit SessionWatch(std::function<void(Error)> lost) : lost_(std::move(lost)) {}
@@ -34,17 +28,15 @@ CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::Sess
                              std::uint64_t seed)
     : Driver(store),
       machine_(with_sessions(std::move(config), true)),
-      opens_sessions_(true),
       sessions_(sessions),
       random_(seed) {
   // The machine revokes it, once the service is demoted.
-  sessions_.leave_lost_lease = true;
+  sessions_->leave_lost_lease = true;
 }
 
 CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config)
     : Driver(session->store()),
       machine_(with_sessions(std::move(config), false)),
-      opens_sessions_(false),
       random_(0),
       session_(std::move(session)) {}
 
@@ -103,8 +95,8 @@ void CandidateCore::before_answer() {
 void CandidateCore::report(OpenSession) {
   ++session_serial_;
   const auto opened = later(session_serial_, &CandidateCore::on_opened);
-  if (!opens_sessions_) return opened(Result<void>{});
-  session_ = std::make_shared<session::SessionCore>(store(), sessions_, random_.next());
+  if (!sessions_) return opened(Result<void>{});
+  session_ = std::make_shared<session::SessionCore>(store(), *sessions_, random_.next());
   session_->open(opened);
 }
 
@@ -189,7 +181,7 @@ void CandidateCore::report(const Finished& finished) {
   const std::shared_ptr<session::SessionCore> session = std::move(session_);
   if (!session) return tell();
   session->dismiss(session_watch_);
-  if (opens_sessions_) {
+  if (sessions_) {
     return session->close({Errc::session_lost, "the candidate has ended"},
                           [session, tell](const Result<void>&) { tell(); });
   }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "conclave/base/random.h"
@@ -22,9 +23,6 @@ struct CandidateListener {
   std::function<void(const Error&)> trouble{};
   std::function<void(const Finished&)> finished{};  // the last call
 };
-
-// A seed from the system's source of randomness.
-std::uint64_t draw_candidate_seed();
 
 // Runs a CandidateMachine with its sessions and turns. No call blocks.
 //
@@ -70,8 +68,7 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   CandidateMachine machine_;
   CandidateListener listener_;
   std::shared_ptr<CandidateCore> self_;
-  bool opens_sessions_;
-  session::SessionConfig sessions_{};
+  std::optional<session::SessionConfig> sessions_;  // nullopt: it opens none
   Random random_;
   std::shared_ptr<session::SessionCore> session_;
   std::shared_ptr<SessionWatch> session_watch_;

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <utility>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/registry/following/copy_pace.h"
 #include "conclave/session/await.h"
 #include "conclave/session/wall_clock.h"
@@ -17,24 +17,12 @@ using namespace std::chrono_literals;
 
 constexpr Duration kIntervalMax = 60s;
 
-void sleep(Duration length, const std::stop_token& stop) {
-  std::mutex mutex;
-  std::condition_variable_any never;
-  std::unique_lock lock(mutex);
-  never.wait_for(lock, stop, length, [] { return false; });
-}
-
 }  // namespace
 
 CopyKeeper::CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path)
     : core_(std::move(core)),
       path_(std::move(path)),
       thread_([this](const std::stop_token& stop) { keep(stop); }) {}
-
-CopyKeeper::~CopyKeeper() {
-  thread_.request_stop();
-  thread_.join();
-}
 
 void CopyKeeper::keep(const std::stop_token& stop) {
   std::shared_ptr<const DirectoryView> written;
@@ -44,7 +32,8 @@ void CopyKeeper::keep(const std::stop_token& stop) {
     const DirectoryCore::State state = core_->state();
     write(state);
     written = state.view;
-    sleep(state.live ? pace.pause_after_write(core_->executor().now()) : CopyPace::kPrompt, stop);
+    sleep_for(state.live ? pace.pause_after_write(core_->executor().now()) : CopyPace::kPrompt,
+              stop);
   }
   if (const DirectoryCore::State state = core_->state(); state.view != written) write(state);
 }

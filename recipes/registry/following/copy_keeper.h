@@ -13,12 +13,11 @@
 namespace conclave::registry {
 
 // Writes a directory's copy to disk from a background thread: after each change, at the pace of
-// copy_pace.h, and otherwise every minute to refresh the copy's timestamp.
+// copy_pace.h, and otherwise every minute to refresh the copy's timestamp. Destroying it writes
+// the last state, too.
 class CopyKeeper {
  public:
   CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path);
-  // Writes the last state, too.
-  ~CopyKeeper();
 
   std::optional<Error> problem() const;
 
@@ -30,7 +29,7 @@ class CopyKeeper {
   std::filesystem::path path_;
   mutable std::mutex mutex_;
   std::optional<Error> problem_;  // under mutex_
-  std::jthread thread_;
+  std::jthread thread_;           // last, since it uses the others until it is joined
 };
 
 // Errors: io: `path` is a directory or a device, or no file can be made beside it.

@@ -55,7 +55,6 @@ class DirectoryState {
   Instant next_expiry() const;  // Instant::max(): nothing is missing
 
   std::int64_t revision() const { return revision_; }
-  std::int64_t key_count() const { return std::ssize(keys_); }
   std::vector<KeyValue> sorted_keys() const;
 
   // Whether the last view() is out of date.
