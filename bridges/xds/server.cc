@@ -1,21 +1,24 @@
 #include "conclave/xds/server.h"
 
+#include <array>
 #include <chrono>
 #include <exception>
 #include <mutex>
+#include <set>
 #include <thread>
 #include <unordered_map>
 #include <utility>
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>
+#include <netdb.h>
 
+#include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/http/directory_source.h"
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/xds/ads.h"
-#include "conclave/xds/host_lookups.h"
 #include "conclave/xds/peer_sockets.h"
 #include "conclave/xds/unfinished_requests.h"
 
@@ -30,6 +33,21 @@ constexpr int kReservedDescriptors = 64;
 constexpr Duration kTimerInterval = 1s;
 constexpr Duration kUnfinishedInterval = 100ms;
 constexpr Duration kLookupPollInterval = 10ms;
+
+// Name servers rotate their answers; the choice must not follow them. IPv4 comes first.
+Result<std::string> lowest_ip_of(const HostLookups::Answer& answer) {
+  if (!answer.addresses) return answer.addresses.error();
+  std::set<std::pair<bool, std::string>> ips;
+  for (const SocketAddress& address : *answer.addresses) {
+    std::array<char, NI_MAXHOST> text{};
+    if (::getnameinfo(address.get(), address.size, text.data(), text.size(), nullptr, 0,
+                      NI_NUMERICHOST) == 0) {
+      ips.emplace(address.family() != AF_INET, text.data());
+    }
+  }
+  if (ips.empty()) return Error{Errc::not_found, "it has no IP address"};
+  return ips.begin()->second;
+}
 
 void set_limits(grpc::ServerBuilder& builder) {
   builder.SetMaxReceiveMessageSize(kRequestBytesMax);
@@ -168,7 +186,9 @@ class XdsServer {
       if (next == grpc::CompletionQueue::GOT_EVENT) complete(*static_cast<Call::Tag*>(tag), ok);
       if (!ads_ || is_closed_) continue;
       const Instant now = BootClock::now();
-      for (const auto& [host, ip] : lookups_.take_answers()) ads().on_lookup(now, host, ip);
+      for (const HostLookups::Answer& answer : lookups_.take_answers()) {
+        ads().on_lookup(now, answer.host, lowest_ip_of(answer));
+      }
       if (now >= timer) {
         ads().on_timer(now);
         timer = now + kTimerInterval;
@@ -280,7 +300,9 @@ class XdsServer {
       end(*found->second, status_of(why));
       write(*found->second);
     }
-    for (Lookup& lookup : ads().take_lookups(BootClock::now())) lookups_.ask(std::move(lookup));
+    for (Lookup& lookup : ads().take_lookups(BootClock::now())) {
+      lookups_.ask(std::move(lookup.host), lookup.is_first);
+    }
   }
 
   PeerSockets sockets_;

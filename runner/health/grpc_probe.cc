@@ -10,7 +10,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include "conclave/api/health.pb.h"
-#include "conclave/runner/health/probe_protocols.h"
+#include "conclave/runner/health/probe_connection.h"
 
 namespace conclave {
 namespace {

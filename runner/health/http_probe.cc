@@ -8,7 +8,7 @@
 #include <boost/beast/http/parser.hpp>
 
 #include "conclave/base/text/text.h"
-#include "conclave/runner/health/probe_protocols.h"
+#include "conclave/runner/health/probe_connection.h"
 
 namespace conclave {
 namespace {

@@ -9,7 +9,6 @@
 #include "conclave/base/text/utf8.h"
 #include "conclave/registry/instance.h"
 #include "conclave/runner/health/probe_connection.h"
-#include "conclave/runner/health/probe_protocols.h"
 
 namespace conclave {
 namespace {
@@ -148,19 +147,20 @@ std::string ProbeTarget::authority() const {
 }
 
 Result<Probe> Probe::make(ProbeTarget target) {
-  auto dialer = std::make_shared<ProbeDialer>(target);
+  auto dialer = std::make_shared<ProbeDialer>(std::move(target));
   if (const Result<void> usable = dialer->check_files(); !usable) return usable.error();
-  return Probe(std::move(target), std::move(dialer));
+  return Probe(std::move(dialer));
 }
 
 Result<void> Probe::run(Duration timeout, const std::stop_token& stop) const {
   const ProbeDeadline deadline(BootClock::now() + timeout, stop);
   Result<ProbeConnection> connection = dialer_->connect(deadline);
   if (!connection) return connection.error();
-  if (target_.protocol == ProbeTarget::Protocol::tcp) return {};
-  const Result<void> verdict = target_.protocol == ProbeTarget::Protocol::http
-                                   ? ask_by_http(*connection, target_)
-                                   : ask_by_grpc(*connection, target_);
+  const ProbeTarget& target = dialer_->target();
+  if (target.protocol == ProbeTarget::Protocol::tcp) return {};
+  const Result<void> verdict = target.protocol == ProbeTarget::Protocol::http
+                                   ? ask_by_http(*connection, target)
+                                   : ask_by_grpc(*connection, target);
   if (verdict) return {};
   // It has the other side's words, and goes to a terminal or a log.
   std::string reason = as_utf8(verdict.error().message.substr(0, kProbeReasonBytesMax));

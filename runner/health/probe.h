@@ -64,10 +64,8 @@ class Probe {
   Result<void> run(Duration timeout, const std::stop_token& stop = {}) const;
 
  private:
-  Probe(ProbeTarget target, std::shared_ptr<ProbeDialer> dialer)
-      : target_(std::move(target)), dialer_(std::move(dialer)) {}
+  explicit Probe(std::shared_ptr<ProbeDialer> dialer) : dialer_(std::move(dialer)) {}
 
-  ProbeTarget target_;
   std::shared_ptr<ProbeDialer> dialer_;
 };
 

@@ -1,17 +1,13 @@
 #include "conclave/runner/health/probe_connection.h"
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
-#include <optional>
 #include <system_error>
-#include <thread>
 
 #include <netdb.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 
 #include "conclave/tls/tls_socket.h"
@@ -46,19 +42,13 @@ Result<void> connect_by(int fd, const SocketAddress& address, const ProbeDeadlin
 
 }  // namespace
 
-ProbeDeadline::ProbeDeadline(Instant at, const std::stop_token& stop)
-    : at_(at),
-      stop_(stop),
-      stopped_(::eventfd(0, EFD_CLOEXEC)),
-      on_stop_(stop, [fd = stopped_.get()] { ::eventfd_write(fd, 1); }) {}
-
 bool ProbeDeadline::wait(int fd, short events, Instant earlier) const {
   while (!stop_.stop_requested()) {
     const Duration left = std::min(at_, earlier) - BootClock::now();
     if (left.count() <= 0) break;
     const auto step = std::chrono::ceil<std::chrono::milliseconds>(
         std::min<Duration>(left, std::chrono::minutes(1)));
-    pollfd sources[2] = {{fd, events, 0}, {stopped_.get(), POLLIN, 0}};
+    pollfd sources[2] = {{fd, events, 0}, {stopped_.fd(), POLLIN, 0}};
     if (::poll(sources, 2, static_cast<int>(step.count())) > 0 && sources[0].revents != 0) {
       return true;
     }
@@ -102,35 +92,19 @@ Result<bool> ProbeConnection::receive(std::string& input, bool asks_for_end) {
                why.empty() ? "the connection was closed without an answer" : "TLS: " + why};
 }
 
-struct ProbeDialer::Lookup {
-  UniqueFd done{::eventfd(0, EFD_CLOEXEC)};
-  std::atomic<bool> is_done = false;
-  Result<std::vector<SocketAddress>> addresses = Error{Errc::io, ""};
-};
-
-// The C library cannot end a lookup early. So a thread makes it, which is left behind if it takes
-// too long; the next check waits for the same one, lest such threads pile up.
 Result<std::vector<SocketAddress>> ProbeDialer::resolve(const ProbeDeadline& deadline) {
   if (auto numeric = resolve_host(target_.host, target_.port, AI_NUMERICHOST)) return numeric;
-  if (!lookup_ || lookup_->is_done) {
-    auto lookup = std::make_shared<Lookup>();
-    if (lookup->done.get() < 0) return probe_failure(errno);
-    try {
-      std::thread([lookup, host = target_.host, port = target_.port] {
-        lookup->addresses = resolve_host(host, port);
-        lookup->is_done = true;
-        ::eventfd_write(lookup->done.get(), 1);
-      }).detach();
-    } catch (const std::system_error& no_thread) {
-      return Error{Errc::io, no_thread.what()};
-    }
-    lookup_ = std::move(lookup);
-  }
-  if (!deadline.wait(lookup_->done.get(), POLLIN) || !lookup_->is_done) {
+  // An answer that came too late for an earlier check may be out of date. If that check's lookup
+  // still runs, this one waits for it, so that lookups do not pile up.
+  static_cast<void>(lookups_.take_answers());
+  if (!lookups_.is_busy()) lookups_.ask(target_.host);
+  const auto answers = lookups_.await_answers(deadline.at(), deadline.stop());
+  if (answers.empty()) {
     return Error{Errc::io, "the name " + target_.host + " is not resolved in time"};
   }
-  if (lookup_->addresses) return lookup_->addresses;
-  return Error{Errc::io, target_.host + ": " + lookup_->addresses.error().message};
+  const auto& addresses = answers.front().addresses;
+  if (addresses) return addresses;
+  return Error{Errc::io, target_.host + ": " + addresses.error().message};
 }
 
 Result<ProbeConnection> ProbeDialer::connect(const ProbeDeadline& deadline) {

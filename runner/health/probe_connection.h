@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -8,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/base/os/resolver.h"
+#include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/socket.h"
-#include "conclave/base/os/unique_fd.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/runner/health/probe.h"
 
 struct ssl_ctx_st;
@@ -22,9 +21,10 @@ namespace conclave {
 // The one time by which all steps of a check must have ended; a stop request ends them at once.
 class ProbeDeadline {
  public:
-  ProbeDeadline(Instant at, const std::stop_token& stop);
+  ProbeDeadline(Instant at, const std::stop_token& stop) : at_(at), stop_(stop), stopped_(stop) {}
 
   Instant at() const { return at_; }
+  const std::stop_token& stop() const { return stop_; }
   bool has_passed() const { return stop_.stop_requested() || BootClock::now() >= at_; }
   // Returns false if `fd` is not ready in time, or by `earlier`.
   bool wait(int fd, short events, Instant earlier = Instant::max()) const;
@@ -32,8 +32,7 @@ class ProbeDeadline {
  private:
   Instant at_;
   std::stop_token stop_;
-  UniqueFd stopped_;
-  std::stop_callback<std::function<void()>> on_stop_;
+  StopEvent stopped_;
 };
 
 // A connection, with TLS or without, whose calls block until the deadline at most. Errors: io.
@@ -58,20 +57,24 @@ class ProbeConnection {
 // Makes the connections to one target. Errors: io.
 class ProbeDialer {
  public:
-  explicit ProbeDialer(ProbeTarget target) : target_(std::move(target)) {}
+  explicit ProbeDialer(ProbeTarget target) : target_(std::move(target)), lookups_(target_.port) {}
 
+  const ProbeTarget& target() const { return target_; }
   Result<void> check_files();
   Result<ProbeConnection> connect(const ProbeDeadline& deadline);
 
  private:
-  struct Lookup;
   Result<std::vector<SocketAddress>> resolve(const ProbeDeadline& deadline);
   Result<std::shared_ptr<ssl_ctx_st>> tls_context();
   Result<void> shake_hands(ssl_st* ssl, int fd, const ProbeDeadline& deadline) const;
 
   const ProbeTarget target_;
-  std::shared_ptr<Lookup> lookup_;             // that an earlier check has not waited out
+  HostLookups lookups_;
   std::shared_ptr<x509_store_st> system_cas_;  // kept, since reading them takes long
 };
+
+// One question and its whole answer. Errors: io, with the reason why the target is not healthy.
+Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target);
+Result<void> ask_by_grpc(ProbeConnection& connection, const ProbeTarget& target);
 
 }  // namespace conclave

@@ -1,10 +1,12 @@
 #pragma once
 
-#include <memory>
+#include <map>
 #include <set>
 #include <stop_token>
 #include <string>
 
+#include "conclave/base/clock.h"
+#include "conclave/base/os/host_lookups.h"
 #include "conclave/render/renderer.h"
 
 namespace conclave::render {
@@ -22,9 +24,16 @@ class HostLookup final : public Resolver {
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override;
 
  private:
-  struct Cache;
-  // Shared with the threads that wait for name servers, which may outlive this object.
-  std::shared_ptr<Cache> cache_;
+  struct Entry {
+    bool has_address = false;
+    bool is_asked = false;  // its lookup is queued or runs
+    Instant expires_at = Instant::min();
+  };
+  void note(const HostLookups::Answer& answer);
+
+  HostLookups lookups_;
+  std::map<std::string, Entry> entries_;
+  bool has_answer_ = false;  // to any lookup
   std::stop_token stop_;
 };
 

@@ -1,9 +1,12 @@
 #include "conclave/base/os/resolver.h"
 
 #include <array>
+#include <chrono>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <stop_token>
 #include <thread>
 
 #include <gtest/gtest.h>
@@ -15,6 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/unique_fd.h"
 
 namespace conclave {
@@ -22,14 +26,15 @@ namespace {
 
 constexpr int kNoNamespaces = 77;
 
-// Answers each question with "the name exists, but has no such record".
+// Answers "the name exists, but has no such record", unless the name begins with "silent".
 [[noreturn]] void answer_without_records(int socket) {
   for (;;) {
     std::array<unsigned char, 512> packet{};
     SocketAddress from{.size = sizeof(sockaddr_storage)};
     const ssize_t size = ::recvfrom(socket, packet.data(), packet.size(), 0,
                                     reinterpret_cast<sockaddr*>(&from.storage), &from.size);
-    if (size < 4) continue;
+    constexpr std::size_t kNameOffset = 13;
+    if (size < 4 || std::memcmp(&packet[kNameOffset], "silent", 6) == 0) continue;
     packet[2] = 0x85;
     packet[3] = 0x80;
     ::sendto(socket, packet.data(), static_cast<std::size_t>(size), 0, from.get(), from.size);
@@ -77,6 +82,22 @@ TEST(Resolver, ANameWithoutAnAddressIsNotFound) {
   expect_in_own_network([] {
     const auto found = resolve_host("empty.test", 80);
     return !found && found.error().code == Errc::not_found;
+  });
+}
+
+TEST(HostLookups, ALookupThatHangsHoldsUpNoOther) {
+  expect_in_own_network([] {
+    const Instant late = BootClock::now() + std::chrono::minutes(1);
+    HostLookups lookups;
+    lookups.ask("silent.test");
+    lookups.ask("twice");
+    const auto answers = lookups.await_answers(late, {});
+    if (answers.size() != 1 || answers[0].host != "twice" || !answers[0].addresses) return false;
+    std::stop_source stop;
+    stop.request_stop();
+    return lookups.await_answers(late, stop.get_token()).empty() &&
+           lookups.await_answers(BootClock::now() + std::chrono::milliseconds(1), {}).empty() &&
+           lookups.is_busy();
   });
 }
 

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/os/resolver.h"
+#include "conclave/base/result.h"
+
+namespace conclave {
+
+// Calls resolve_host() on a few threads, so that a name server that hangs holds up nothing else.
+// The C library cannot end a lookup early, so the destructor leaves running ones behind. There is
+// no thread while no lookup runs. Thread-safe; only await_answers() blocks.
+class HostLookups {
+ public:
+  struct Answer {
+    std::string host;
+    Result<std::vector<SocketAddress>> addresses;
+    Instant at;
+  };
+
+  // The arguments are those of resolve_host().
+  explicit HostLookups(std::uint16_t port = 0, int flags = 0);
+  ~HostLookups();
+  HostLookups(const HostLookups&) = delete;
+  HostLookups& operator=(const HostLookups&) = delete;
+
+  // An urgent lookup goes before all that wait for a thread.
+  void ask(std::string host, bool is_urgent = false);
+  std::vector<Answer> take_answers() { return await_answers(BootClock::now(), {}); }
+  // Takes the answers as soon as there is one. Returns none at the deadline or at a stop request.
+  std::vector<Answer> await_answers(Instant deadline, const std::stop_token& stop);
+  // Whether a lookup waits or runs, or an answer has not been taken.
+  bool is_busy() const;
+
+ private:
+  struct Shared;
+  std::shared_ptr<Shared> shared_;  // with the threads, which may outlive this object
+};
+
+}  // namespace conclave
