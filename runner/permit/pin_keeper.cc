@@ -34,7 +34,7 @@ PinKeeper::PinKeeper(PinnedRun run, HolderInfo process, std::optional<std::strin
 void PinKeeper::set_checkpoint(Instant now, std::string bytes) {
   checkpoint_ = std::move(bytes);
   copied_revision_.reset();
-  copy_at_ = now + kPollInterval;
+  copy_at_ = std::max<Instant>(copy_at_, now + kPollInterval);
   is_copying_ = false;
 }
 
@@ -159,10 +159,13 @@ void PinKeeper::update_store(machine::Clocks clocks) {
 }
 
 // `conclave checkpoint put` writes to the store, too, and its bytes may be newer than ours for a
-// moment. So the copy waits until neither side has changed for a while.
+// moment. So the copy waits until neither side has changed for a while. The host reads its file at
+// each poll, but the store may answer that poll first, so a change in the store takes two polls.
 void PinKeeper::copy_checkpoint(Instant now) {
   const std::int64_t revision = revision_of(snapshot_.checkpoint);
-  if (revision != std::exchange(checkpoint_revision_, revision)) copy_at_ = now + kPollInterval;
+  if (revision != std::exchange(checkpoint_revision_, revision)) {
+    copy_at_ = now + 2 * kPollInterval;
+  }
   const bool copied = copied_revision_ == revision ||
                       (copied_revision_ && CONCLAVE_PLANTED(checkpoint_copied_once));
   if (!checkpoint_ || copied || now < copy_at_) {
