@@ -30,9 +30,7 @@ std::pair<bool, bool> parts_of_window(std::string_view window) {
 // 'Mon 02:00-03:00,14:00-15:00 Europe/Berlin' means neither UTC nor every day.
 Result<std::vector<std::string>> window_list(std::string_view text) {
   std::vector<std::string> all;
-  for (std::size_t from = 0; from <= text.size();) {
-    const std::string_view value = text.substr(from, text.find('\0', from) - from);
-    from += value.size() + 1;
+  for (const std::string_view value : items_of(text, '\0')) {
     const std::vector<std::string> windows = rollout::Windows::split(value);
     if (windows.empty()) return empty_plan_list("window");
     const auto differs = [&windows](const std::string& window) {

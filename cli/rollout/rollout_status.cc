@@ -17,9 +17,27 @@
 namespace conclave::cli {
 namespace {
 
-Result<bool> wants_rollout_json(const Arguments& arguments) {
-  if (auto printer = printer_of(arguments); !printer) return printer.error();
-  return arguments.text("write-out") == "json";
+// The command line of `rollout status` or `rollout wait`.
+struct RolloutQuery {
+  std::optional<std::string> name{};
+  bool json = false;
+  bool watches = false;
+  std::optional<Duration> timeout{};
+};
+
+Result<RolloutQuery> rollout_query(const Arguments& arguments) {
+  RolloutQuery query{.json = arguments.text("write-out") == "json"};
+  if (!arguments.operands.empty()) query.name = arguments.operands.front();
+  if (arguments.verb->name == "rollout status") {
+    query.watches = arguments.is_set("watch");
+  } else if (arguments.has("timeout")) {
+    query.timeout = arguments.duration("timeout");
+  }
+  if (query.watches && !query.name) {
+    return Error{Errc::invalid_argument, "--watch needs the NAME of a rollout"};
+  }
+  if (const auto printer = printer_of(arguments); !printer) return printer.error();
+  return query;
 }
 
 std::string shown_state(const RolloutState& state, bool json) {
@@ -75,8 +93,7 @@ int list_rollouts(Client& client, bool json) {
 
 Result<runner::RolloutWatchOptions> rollout_watch_options(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const Result<bool> json = wants_rollout_json(arguments);
-  if (!json) return json.error();
+  if (const auto printer = printer_of(arguments); !printer) return printer.error();
   const std::string& name = arguments.operands.front();
   runner::RolloutWatchOptions options{
       .supervisor = {.client_options = [&arguments] { return client_options(arguments); },
@@ -86,7 +103,7 @@ Result<runner::RolloutWatchOptions> rollout_watch_options(const Invocation& invo
       .exec_timeout = arguments.duration("exec-timeout"),
       .text = [name](const RolloutEvent& event) { return rollout_event_line(name, event); },
       .print =
-          [name, as_json = *json](const RolloutEvent& event) {
+          [name, as_json = arguments.text("write-out") == "json"](const RolloutEvent& event) {
             return print(as_json ? rollout_event_json(name, event).line()
                                  : rollout_event_line(name, event));
           }};
@@ -102,39 +119,34 @@ Result<runner::RolloutWatchOptions> rollout_watch_options(const Invocation& invo
 
 int run_rollout_status(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const bool watches = arguments.is_set("watch");
-  if (watches && arguments.operands.empty()) {
-    return fail({Errc::invalid_argument, "--watch needs the NAME of a rollout"});
-  }
-  const Result<bool> json = wants_rollout_json(arguments);
-  if (!json) return fail(json.error());
+  const Result<RolloutQuery> query = rollout_query(arguments);
+  if (!query) return fail(query.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (arguments.operands.empty()) return list_rollouts(*client, *json);
+  if (!query->name) return list_rollouts(*client, query->json);
   std::string shown;
   const auto show = [&](const RolloutState& state) -> std::optional<int> {
     // The estimate moves with the time, which is no news.
     RolloutState still = state;
     still.estimated_end_ms = 0;
-    const std::string news = shown_state(still, *json);
+    const std::string news = shown_state(still, query->json);
     if (std::exchange(shown, news) == news) return std::nullopt;
-    const std::string text = shown_state(state, *json);
-    const int status = print(watches && !*json ? as_screen(text) : text);
-    return watches && status == 0 ? std::nullopt : std::optional(status);
+    const std::string text = shown_state(state, query->json);
+    const int status = print(query->watches && !query->json ? as_screen(text) : text);
+    return query->watches && status == 0 ? std::nullopt : std::optional(status);
   };
-  return follow_rollout(arguments, {*client, arguments.operands.front()},
+  return follow_rollout(arguments, {*client, query->name.value()},
                         {.subject = "the rollout", .say = say}, show);
 }
 
 int run_rollout_wait(const Invocation& invocation) {
   const Arguments& arguments = invocation.arguments;
-  const Result<bool> json = wants_rollout_json(arguments);
-  if (!json) return fail(json.error());
+  const Result<RolloutQuery> query = rollout_query(arguments);
+  if (!query) return fail(query.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const Instant deadline =
-      arguments.has("timeout") ? BootClock::now() + arguments.duration("timeout") : Instant::max();
-  const Rollout rollout(*client, arguments.operands.front());
+  const Instant deadline = query->timeout ? BootClock::now() + *query->timeout : Instant::max();
+  const Rollout rollout(*client, query->name.value());
   std::optional<std::string> version;
   const auto judge = [&](const RolloutState& state) -> std::optional<int> {
     if (version && *version != state.plan.version) {
@@ -148,7 +160,7 @@ int run_rollout_wait(const Invocation& invocation) {
       if (!state.plan.is_standing() && state.plan.fleet > 0) return std::nullopt;
       return fail({Errc::refused, state.name + " has no end: that takes --version and --fleet"});
     }
-    const int status = print(shown_state(state, *json));
+    const int status = print(shown_state(state, query->json));
     return state.outcome == RolloutState::Outcome::succeeded ? status
                                                              : static_cast<int>(ExitStatus::failed);
   };

@@ -5,7 +5,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/cli/turns/permit_flags.h"
-#include "conclave/cli/turns/supervised.h"
 #include "conclave/semaphore/entries.h"
 
 namespace conclave::cli {
@@ -77,22 +76,13 @@ Result<void> take_run_flags(const Invocation& invocation, runner::SemaphoreRunOp
   if (!permit) return permit.error();
   options.pinned = arguments.is_set("pinned");
   if (arguments.has("state-dir") && !options.pinned) return wrong("--state-dir needs --pinned");
-  const auto directory = state_directory_of(arguments);
-  if (!directory) return directory.error();
-  const auto settle = settle_options(arguments);
-  if (!settle) return settle.error();
+  if (Result<void> taken = take_permit_flags(invocation, options); !taken) return taken;
   if (const auto printer = printer_of(arguments); !printer) return printer.error();
-  const auto supervisor = supervisor_options(invocation);
-  if (!supervisor) return supervisor.error();
-  options.supervisor = *supervisor;
   options.label = arguments.text("label");
   if (options.label.empty()) options.label = arguments.command.front();
   options.permit = *permit;
   options.resume_only = arguments.is_set("resume");
-  options.settle = *settle;
-  options.state_directory = *directory;
   options.endpoints = joined(endpoints_of(arguments), ",");
-  options.environment = connection_variables(arguments);
   return {};
 }
 

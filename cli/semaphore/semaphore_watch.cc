@@ -45,46 +45,30 @@ std::set<std::string> tickets(const SemaphoreState& state) {
   return tickets;
 }
 
-// Prints the states that it is given: on a terminal, each replaces the last one; otherwise, or as
-// JSON, it prints a line if anything has changed.
-class Display {
- public:
-  Display(std::string name, bool json) : name_(std::move(name)), json_(json) {}
-
-  int show(const SemaphoreState& state) {
-    pace_.observe(BootClock::now(), tickets(state));
-    if (!json_ && terminal_) {
-      const std::string text = semaphore_text(name_, state, pace_.last_wait());
-      return print("\x1b[H\x1b[J" + cut_to_terminal(text));
-    }
-    const SemaphoreState still = without_times(state);
-    const std::string news =
-        json_ ? semaphore_json(name_, still) : semaphore_line(name_, still, std::nullopt);
-    if (news == shown_) return 0;
-    shown_ = news;
-    return print(json_ ? semaphore_json(name_, state)
-                       : semaphore_line(name_, state, pace_.last_wait()));
-  }
-
- private:
-  std::string name_;
-  bool json_;
-  bool terminal_ = ::isatty(STDOUT_FILENO) == 1;
-  QueuePace pace_;
-  std::string shown_;
-};
-
 }  // namespace
 
 int watch_semaphore(Store& store, const std::string& name, bool json) {
-  Display display(name, json);
+  const bool redraws = !json && ::isatty(STDOUT_FILENO) == 1;
+  QueuePace pace;
+  std::string shown;
+  const auto show = [&](const SemaphoreState& state) {
+    pace.observe(BootClock::now(), tickets(state));
+    if (redraws) {
+      return print("\x1b[H\x1b[J" + cut_to_terminal(semaphore_text(name, state, pace.last_wait())));
+    }
+    const SemaphoreState still = without_times(state);
+    const std::string news = json ? semaphore_json(name, still) : semaphore_line(name, still, {});
+    if (std::exchange(shown, news) == news) return 0;
+    return print(json ? semaphore_json(name, state)
+                      : semaphore_line(name, state, pace.last_wait()));
+  };
   const auto ended = runner::poll_store(
       {.subject = "the semaphore",
        .say = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); }},
       [&]() -> Result<std::optional<int>> {
         const auto state = Semaphore::status(store, name);
         if (!state) return state.error();
-        const int status = display.show(*state);
+        const int status = show(*state);
         return status == 0 ? std::nullopt : std::optional(status);
       });
   return ended ? ended->value_or(0) : fail(of_store(ended.error()));

@@ -1,27 +1,32 @@
 #pragma once
 
-#include <filesystem>
-#include <optional>
+#include <utility>
 
-#include "conclave/cli/args/parse.h"
+#include "conclave/cli/turns/supervised.h"
 #include "conclave/runner/permit/settling.h"
 
 namespace conclave::cli {
 
-// The flags that `semaphore` and `rollout run` share. Errors: invalid_argument, naming the flag.
-
-inline Result<runner::SettleOptions> settle_options(const Arguments& arguments) {
-  runner::SettleOptions options{.check = arguments.text("until")};
-  if (arguments.has("settle")) options.time = arguments.duration("settle");
-  if (!arguments.has("until") || !options.check.empty()) return options;
-  return Error{Errc::invalid_argument, "--until needs a shell line"};
-}
-
-inline Result<std::optional<std::filesystem::path>> state_directory_of(const Arguments& arguments) {
-  if (!arguments.has("state-dir")) return std::optional<std::filesystem::path>();
-  const std::filesystem::path path = arguments.text("state-dir");
-  if (path.empty()) return Error{Errc::invalid_argument, "--state-dir must not be empty"};
-  return std::optional(path);
+// Reads the flags that `semaphore` and `rollout run` share. `invocation` must outlive `options`.
+// Errors: invalid_argument, naming the flag.
+inline Result<void> take_permit_flags(const Invocation& invocation,
+                                      runner::PermitRunOptions& options) {
+  const Arguments& arguments = invocation.arguments;
+  if (arguments.has("state-dir")) {
+    if (options.state_directory.emplace(arguments.text("state-dir")).empty()) {
+      return Error{Errc::invalid_argument, "--state-dir must not be empty"};
+    }
+  }
+  options.settle = arguments.duration("settle");
+  options.until = arguments.text("until");
+  if (arguments.has("until") && options.until.empty()) {
+    return Error{Errc::invalid_argument, "--until needs a shell line"};
+  }
+  Result<runner::SupervisorOptions> supervisor = supervisor_options(invocation);
+  if (!supervisor) return supervisor.error();
+  options.supervisor = *std::move(supervisor);
+  options.environment = connection_variables(arguments);
+  return {};
 }
 
 }  // namespace conclave::cli

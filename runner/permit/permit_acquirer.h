@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,18 +15,14 @@
 namespace conclave::runner {
 
 // The flags of `conclave semaphore NAME -- COMMAND`.
-struct SemaphoreRunOptions {
-  SupervisorOptions supervisor{};
+struct SemaphoreRunOptions : PermitRunOptions {
   std::string name{};
   std::string label{};
   PermitOptions permit{};
   LimitFields limit{};
   bool pinned = false;
   bool resume_only = false;  // --resume
-  SettleOptions settle{};
-  std::optional<std::filesystem::path> state_directory{};
-  std::string endpoints{};  // separated by commas
-  Variables environment{};  // for COMMAND and --until
+  std::string endpoints{};   // separated by commas
 };
 
 // Why a contender has to wait for its permit: "3 of 3 held, the oldest by web-1:4711 (apt), 12

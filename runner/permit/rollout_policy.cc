@@ -152,7 +152,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
                                directory.error().message};
   }
   host.request.machine = directory->machine_id();
-  Result<Settling> settling = Settling::prepare(options.settle, options.supervisor.command_line);
+  Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();
   // The reboot itself may be left to a process in the background.
   if (host.reboots) options.supervisor.guard.leave_running = true;

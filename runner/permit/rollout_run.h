@@ -68,9 +68,6 @@ struct RolloutRun {
   std::string encode() const;
   // nullopt: the text is damaged.
   static std::optional<RolloutRun> decode(std::string_view text);
-  friend bool operator==(const RolloutRun& one, const RolloutRun& other) {
-    return one.encode() == other.encode();
-  }
 };
 
 }  // namespace conclave::runner

@@ -150,7 +150,7 @@ Result<Outcome> run_with_permit(const SemaphoreRunOptions& options) {
     }
     directory.emplace(*std::move(opened));
   }
-  Result<Settling> settling = Settling::prepare(options.settle, options.supervisor.command_line);
+  Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();
   return supervise(options.supervisor, [&](Supervisor& supervisor) {
     SemaphorePolicy policy(supervisor, options, directory ? &*directory : nullptr, *settling);

@@ -1,5 +1,7 @@
 #include "conclave/runner/permit/settling.h"
 
+#include <utility>
+
 #include <sys/wait.h>
 
 #include "conclave/base/text/display.h"
@@ -7,22 +9,22 @@
 
 namespace conclave::runner {
 
-Result<Settling> Settling::prepare(const SettleOptions& options, std::span<char> command_line) {
+Result<Settling> Settling::prepare(const PermitRunOptions& options) {
   Settling settling(options);
-  if (options.check.empty()) return settling;
-  auto check =
-      GuardedCommand::prepare({"/bin/sh", "-c", options.check}, {.repeated = true}, command_line);
+  if (options.until.empty()) return settling;
+  auto check = GuardedCommand::prepare({"/bin/sh", "-c", options.until}, {.repeated = true},
+                                       options.supervisor.command_line);
   if (!check) return check.error();
   settling.check_.emplace(std::move(*check));
   return settling;
 }
 
 Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end) {
-  if (!check_ && options_.time.count() == 0) return {};
+  if (!check_ && options_->settle.count() == 0) return {};
   if (asked_to_end != 0) return {Settled::interrupted, asked_to_end};
   supervisor.tell(turn.what + " passes on " +
-                  (check_ ? "once this succeeds: " + printable(options_.check)
-                          : "in " + go_duration(options_.time)));
+                  (check_ ? "once this succeeds: " + printable(options_->until)
+                          : "in " + go_duration(options_->settle)));
   bool can_check = true;
   const int signal = supervisor.interruptible([&](const std::stop_token& stop) {
     std::stop_source over;
@@ -32,7 +34,7 @@ Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn,
     if (check_) {
       can_check = until_check_succeeds(turn, over.get_token());
     } else {
-      sleep_for(options_.time, over.get_token());
+      sleep_for(options_->settle, over.get_token());
     }
   });
   if (signal != 0) return {Settled::interrupted, signal};

@@ -1,11 +1,10 @@
 #pragma once
 
 #include <chrono>
+#include <filesystem>
 #include <optional>
-#include <span>
 #include <stop_token>
 #include <string>
-#include <utility>
 
 #include "conclave/base/result.h"
 #include "conclave/runner/guardian/guarded_command.h"
@@ -13,9 +12,13 @@
 
 namespace conclave::runner {
 
-struct SettleOptions {
-  std::chrono::milliseconds time{0};  // --settle
-  std::string check{};                // --until; empty: there is none
+// The flags that `conclave semaphore NAME -- COMMAND` and `conclave rollout run` share.
+struct PermitRunOptions {
+  SupervisorOptions supervisor{};
+  std::chrono::milliseconds settle{0};
+  std::string until{};  // a shell line; empty: there is none
+  std::optional<std::filesystem::path> state_directory{};
+  Variables environment{};  // for COMMAND and --until
 };
 
 // The wait between the success of a command and the release of its permit: for the time of
@@ -23,8 +26,8 @@ struct SettleOptions {
 class Settling {
  public:
   // Forks the process that runs the shell line, so call it before Supervisor::fork_guardian().
-  // Errors: io.
-  static Result<Settling> prepare(const SettleOptions& options, std::span<char> command_line);
+  // `options` must outlive the result. Errors: io.
+  static Result<Settling> prepare(const PermitRunOptions& options);
 
   struct End {
     Settled how = Settled::yes;
@@ -34,11 +37,11 @@ class Settling {
   End wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end);
 
  private:
-  explicit Settling(SettleOptions options) : options_(std::move(options)) {}
+  explicit Settling(const PermitRunOptions& options) : options_(&options) {}
   // Returns early once a stop is requested. False: the shell line cannot be run.
   bool until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop);
 
-  SettleOptions options_;
+  const PermitRunOptions* options_;
   std::optional<GuardedCommand> check_{};
 };
 
