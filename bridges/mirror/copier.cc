@@ -24,6 +24,9 @@ constexpr std::size_t kBehindMax = 256;
 // pause, which is the rule with --once, and the exception otherwise.
 constexpr std::size_t kWitnessesOfOnce = 64;
 constexpr std::size_t kWitnesses = 4;
+// The same goes for the names of kept keys. Beyond these numbers, no compacted deletion is copied.
+constexpr std::size_t kKeptMaxOfOnce = 4096;
+constexpr std::size_t kKeptMax = 64;
 
 Error mismatch_error(const std::string& why) {
   return {Errc::mismatch, why};
@@ -362,7 +365,8 @@ Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
   const bool has_deleted = count == intents.size() || intents[count].wanted;
   if (has_deleted) state.point = known_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
   // Until all deletions are dealt with, the keys that the last run has kept stay on record.
-  state.record_kept(kept_.names, /*forgets_earlier=*/has_deleted);
+  state.record_kept(kept_.names, options_.once ? kKeptMaxOfOnce : kKeptMax,
+                    /*forgets_earlier=*/has_deleted);
   state.is_complete = count == intents.size() && too_large_.names.empty();
   record_behind(intents.subspan(count), state);
   const Result<Written> written = write(changes, state);

@@ -63,15 +63,15 @@ bool MirrorState::is_of_others(std::string_view name) const {
   return others.contains(digest) || (many_others && many_others->contains(digest));
 }
 
-void MirrorState::record_kept(const std::set<std::string>& names, bool forgets_earlier) {
-  constexpr std::size_t kKeptMax = 64;
+void MirrorState::record_kept(const std::set<std::string>& names, std::size_t names_max,
+                              bool forgets_earlier) {
   if (forgets_earlier) {
     has_kept = false;
     kept.clear();
   }
   const bool is_listed = !has_kept || !kept.empty();
   has_kept = has_kept || !names.empty();
-  if (is_listed && names.size() <= kKeptMax) {
+  if (is_listed && names.size() <= names_max) {
     for (const std::string& name : names) kept.insert(digest_of(name));
   } else {
     kept.clear();

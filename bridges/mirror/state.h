@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -71,7 +72,8 @@ struct MirrorState {
 
   std::uint64_t nonce() const;
   bool is_of_others(std::string_view name) const;
-  void record_kept(const std::set<std::string>& names, bool forgets_earlier);
+  // Of more than `names_max` names it records only that there are some.
+  void record_kept(const std::set<std::string>& names, std::size_t names_max, bool forgets_earlier);
   std::string encode() const;
   // A malformed text gives an empty state.
   static MirrorState decode(std::string_view text);

@@ -132,6 +132,21 @@ TEST_P(MirrorCaseOfBoth, AKeptKeyHoldsUpNoOtherDeletion) {
   EXPECT_EQ(rig_.copy(), source_.texts());
 }
 
+TEST_P(MirrorCaseOfBoth, HundredsOfKeptKeysHoldUpNoLaterDeletion) {
+  constexpr std::size_t kKeptCount = 200;
+  put_abc();
+  for (std::size_t i = 0; i < kKeptCount; ++i) source_.put("new" + std::to_string(i), "1");
+  ASSERT_TRUE(rig_.run_once());
+  for (std::size_t i = 0; i < kKeptCount; ++i) source_.erase("new" + std::to_string(i));
+  compact();
+  EXPECT_FALSE(rig_.run_once());
+  source_.erase("a");
+  compact();
+  EXPECT_FALSE(rig_.run_once());
+  EXPECT_FALSE(rig_.copy().contains("a"));
+  EXPECT_EQ(rig_.copy().size(), kKeptCount + 2);
+}
+
 TEST_P(MirrorCaseOfBoth, KeysThatABackupLacksAreKeptAlsoWhenYoungerOnesCome) {
   source_.put("a", "1");
   const ModelStore backup = source_.store;
