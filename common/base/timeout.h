@@ -1,6 +1,8 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
+#include <type_traits>
 
 #include "conclave/base/clock.h"
 
@@ -25,6 +27,15 @@ class Timeout {
     } else if (exact > Unbounded::zero()) {
       length_ = std::chrono::ceil<Duration>(length);
     }
+  }
+  // For a type that converts to a duration, such as a std::atomic of one.
+  template <class Holder, class Millis = std::chrono::milliseconds>
+  requires std::convertible_to<const Holder&, Millis> ||
+      std::convertible_to<const Holder&, Duration>
+  constexpr Timeout(const Holder& holder) {  // NOLINT: implicit on purpose
+    using Length = std::conditional_t<std::convertible_to<const Holder&, Millis>, Millis, Duration>;
+    const Length length = holder;
+    *this = Timeout(length);
   }
 
   // The time that is left until `deadline`, by the deadline's own clock.

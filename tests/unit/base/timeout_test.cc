@@ -1,0 +1,27 @@
+#include "conclave/base/timeout.h"
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+
+#include <gtest/gtest.h>
+
+namespace conclave {
+namespace {
+
+Duration length_of_timeout(Timeout timeout) {
+  return timeout.length();
+}
+
+TEST(Timeout, TakesWhateverConvertsToADuration) {
+  using std::chrono::milliseconds;
+  const std::atomic<milliseconds> setting{milliseconds(7)};
+  EXPECT_EQ(length_of_timeout(setting), milliseconds(7));
+  const Duration exact(5);
+  EXPECT_EQ(length_of_timeout(std::cref(exact)), exact);
+  EXPECT_EQ(length_of_timeout(std::chrono::hours::max()), Timeout::kLongest);
+  EXPECT_EQ(length_of_timeout({}), Duration::zero());
+}
+
+}  // namespace
+}  // namespace conclave
