@@ -12,3 +12,4 @@ conclave_room(etcd_snapshot
   SOURCES bolt_reader.cc bolt_writer.cc export.cc import.cc records.cc small_buckets.cc
           ${ETCD_SNAPSHOT_OUT}/stored.pb.cc ${ETCD_SNAPSHOT_OUT}/stored.pb.h
   DEPENDS base api mvcc lease auth replica)
+conclave_optimize_lightly(conclave_etcd_snapshot)
