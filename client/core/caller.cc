@@ -335,6 +335,10 @@ void Caller::log_in(std::vector<std::string> passwords) {
     } else if (is_refused && std::exchange(tells_refusal_, false)) {
       credentials_.on_refused(reply.error());
     }
+    // The store may have got the new password before the file, so a later login may succeed.
+    if (is_refused && credentials_.read_passwords && !accepted_password_.empty()) {
+      reply = Error{Errc::unavailable, reply.error().message, ErrorReason::login_refused};
+    }
     authenticated(std::move(reply));
   };
   start(std::move(request), std::move(done), /*authenticates=*/true);

@@ -40,7 +40,10 @@ void KeptStream::open() {
     if (!owner_.needs_it() || stream_) return;
     if (token) return connect_with(*token);
     last_failure_ = token.error().message;
-    if (token.error().code == Errc::permission_denied) return refuse(token.error());
+    const bool is_refused =
+        token.error().code == Errc::permission_denied ||
+        (token.error().reason == ErrorReason::login_refused && !owner_.waits_for_password);
+    if (is_refused) return refuse(token.error());
     reopen(/*endpoint_failed=*/false);
   });
 }

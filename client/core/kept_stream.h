@@ -29,6 +29,8 @@ class KeptStream {
     std::function<void()> dropped;  // also if there was no stream
     // The store refuses the stream or the user, so another attempt is of no use. Follows `dropped`.
     std::function<void(const Error& error)> refused;
+    // Whether to try again after a refused login that a change of the password file may mend.
+    bool waits_for_password = false;
   };
 
   // `method` must outlive the object.

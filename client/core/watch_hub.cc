@@ -43,7 +43,8 @@ WatchHub::WatchHub(Executor& executor, Endpoints& endpoints, Dialer& dialer, Cal
                .opened = [this] { stream_opened(); },
                .received = [this](std::string_view bytes) { received(bytes); },
                .dropped = [this] { stream_dropped(); },
-               .refused = [this](const Error& error) { fail_all(error); }}) {}
+               .refused = [this](const Error& error) { fail_all(error); },
+               .waits_for_password = true}) {}
 
 WatchHub::~WatchHub() {
   stream_.drop();

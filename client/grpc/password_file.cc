@@ -33,8 +33,9 @@ Result<void> use_password_file(const std::string& path, Credentials& credentials
   if (!passwords) return passwords.error();
   credentials.password = passwords->front();
   credentials.fallback_password = passwords->back();
-  // The process may change its directory.
   std::error_code unknown;
+  if (!std::filesystem::is_regular_file(path, unknown)) return {};  // a pipe is read only once
+  // The process may change its directory.
   credentials.read_passwords = [file = std::filesystem::absolute(path, unknown)] {
     std::error_code missing;
     if (!std::filesystem::is_regular_file(file, missing)) return std::vector<std::string>();

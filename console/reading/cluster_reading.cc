@@ -100,6 +100,7 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
       const MemberAnswer answer = future.get();
       if (answer) statuses[answer->header().member_id()] = *answer;
       if (!answer && answer.error().code == Errc::permission_denied) is_refused = true;
+      if (!answer && answer.error().reason == ErrorReason::login_refused) is_refused = true;
     }
   };
   collect();

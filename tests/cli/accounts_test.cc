@@ -110,6 +110,31 @@ TEST_F(AccountsTest, ACommandCanUseAPipedPasswordButItsEnvironmentLacksIt) {
   EXPECT_THAT(ended.output, Not(HasSubstr("secret")));
 }
 
+TEST_F(AccountsTest, AWaiterOutlastsAPasswordThatReachesItsFileLate) {
+  std::ofstream(file("password")) << "wrong\n";
+  const Words lock{
+      "--password-file", file("password"), "lock", name_, "--ttl", "60s", "--", "true"};
+  EXPECT_EQ(as("ann", lock).status, 1) << "a password that has never worked is not waited for";
+  std::ofstream(file("password")) << "secret\n";
+  const auto says = [](Process& process, const std::string& text) {
+    return wait_until([&] { return process.output().find(text) != std::string::npos; });
+  };
+  Process& holder = conclave({"--user", "root:r", "lock", name_, "--", "sh", "-c",
+                              "echo held; until [ -e " + file("end") + " ]; do sleep 0.1; done"});
+  ASSERT_TRUE(says(holder, "held"));
+  Words words{"--user", "ann"};
+  words.insert(words.end(), lock.begin(), lock.end());
+  Process& waiter = conclave(words);
+  ASSERT_TRUE(says(waiter, "you are 2nd"));
+  ASSERT_EQ(piped("second\\n", {"--user", "root:r", "user", "passwd", "ann", "--interactive=false"})
+                .status,
+            0);
+  std::ofstream(file("end")) << "";
+  ASSERT_TRUE(says(waiter, "refuses the login"));
+  std::ofstream(file("password")) << "second\n";
+  EXPECT_EQ(status_of(waiter), 0) << waiter.output();
+}
+
 TEST_F(AccountsTest, AHolderLogsInWithTheNewPasswordInItsFile) {
   std::ofstream(file("password")) << "secret\n";
   Process& holder = conclave({"--user", "ann", "--password-file", file("password"), "lock", name_,

@@ -390,6 +390,7 @@ TEST_F(AuthenticationTest, TriesTheCurrentPasswordAndThenTheFormerOne) {
     expect_authentication_and_refuse("new");
     expect_authentication_and_refuse("secret");
     EXPECT_EQ(got_.value().error().reason, ErrorReason::login_refused);
+    EXPECT_EQ(got_.value().error().code, Errc::unavailable);
     EXPECT_EQ(refusals, 1);
   }
   file = {"newer"};
