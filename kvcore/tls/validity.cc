@@ -32,7 +32,7 @@ bool has_issued(const X509* issuer, const X509* certificate) {
 
 bool Validity::expires_soon(std::time_t now) const {
   constexpr std::time_t kWarningTime_s = std::time_t{30} * 24 * 60 * 60;
-  return not_after - now < std::min(kWarningTime_s, (not_after - not_before) / 4);
+  return not_after - now < std::min(kWarningTime_s, lifetime_s / 4);
 }
 
 std::string Validity::describe(std::time_t now) const {
@@ -63,7 +63,10 @@ Validity validity_of_chain(const std::string& pem) {
     if (issuer == nullptr) break;
     last = issuer;
     const Validity own = validity_of(*issuer);
-    all = {std::max(all.not_before, own.not_before), std::min(all.not_after, own.not_after)};
+    const std::time_t not_before = std::max(all.not_before, own.not_before);
+    // Some authorities end a new certificate together with its issuer, which then decides.
+    if (own.not_after <= all.not_after) all = own;
+    all.not_before = not_before;
   }
   return all;
 }

@@ -11,6 +11,8 @@ namespace conclave::tls {
 struct Validity {
   std::time_t not_before = 0;
   std::time_t not_after = 0;
+  // For a chain, this is the lifetime of the certificate that expires first.
+  std::time_t lifetime_s = not_after - not_before;
 
   bool contains(std::time_t now) const { return not_before <= now && now <= not_after; }
   // Whether less than 30 days, and less than a quarter of the lifetime, are left. The second

@@ -79,6 +79,19 @@ TEST_F(ReloadTest, AnExpiredIssuerOrCaIsHeldBackButOtherFilesChange) {
   EXPECT_EQ(certificates_->current()->trusted_ca, old.pem() + ca_.pem());
 }
 
+TEST(ValidityTest, ANewCertificateDoesNotHideTheEndOfItsIssuer) {
+  constexpr int kDay_s = 86400;
+  const test::Issued issuer = test::issue({.common_names = {"issuer"},
+                                           .is_ca = true,
+                                           .begins_in_s = -300 * kDay_s,
+                                           .ends_in_s = 5 * kDay_s});
+  const test::Issued own =
+      test::issue({.by = &issuer, .begins_in_s = -60, .ends_in_s = 90 * kDay_s});
+  const std::time_t now = std::time(nullptr);
+  EXPECT_FALSE(validity_of_chain(own.pem()).expires_soon(now));
+  EXPECT_TRUE(validity_of_chain(own.pem() + issuer.pem()).expires_soon(now));
+}
+
 TEST(ValidityTest, TheWarningComesInTheLastQuarterAndTheLast30Days) {
   constexpr std::time_t kDay_s = 86400;
   const Validity year{0, 365 * kDay_s};
