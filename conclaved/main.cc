@@ -188,8 +188,10 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
     pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure.event_fd(), POLLIN, 0}};
     constexpr int kReadyPoll_ms = 10;
     const int woken = poll(fds, 2, ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms);
-    certificates.check(std::time(nullptr));
-    if (woken <= 0) continue;
+    if (woken <= 0) {
+      certificates.check(std::time(nullptr));
+      continue;
+    }
     if (fds[1].revents != 0) return std::nullopt;
     signalfd_siginfo info{};
     if (read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
@@ -207,7 +209,7 @@ std::string wait_for_signal(int signal_fd, CertificateMonitor& certificates) {
     pollfd ready{signal_fd, POLLIN, 0};
     signalfd_siginfo info{};
     const int woken = poll(&ready, 1, CertificateMonitor::kCheckInterval_ms);
-    certificates.check(std::time(nullptr));
+    if (woken <= 0) certificates.check(std::time(nullptr));
     if (woken <= 0 || read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
     if (info.ssi_signo != SIGHUP) return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
     certificates.report(std::time(nullptr));

@@ -297,6 +297,7 @@ void CoreThread::note_stall() {
   const replica::Stall before = std::exchange(stall_, replica_->stall());
   if (stall_.is_behind || before.is_behind) close_streams(api::Refusal::unhealthy);
   if (stall_ == before) return;
+  if (stall_.any() && before.any() && describe(stall_) == describe(before)) return;
   notice(stall_.any() ? "this member is " + describe(stall_) : "this member is no longer stalled");
 }
 
