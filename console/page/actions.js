@@ -80,8 +80,8 @@ function ask(question) {
       form.error && h("p.alert.bad", { role: "alert" }, icon("warn"), h("span", null, form.error)),
       h("footer", null,
         h("button", { type: "button", autofocus: !field, onclick: () => dialog.close() }, "Cancel"),
-        h("button", { type: "submit", class: question.dangerous || form.warning ? "danger" : "primary", "aria-busy": String(form.isBusy) },
-          question.verb))));
+        h("button", { type: "submit", class: question.dangerous || form.warning ? "danger" : "primary",
+          "aria-busy": String(form.isBusy) }, question.verb))));
   }
 
   asked = question;
