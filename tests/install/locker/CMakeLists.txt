@@ -22,7 +22,7 @@ endfunction()
 
 enable_testing()
 if(CONCLAVE_FROM STREQUAL "install")
-  find_package(Conclave 0.3 QUIET)
+  find_package(Conclave 99 QUIET)
   if(Conclave_FOUND)
     message(FATAL_ERROR "this version passes for a later one")
   endif()
