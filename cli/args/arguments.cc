@@ -82,7 +82,7 @@ Result<void> Arguments::read_password_files(const FileReader& read) {
     if (login.empty() || login.find(':') != std::string::npos) {
       return Error{Errc::invalid_argument, named.origin + " needs --dest-user with a NAME alone"};
     }
-    values_["dest-user"].raw_text = login + ":" + raw;
+    values_["dest-user"].raw_text = (login + ":").append(raw);
     login += ":" + password;
   }
   return {};

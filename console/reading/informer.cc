@@ -289,7 +289,7 @@ void Informer::follow(const std::stop_token& stop) {
     const Instant began = BootClock::now();
     change([&](Model& model, std::int64_t now_ms) {
       if (!model.is_loaded) return false;
-      model.cache.apply(std::move(events), now_ms);
+      model.cache.apply(events, now_ms);
       return names.update(model, began < names_wanted_until_.load());
     });
     // Changes that come meanwhile are decoded together.

@@ -73,10 +73,10 @@ void StateCache::forget() {
   }
 }
 
-void StateCache::apply(std::vector<Event> events, std::int64_t now_ms) {
+void StateCache::apply(const std::vector<Event>& events, std::int64_t now_ms) {
   std::vector<std::string> elections;  // that the present revision has touched
-  for (Event& event : events) {
-    KeyValue& kv = event.kv;
+  for (const Event& event : events) {
+    const KeyValue& kv = event.kv;
     if (kv.mod_revision != keys_.revision) {
       for (const std::string& name : std::exchange(elections, {})) decode_queue(name, now_ms);
     }

@@ -34,7 +34,7 @@ class StateCache {
   void load(KeyCache keys);
   // Drops all that is known, for a user who may not see it any more.
   void forget();
-  void apply(std::vector<Event> events, std::int64_t now_ms);
+  void apply(const std::vector<Event>& events, std::int64_t now_ms);
   void set_error(const Error& error, std::int64_t now_ms);
   void set_cluster(ClusterState cluster);
   void set_vanished(Names names);

@@ -70,6 +70,8 @@ class Abandonable {
 // the service must then destroy the handlers that it has.
 class Waits final : public boost::asio::execution_context::service {
  public:
+  // Asio finds the service by this member, whose constructor is empty.
+  // NOLINTNEXTLINE(bugprone-throwing-static-initialization)
   static inline boost::asio::execution_context::id id;
 
   explicit Waits(boost::asio::execution_context& owner) : service(owner) {}
@@ -258,8 +260,8 @@ auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> opt
                   Token&& token) {
   return asio_detail::initiate<Result<TxnResult>>(
       std::move(options),
-      [txn = std::move(txn)](auto own, auto done) {
-        txn.async_commit(std::move(own), std::move(done));
+      [txn = std::move(txn)](auto&& own, auto done) {
+        txn.async_commit(std::forward<decltype(own)>(own), std::move(done));
       },
       std::forward<Token>(token));
 }
@@ -273,7 +275,7 @@ auto async_get(ClientType& client, Get get, asio_detail::CallOptionsOf<ClientTyp
                Token&& token) {
   return asio_detail::initiate<Result<GetResult>>(
       std::move(options),
-      [&client, get = std::move(get)](auto own, auto done) {
+      [&client, get = std::move(get)](const auto& own, auto done) {
         client.async_get(get, own, std::move(done));
       },
       std::forward<Token>(token));
@@ -288,7 +290,7 @@ auto async_put(ClientType& client, Put put, asio_detail::CallOptionsOf<ClientTyp
                Token&& token) {
   return asio_detail::initiate<Result<PutResult>>(
       std::move(options),
-      [&client, put = std::move(put)](auto own, auto done) {
+      [&client, put = std::move(put)](const auto& own, auto done) {
         client.async_put(put, own, std::move(done));
       },
       std::forward<Token>(token));

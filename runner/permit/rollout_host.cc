@@ -113,7 +113,8 @@ HostStep RolloutHostMachine::start_in_window(bool is_open) {
   return is_open ? Step::run_command : postpone("the window closed before it began");
 }
 
-HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, Outcome outcome, bool lost) {
+HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
+                                            bool lost) {
   outcome_.emplace(outcome);
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());

@@ -52,7 +52,7 @@ class RolloutHostMachine {
   Step on_plan(const Result<RolloutTerms>& terms);
   // `outcome` is what the command's end alone would make of this process. `lost`: the keeper has
   // found the permit revoked.
-  Step on_command_end(const CommandEnd& end, Outcome outcome, bool lost);
+  Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost);
   Step on_settled(Settled settled, int signal, bool lost);
   Step on_recorded(const Result<void>& recorded, int signal);
 

@@ -22,7 +22,7 @@ class WaitMachine {
  public:
   struct Step {
     // Why the wait has failed if it ends here, or if its deadline comes during the pause.
-    Error error{};
+    Error error{Errc::timed_out, {}};
     std::optional<Duration> pause{};  // before the next step; nullopt: the wait ends here
     std::string notice{};             // for stderr; may be empty
   };

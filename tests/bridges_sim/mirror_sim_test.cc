@@ -169,21 +169,22 @@ class MirrorRun {
   std::set<int> ended_lives_;
 };
 
-const std::vector<std::string> kMirrorMessages{
-    "is kept",      "is left as it is", "wiped or restored",
-    "is full",      "lost the copy",    "does not answer",
-    "goes on from", "gone back from",   "no longer has the changes"};
+std::vector<std::string> mirror_messages() {
+  return {"is kept",      "is left as it is", "wiped or restored",
+          "is full",      "lost the copy",    "does not answer",
+          "goes on from", "gone back from",   "no longer has the changes"};
+}
 
 SimReport run_mirror(std::uint64_t seed) {
   MirrorRun run(seed);
   run.run();
-  SimReport report = report_of_output(run.violations, run.said(), kMirrorMessages);
+  SimReport report = report_of_output(run.violations, run.said(), mirror_messages());
   report.counts["deletions"] = run.deletions;
   return report;
 }
 
 TEST(MirrorSimulation, HoldsUnderFaults) {
-  std::vector<std::string> must_happen = kMirrorMessages;
+  std::vector<std::string> must_happen = mirror_messages();
   must_happen.emplace_back("deletions");
   expect_no_violation(150, run_mirror, must_happen);
 }

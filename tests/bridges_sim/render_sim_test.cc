@@ -261,19 +261,20 @@ class RenderRun final : public render::OutputFile, public render::Resolver {
   bool has_mark_ = false;
 };
 
-const std::vector<std::string> kRenderMessages{
-    "a copy is in",        "has a value there", "keeps its last",
-    "has no address",      "--check-installed", "keys begin with",
-    "is up to date again", "is new, but",       "its earlier text again"};
+std::vector<std::string> render_messages() {
+  return {"a copy is in",        "has a value there", "keeps its last",
+          "has no address",      "--check-installed", "keys begin with",
+          "is up to date again", "is new, but",       "its earlier text again"};
+}
 
 SimReport run_render(std::uint64_t seed) {
   RenderRun run(seed);
   run.run();
-  return report_of_output(run.violations, run.said, kRenderMessages);
+  return report_of_output(run.violations, run.said, render_messages());
 }
 
 TEST(RenderSimulation, HoldsUnderFaults) {
-  expect_no_violation(300, run_render, kRenderMessages);
+  expect_no_violation(300, run_render, render_messages());
 }
 
 TEST(RenderSimulation, FindsEachPlantedBug) {

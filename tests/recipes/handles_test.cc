@@ -238,15 +238,16 @@ TEST_F(HandlesTest, ACandidateMayBeClosedByItsOwnCallback) {
 TEST_F(HandlesTest, AllMayOutliveTheirClientAndAreThenLost) {
   auto client = connect();
   const auto all = handles(*client);
-  std::vector<Errc> ends;
-  const auto note = [&ends](const auto& end) { ends.push_back(end ? Errc{} : end.error().code); };
+  using End = std::optional<Errc>;  // empty: a success
+  std::vector<End> ends;
+  const auto note = [&ends](const auto& end) { ends.push_back(end ? End() : end.error().code); };
   Mutex(all->session, "n-lock").async_acquire({}, note);
   all->observer.async_next({}, note);
   all->lock.async_lost({}, note);
   on_loop_thread(*client, [] {});
   client.reset();
   std::ranges::sort(ends);
-  EXPECT_EQ(ends, (std::vector{Errc{}, Errc::cancelled, Errc::session_lost}));
+  EXPECT_EQ(ends, (std::vector<End>{std::nullopt, Errc::cancelled, Errc::session_lost}));
   EXPECT_TRUE(all->session.lost().stop_requested());
   EXPECT_TRUE(all->lock.lost().stop_requested());
   EXPECT_FALSE(all->permit.valid());

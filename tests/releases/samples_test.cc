@@ -102,8 +102,9 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
 
   // Runs a line of the shell as the host that wrote the state files, in the folder of the samples.
   Ended run_on_host(const std::string& line) {
-    Process process({CONCLAVE_SAMPLES_DIR "/as_sample_host.sh", "env", "-C", samples_.path(),
-                     "PATH=" CONCLAVE_BIN_DIR ":/usr/bin:/bin", "CONCLAVE_USER=root:secret",
+    const std::string as_host = CONCLAVE_SAMPLES_DIR "/as_sample_host.sh";
+    const std::string path = "PATH=" CONCLAVE_BIN_DIR ":/usr/bin:/bin";
+    Process process({as_host, "env", "-C", samples_.path(), path, "CONCLAVE_USER=root:secret",
                      "CONCLAVE_ENDPOINTS=" + cluster_.endpoint(0), "sh", "-c", line},
                     samples_.path() / ("host-" + std::to_string(++host_runs_)));
     const int status = process.wait();
@@ -199,9 +200,11 @@ class SamplesSince02 : public Samples {};
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
   return std::get<1>(info.param);
 }
-const auto kStores = ::testing::Values("killed", "stopped", "snapshot");
-INSTANTIATE_TEST_SUITE_P(Release01, Samples, Combine(Values("0.1"), kStores), name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release02, Samples, Combine(Values("0.2"), kStores), name_of_sample);
+auto stores() {
+  return Values("killed", "stopped", "snapshot");
+}
+INSTANTIATE_TEST_SUITE_P(Release01, Samples, Combine(Values("0.1"), stores()), name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release02, Samples, Combine(Values("0.2"), stores()), name_of_sample);
 // A rollout in a restored cluster is another matter, which has tests of its own.
 INSTANTIATE_TEST_SUITE_P(Release02, SamplesSince02, Combine(Values("0.2"), Values("killed")),
                          name_of_sample);

@@ -214,9 +214,9 @@ class RolloutSimulation final : public Simulation {
     if (std::exchange(setting_.needs_new_version, false) || !known.plan || known.plan->aborted) {
       return start_version(false);
     }
-    const RolloutPlan& plan = known.plan->terms;
+    const RolloutPlan& plan = known.plan.value().terms;
     if (ending && plan.is_standing()) return start_version(false);
-    if (known.plan->paused) order({.kind = Order::resume});
+    if (known.plan.value().paused) order({.kind = Order::resume});
     if (known.stored_failures.find("stop=") != std::string::npos) order({.kind = Order::forgive});
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string id = host(i);

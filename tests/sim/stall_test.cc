@@ -30,7 +30,7 @@ class StallTest : public testing::Test {
     Plan plan;
     plan.nodes = nodes;
     plan.kept_log_entries = 5;
-    stage_.emplace(1, plan);
+    stage_ = std::make_unique<Stage>(1, plan);
     ASSERT_TRUE(stage_->settles());
   }
   void TearDown() override { EXPECT_EQ(stage_->violations(), ""); }
@@ -95,7 +95,7 @@ class StallTest : public testing::Test {
     stage_->run_for(3s);
   }
 
-  std::optional<Stage> stage_;
+  std::unique_ptr<Stage> stage_;
 };
 
 void StallTest::expect_sent_away(SimNode& node, const std::function<void()>& fault,

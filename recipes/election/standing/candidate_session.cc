@@ -83,21 +83,22 @@ void CandidateSession::publish(Instant now, const Entry& entry, const PublishedR
   if (writer_ && role.kind == Kind::follower) announced = context_.config.as_follower.key;
   if (announced != watched_key_ && !watched_key_.empty()) stop_watch();
   if (!writer_) return;
+  auto& writer = *writer_;
   // Somebody may delete what a candidate has written. The writer's revision rises with each repair.
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot != nullptr && writer_->is_published() && snapshot->revision >= writer_->revision()) {
+  if (snapshot != nullptr && writer.is_published() && snapshot->revision >= writer.revision()) {
     const Place* own = snapshot->find(queue_key);
     const bool lacks_ready = role.kind == Kind::leader && !snapshot->ready;
     if (own != nullptr && (!own->entry || lacks_ready)) invalidate();
   }
-  if (std::optional<Txn> write = writer_->keep(now, entry.encode(), role)) {
+  if (std::optional<Txn> write = writer.keep(now, entry.encode(), role)) {
     request_ = context_.send(now, std::move(*write));
   }
-  if (announced != watched_key_ && writer_->is_published()) {
+  if (announced != watched_key_ && writer.is_published()) {
     watched_key_ = announced;
     context_.actions.emplace_back(machine::StartWatch{
         kAnnouncementWatch,
-        {.key = announced, .start_revision = writer_->revision() + 1, .no_put = true}});
+        {.key = announced, .start_revision = writer.revision() + 1, .no_put = true}});
   }
 }
 

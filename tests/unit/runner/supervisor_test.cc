@@ -25,9 +25,13 @@ TEST(Supervisor, ACommandWaitsUntilTheLeaseIsRenewedOrLost) {
   EXPECT_FALSE(can_start_command(turn, 10s, stop.get_token()));
 }
 
-const Instant kStart{100s};
-const Error kUnreachable{Errc::timed_out, "no answer"};
-const Error kFull{Errc::resource_exhausted, "database space exceeded", ErrorReason::store_full};
+constexpr Instant kStart{100s};
+Error unreachable_error() {
+  return {Errc::timed_out, "no answer"};
+}
+Error full_error() {
+  return {Errc::resource_exhausted, "database space exceeded", ErrorReason::store_full};
+}
 
 TEST(WaitMachine, AnOutageIsWaitedOutAndToldOnce) {
   WaitMachine machine("the lock l", 4s, kStart, std::nullopt);
@@ -35,9 +39,9 @@ TEST(WaitMachine, AnOutageIsWaitedOutAndToldOnce) {
   EXPECT_FALSE(machine.is_after_outage());
   EXPECT_EQ(machine.on_no_turn(kStart, {Errc::session_lost, "expired"}).notice,
             "lost the place in the queue for the lock l (expired); queueing again");
-  EXPECT_EQ(machine.on_no_session(kStart, kUnreachable).notice,
+  EXPECT_EQ(machine.on_no_session(kStart, unreachable_error()).notice,
             "the store is away (no answer); waiting for it");
-  const WaitMachine::Step again = machine.on_no_session(kStart + 24h, kUnreachable);
+  const WaitMachine::Step again = machine.on_no_session(kStart + 24h, unreachable_error());
   EXPECT_TRUE(again.pause);
   EXPECT_EQ(again.notice, "");
   const WaitMachine::Step back = machine.on_session(kStart + 25h);
@@ -48,18 +52,18 @@ TEST(WaitMachine, AnOutageIsWaitedOutAndToldOnce) {
 
 TEST(WaitMachine, AWaitThatEndsNamesItsCause) {
   WaitMachine once("the lock l", 4s, kStart, 0s);
-  for (const Error& error : {kFull, kUnreachable}) {
+  for (const Error& error : {full_error(), unreachable_error()}) {
     EXPECT_FALSE(once.on_no_session(kStart, error).pause);
   }
-  EXPECT_EQ(once.on_no_session(kStart, kUnreachable).error.code, Errc::unavailable);
+  EXPECT_EQ(once.on_no_session(kStart, unreachable_error()).error.code, Errc::unavailable);
   EXPECT_EQ(once.on_no_turn(kStart, {Errc::session_lost, ""}).error.code, Errc::unavailable);
 
   WaitMachine timed("the lock l", 4s, kStart, 3s);
   const WaitMachine::Step refused = timed.on_no_turn(kStart, {Errc::invalid_argument, "too long"});
   EXPECT_FALSE(refused.pause);
   EXPECT_EQ(refused.error.code, Errc::refused);
-  EXPECT_TRUE(timed.on_no_session(kStart, kFull).pause);
-  EXPECT_EQ(timed.on_no_session(kStart + 3s, kUnreachable).error, kFull)
+  EXPECT_TRUE(timed.on_no_session(kStart, full_error()).pause);
+  EXPECT_EQ(timed.on_no_session(kStart + 3s, unreachable_error()).error, full_error())
       << "the last request had no time for an answer";
 }
 
