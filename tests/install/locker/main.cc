@@ -10,7 +10,7 @@ std::string endpoint;
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
   endpoint = argv[1];
-  const Result<void> deployed = deploy();
+  const conclave::Result<void> deployed = deploy();
   if (!deployed) std::printf("deploy: %s\n", deployed.error().message.c_str());
   return deployed ? 0 : 1;
 }
