@@ -71,12 +71,14 @@ constexpr Flag kClusterFlags[] = {
      "where other members are served; a single member does not listen unless this is given"},
     {"initial-advertise-peer-urls", "URLS", "http://localhost:2380",
      "URLs that other members are told"},
-    {"initial-cluster", "NAME=URL,...", "", "the members; this one alone if not given"},
+    {"initial-cluster", "NAME=URL,...", "",
+     "all members of a new cluster; without it, this member is alone. Keep it in the settings: a "
+     "member whose data is damaged may need it to find the others"},
     {"initial-cluster-token", "TOKEN", "conclave-cluster",
      "makes the cluster's id differ from others"},
     {"initial-cluster-state", "STATE", "new",
-     "new, or existing if this member was added to a running cluster. A member that has data needs "
-     "none of the initial- flags"},
+     "new, or existing if this member was added to a running cluster. It matters only at the "
+     "member's first start"},
     {"force-new-cluster", "BOOL", "false",
      "the other members are lost for good: continue as a cluster of one with this member's data. "
      "Use it for one member only, and remove the flag afterwards"},

@@ -121,11 +121,11 @@ class WithCurrentEtcd(Servers):
         ours = (BIN / "conclaved", "conclave")
         server = self.serve(self.etcd, "etcd", self.public)
         self.fill()
-        server = self.move(server, "In", (self.etcd, "etcd"), ours)
+        server = self.move(server, "Moving in", (self.etcd, "etcd"), ours)
         # etcd has to check a password that conclaved has hashed.
         self.do("--user", "root:r", "user", "add", "bob:q")
         self.do("--user", "root:r", "user", "grant-role", "bob", "reader")
-        self.move(server, "Out", ours, (self.etcd, "etcd-new"))
+        self.move(server, "Moving out", ours, (self.etcd, "etcd-new"))
         self.do("--user", "bob:q", "get", "k")
         self.do("--user", "root:r", "lease", "revoke", self.lease)
         self.assertEqual(self.output("--user", "root:r", "get", "k-leased"), "")
@@ -381,7 +381,7 @@ class Files(Servers):
         # What follows would stop the store, and put an earlier run's file into service.
         stubs = "".join(f"{name}() {{ echo {name}; false; }}\n"
                         for name in ("conclave", "systemctl", "mkdir", "mv", "chown", "etcdutl"))
-        for section in ("In", "Out"):
+        for section in ("Moving in", "Moving out"):
             ran = subprocess.run(["/bin/sh", "-c", stubs + example_of(section)], env={"PATH": str(self.folder)},
                                  capture_output=True, text=True)
             self.assertEqual((ran.stdout, ran.stderr), ("conclave\n", ""))

@@ -14,7 +14,7 @@ test "$(state conclaved) $(systemctl is-enabled conclaved)" = 'inactive disabled
 
 printf 'ETCD_%s_CLIENT_URLS=http://127.0.0.1:12379\n' LISTEN ADVERTISE >> /etc/default/etcd
 systemctl restart etcd
-sed -En '/^## In/,/^## Out/s/^(\$|   ) //p' /usr/share/doc/conclave/docs/moving.md | sh -ex
+sed -En '/^## Moving in/,/^## Moving out/s/^(\$|   ) //p' /usr/share/doc/conclave/docs/moving.md | sh -ex
 test "$(conclave get origin --print-value-only)" = etcd
 
 # Data that lie one folder too high are not passed over.
