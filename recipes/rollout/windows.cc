@@ -4,15 +4,17 @@
 #include <array>
 #include <bitset>
 #include <charconv>
-#include <ctime>
 #include <optional>
 #include <span>
+#include <system_error>
 
 #include <absl/time/civil_time.h>
 #include <absl/time/time.h>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/time_zones.h"
 
 namespace conclave::rollout {
 namespace {
@@ -36,6 +38,7 @@ struct Window {
   int from_minute = 0;
   int to_minute = kMinutesOfDay;  // above kMinutesOfDay: on the next day
   absl::TimeZone zone = absl::UTCTimeZone();
+  std::string zone_name;  // as it was written; empty if there was none
   std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // each without its end
 
   bool opens_on(absl::CivilDay day) const {
@@ -80,6 +83,7 @@ struct Blackout {
   absl::CivilDay first;
   absl::CivilDay last;
   std::optional<absl::TimeZone> zone;
+  std::string zone_name;
 };
 
 namespace {
@@ -102,12 +106,6 @@ std::string with_plain_dashes(std::string text) {
     }
   }
   return text;
-}
-
-std::string in_lower_case(std::string_view word) {
-  std::string lower(word);
-  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
 }
 
 std::optional<int> small_number(std::string_view digits, std::size_t fewest, std::size_t most) {
@@ -134,42 +132,14 @@ std::optional<std::size_t> weekday_of(std::string_view word) {
   return std::nullopt;
 }
 
-// Abseil silently takes UTC for a TZ that names no file, such as "CET-1CEST,M3.5.0,M10.5.0/3".
-Result<absl::TimeZone, std::string> local_zone() {
-  const absl::TimeZone zone = absl::LocalTimeZone();
-  if (zone != absl::UTCTimeZone()) return zone;
-  for (const int month : {1, 7}) {
-    const std::time_t time = absl::ToTimeT(absl::FromCivil(absl::CivilDay(2026, month, 1), zone));
-    std::tm shown{};
-    if (::localtime_r(&time, &shown) != nullptr && shown.tm_gmtoff != 0) {
-      return std::string("the local time zone cannot be read: let TZ name one, as Europe/Berlin");
-    }
-  }
-  return zone;
-}
-
 bool names_local_zone(std::string_view text) {
-  const std::string lower = in_lower_case(trimmed(text));
+  const std::string lower = lower_cased(trimmed(text));
   return lower.ends_with("local") || lower.ends_with("localtime");
-}
-
-// Abseil takes any path for a name, and the name comes from the store.
-Result<absl::TimeZone, std::string> zone_of(std::string_view name) {
-  const std::string lower = in_lower_case(name);
-  if (lower == "local" || lower == "localtime") return local_zone();
-  if (lower == "utc") return absl::UTCTimeZone();
-  const bool plain =
-      name.front() != '/' &&
-      lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789/_+-") == std::string::npos;
-  absl::TimeZone zone;
-  if (plain && absl::LoadTimeZone(std::string(name), &zone)) return zone;
-  return "this machine knows no time zone " + std::string(name) +
-         " (names such as Europe/Berlin come from the package tzdata)";
 }
 
 Result<void, std::string> read_days(std::span<const std::string_view> words, Window& window) {
   for (const std::string_view given : words) {
-    const std::string word = in_lower_case(given);
+    const std::string word = lower_cased(given);
     const auto week =
         static_cast<std::size_t>(std::ranges::find(kWeekNames, word) - kWeekNames.begin());
     if (week < kWeekNames.size()) {
@@ -194,7 +164,7 @@ Result<void, std::string> read_days(std::span<const std::string_view> words, Win
   return {};
 }
 
-Result<Window, std::string> window_of(const std::string& given) {
+Result<Window, std::string> window_of(const std::string& given, std::string_view local_zone) {
   const std::string text = with_plain_dashes(given);
   const std::vector<std::string_view> words = pieces_of(text, " \t,");
   const auto hours = std::ranges::find_if(
@@ -217,9 +187,10 @@ Result<Window, std::string> window_of(const std::string& given) {
   window.from_minute = *from;
   window.to_minute = *to > *from ? *to : *to + kMinutesOfDay;
   if (hours + 1 == words.end()) return window;
-  const Result<absl::TimeZone, std::string> zone = zone_of(words.back());
+  const Result<absl::TimeZone, std::string> zone = zone_of(words.back(), local_zone);
   if (!zone) return zone.error();
   window.zone = *zone;
+  window.zone_name = words.back();
   return window;
 }
 
@@ -234,7 +205,7 @@ std::optional<absl::CivilDay> date_of(std::string_view text) {
   return date.month() == *month && date.day() == *day ? std::optional(date) : std::nullopt;
 }
 
-Result<Blackout, std::string> blackout_of(const std::string& text) {
+Result<Blackout, std::string> blackout_of(const std::string& text, std::string_view local_zone) {
   const std::string form = "write days that exist, as in 2026-12-24 or 2026-12-24..2027-01-02";
   const std::vector<std::string_view> words = pieces_of(text, " \t");
   if (words.empty() || words.size() > 2) return form;
@@ -244,21 +215,21 @@ Result<Blackout, std::string> blackout_of(const std::string& text) {
       dots == std::string_view::npos ? first : date_of(words[0].substr(dots + 2));
   if (!first || !last) return form;
   if (*last < *first) return std::string("it ends before it begins");
-  if (words.size() == 1) return Blackout{*first, *last, std::nullopt};
-  const Result<absl::TimeZone, std::string> zone = zone_of(words[1]);
+  if (words.size() == 1) return Blackout{*first, *last, std::nullopt, ""};
+  const Result<absl::TimeZone, std::string> zone = zone_of(words[1], local_zone);
   if (!zone) return zone.error();
-  return Blackout{*first, *last, *zone};
+  return Blackout{*first, *last, *zone, std::string(words[1])};
 }
 
 template <class Entry, class Read>
 Result<void> read_calendar_list(const char* kind, const std::vector<std::string>& texts, Read read,
-                                std::vector<Entry>& entries) {
+                                std::string_view local_zone, std::vector<Entry>& entries) {
   entries.reserve(texts.size());
   for (const std::string& text : texts) {
     if (text.size() > kLongestWindowText || text.find('\n') != std::string::npos) {
       return Error{Errc::invalid_argument, std::string("a ") + kind + " is one short line"};
     }
-    const Result<Entry, std::string> entry = read(text);
+    const Result<Entry, std::string> entry = read(text, local_zone);
     if (!entry) {
       return Error{Errc::invalid_argument,
                    std::string("the ") + kind + " '" + text + "' is wrong: " + entry.error()};
@@ -266,6 +237,42 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
     entries.push_back(*entry);
   }
   return {};
+}
+
+// How the days and hours of a window are read, where people mean different things by them.
+std::vector<std::string> readings_of_window(const std::string& given, const Window& window) {
+  constexpr int kNoon = kMinutesOfDay / 2;
+  std::vector<std::string> readings;
+  const bool is_overnight = window.to_minute > kMinutesOfDay;
+  if (is_overnight && window.from_minute < kNoon + 60) {
+    readings.emplace_back("closes on the next day, because its times are read on a 24-hour clock");
+  } else if (is_overnight && (!window.weekdays.all() || window.weeks.any())) {
+    readings.emplace_back("opens on each day that it names, and closes on the day after");
+  }
+  if (window.weeks.any() && window.weekdays.count() > 1) {
+    readings.emplace_back(
+        "counts each of its weekdays in the month by itself, so 'first Mon,Tue' is the first "
+        "Monday and the first Tuesday");
+  }
+  const std::string text = lower_cased(with_plain_dashes(given));
+  if (window.weeks[kLastWeek] && window.weeks.count() > 1 && text.find(',') == std::string::npos) {
+    readings.emplace_back("opens in each week that it names, so 'second last' is second and last");
+  }
+  const std::vector<std::string_view> words = pieces_of(text, " \t,");
+  const auto names_day = [](std::string_view word) { return weekday_of(word.substr(0, 3)); };
+  for (const std::string_view word : words) {
+    const std::size_t dash = word.find('-');
+    if (dash != std::string_view::npos && names_day(word) &&
+        names_day(word) == names_day(word.substr(dash + 1))) {
+      readings.push_back("reads " + std::string(word) + " as one day, not as a whole week");
+    }
+    if (word == "daily" && std::ranges::any_of(words, [&](std::string_view other) {
+          return names_day(other).has_value();
+        })) {
+      readings.emplace_back("opens on all seven days, because it says daily");
+    }
+  }
+  return readings;
 }
 
 }  // namespace
@@ -302,11 +309,13 @@ struct Windows::Calendar {
 };
 
 Result<Windows> Windows::parse(const std::vector<std::string>& windows,
-                               const std::vector<std::string>& blackouts) {
+                               const std::vector<std::string>& blackouts,
+                               std::string_view local_zone) {
   const auto calendar = std::make_shared<Calendar>();
   std::vector<Blackout> days_off;
-  Result<void> read = read_calendar_list("window", windows, window_of, calendar->windows);
-  if (read) read = read_calendar_list("blackout", blackouts, blackout_of, days_off);
+  Result<void> read =
+      read_calendar_list("window", windows, window_of, local_zone, calendar->windows);
+  if (read) read = read_calendar_list("blackout", blackouts, blackout_of, local_zone, days_off);
   if (!read) return read.error();
   if (windows.empty()) calendar->windows.emplace_back().weekdays.set();
   for (Window& window : calendar->windows) {
@@ -321,6 +330,47 @@ Result<Windows> Windows::parse(const std::vector<std::string>& windows,
   calendar->local = std::ranges::any_of(windows, names_local_zone) ||
                     std::ranges::any_of(blackouts, names_local_zone);
   return Windows(calendar);
+}
+
+std::string Windows::local_zone_name() {
+  return name_of_machine_zone();
+}
+
+std::vector<std::string> Windows::doubts(const std::vector<std::string>& windows,
+                                         const std::vector<std::string>& blackouts) {
+  std::vector<Window> open;
+  std::vector<Blackout> closed;
+  if (!read_calendar_list("window", windows, window_of, {}, open) ||
+      !read_calendar_list("blackout", blackouts, blackout_of, {}, closed)) {
+    return {};
+  }
+  // Whoever works in another zone than UTC, or names one elsewhere, may have meant that zone.
+  const auto is_not_utc = [](const absl::TimeZone& zone) {
+    return !has_same_clocks(zone, absl::UTCTimeZone());
+  };
+  const Result<absl::TimeZone, std::string> own = zone_of("local", {});
+  const bool has_other_zone = !own || is_not_utc(*own) ||
+                              std::ranges::any_of(open, is_not_utc, &Window::zone) ||
+                              std::ranges::any_of(closed, [&](const Blackout& days) {
+                                return is_not_utc(days.zone.value_or(absl::UTCTimeZone()));
+                              });
+  std::vector<std::string> doubts;
+  const auto add = [&doubts](const char* kind, const std::string& text, const std::string& how) {
+    if (!how.empty()) doubts.push_back(std::string("the ") + kind + " '" + text + "' " + how);
+  };
+  const std::string in_utc = has_other_zone ? "names no time zone, so it is read in UTC" : "";
+  for (std::size_t i = 0; i < open.size(); ++i) {
+    for (const std::string& how : readings_of_window(windows[i], open[i])) {
+      add("window", windows[i], how);
+    }
+    const std::string& zone = open[i].zone_name;
+    add("window", windows[i], zone.empty() ? in_utc : reading_of_zone(zone));
+  }
+  for (std::size_t i = 0; i < closed.size(); ++i) {
+    const std::string& zone = closed[i].zone_name;
+    add("blackout", blackouts[i], zone.empty() && open.empty() ? in_utc : reading_of_zone(zone));
+  }
+  return doubts;
 }
 
 Result<void> Windows::check(const std::vector<std::string>& windows,

@@ -15,9 +15,17 @@ namespace conclave::rollout {
 // parse() reads the files of the time zones; everything else is pure.
 class Windows {
  public:
+  // `local_zone` names the zone that "local" stands for; if it is empty, that is this machine's.
   // Errors: invalid_argument, naming the window, the blackout or the zone.
   static Result<Windows> parse(const std::vector<std::string>& windows,
-                               const std::vector<std::string>& blackouts);
+                               const std::vector<std::string>& blackouts,
+                               std::string_view local_zone = {});
+  // The name of this machine's time zone, such as "Europe/Berlin". Empty if it has none.
+  static std::string local_zone_name();
+  // Warnings for the operator: one for each way in which a valid window or blackout could be
+  // misunderstood. Each says how the text is read.
+  static std::vector<std::string> doubts(const std::vector<std::string>& windows,
+                                         const std::vector<std::string>& blackouts);
   // Also refuses a window that never opens from `now_ms` on.
   static Result<void> check(const std::vector<std::string>& windows,
                             const std::vector<std::string>& blackouts, std::int64_t now_ms);

@@ -6,7 +6,7 @@ conclave_test(rollout_sim_test
           rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
-          ${rollout}/plan.cc ${rollout}/windows.cc
+          ${rollout}/plan.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/run_end.cc
   LINKS recipe_process conclave_semaphore absl::time

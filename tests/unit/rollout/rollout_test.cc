@@ -89,6 +89,42 @@ TEST(RolloutWindows, FollowBothChangesOfTheClocks) {
 }
 
 // The zones change their clocks at midnight, by half an hour, backwards in summer, and by a day.
+TEST(RolloutWindows, SayHowADoubtfulTextIsRead) {
+  const auto doubts = [](const std::vector<std::string>& windows,
+                         const std::vector<std::string>& blackouts = {}) {
+    std::string all;
+    for (const std::string& doubt : rollout::Windows::doubts(windows, blackouts)) all += doubt;
+    return all;
+  };
+  for (const auto& [window, reading] : {std::pair("9:00-5:00 UTC", "24-hour clock"),
+                                        {"Mon-Fri 22:00-02:00 UTC", "closes on the day after"},
+                                        {"first Sat,Sun 02:00-05:00 UTC", "by itself"},
+                                        {"second last Fri 02:00-05:00 UTC", "second and last"},
+                                        {"Mon-Monday 02:00-05:00 UTC", "as one day"},
+                                        {"Mon-Fri daily 02:00-05:00 UTC", "all seven days"},
+                                        {"02:00-05:00 Etc/GMT+2", "as UTC-2"},
+                                        {"02:00-05:00 EST", "without summer time"}}) {
+    EXPECT_NE(doubts({window}).find(reading), std::string::npos) << window;
+  }
+  EXPECT_EQ(doubts({"Mon 02:00-05:00 Europe/Berlin", "Tue 02:00-05:00"}),
+            "the window 'Tue 02:00-05:00' names no time zone, so it is read in UTC");
+  EXPECT_EQ(doubts({}, {"2026-12-24", "2026-12-31 Asia/Tokyo"}),
+            "the blackout '2026-12-24' names no time zone, so it is read in UTC");
+  EXPECT_EQ(doubts({"Mon-Thu 02:00-05:00 Europe/Berlin", "22:00-02:00 UTC", "Fri 22:00-00:00 local",
+                    "second,last Tue 00:00-24:00 UTC"},
+                   {"2026-12-24"}),
+            "");
+}
+
+TEST(RolloutWindows, LocalCanStandForARecordedZone) {
+  const auto tokyo = rollout::Windows::parse({"09:00-10:00 local"}, {}, "Asia/Tokyo").value();
+  EXPECT_TRUE(tokyo.at(0).open);
+  EXPECT_EQ(tokyo.at(0).until_ms, 3'600'000);
+  const std::string own = rollout::Windows::local_zone_name();
+  EXPECT_EQ(rollout::Windows::parse({"09:00-10:00 local"}, {}, own).value().text(0),
+            rollout::Windows::parse({"09:00-10:00 local"}, {}).value().text(0));
+}
+
 TEST(RolloutWindows, TellExactlyWhenTheyOpenAndClose) {
   constexpr std::int64_t kStepMs = 900'000;
   struct Night {
