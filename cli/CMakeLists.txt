@@ -34,7 +34,8 @@ cli_folder(once once.cc once_text.cc once_verbs.cc)
 cli_folder(semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc semaphore_verbs.cc
   semaphore_watch.cc)
 
-cli_folder(rollout plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc rollout_text.cc rollout_verbs.cc)
+cli_folder(rollout hosts_file.cc plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc rollout_text.cc
+  rollout_verbs.cc)
 
 cli_folder(registry discover.cc register.cc registry_text.cc registry_verbs.cc)
 

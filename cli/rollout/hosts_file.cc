@@ -1,0 +1,290 @@
+#include "conclave/cli/rollout/hosts_file.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <utility>
+
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/input.h"
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/utf8.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave::cli {
+namespace {
+
+constexpr std::string_view kHostHeadings[] = {"host", "hosts", "hostname", "hostnames", "hostid"};
+// These name the hosts' column only if none of the above does. They might also be a host's name.
+constexpr std::string_view kVagueHostHeadings[] = {"name",     "names",   "id",         "fqdn",
+                                                   "server",   "servers", "servername", "machine",
+                                                   "machines", "node",    "nodes",      "nodename"};
+constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "zonename", "az",
+                                              "availabilityzone"};
+constexpr std::string_view kListSeparators = ",;\t ";
+
+using HostCells = std::vector<std::string>;
+
+// How the lines of a file are divided. The default is a list without a header.
+struct HostsLayout {
+  std::string_view separators = kListSeparators;
+  HostCells header{};
+  std::size_t header_line = 0;
+  std::size_t host_column = 0;
+  std::optional<std::size_t> zone_column = 1;
+};
+
+std::string at_hosts_line(std::size_t line, const std::string& text) {
+  return "line " + std::to_string(line) + ": " + text;
+}
+
+Error wrong_hosts_line(std::size_t line, const std::string& text) {
+  return {Errc::invalid_argument, at_hosts_line(line, text)};
+}
+
+std::string shown_cell(const std::string& cell) {
+  return "'" + printable(as_utf8(cell.substr(0, 80))) + "'";
+}
+
+std::string_view take_hosts_line(std::string_view& text) {
+  const std::string_view line = text.substr(0, text.find('\n'));
+  text.remove_prefix(std::min(line.size() + 1, text.size()));
+  return line;
+}
+
+// Removes a quoted cell from the start of `text`. A doubled quote stands for one quote.
+std::optional<std::string> take_quoted_cell(std::string_view& text) {
+  std::string cell;
+  for (std::size_t at = 1; at < text.size(); ++at) {
+    if (text[at] == '"' && !text.substr(++at).starts_with('"')) {
+      text.remove_prefix(at);
+      return cell;
+    }
+    cell += text[at];
+  }
+  return std::nullopt;
+}
+
+// Removes one row from the start of `text`, and returns its cells without the empty ones at its
+// end. A quoted cell may span lines. Returns nothing if a quote is not closed.
+std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayout& layout) {
+  const bool is_list = layout.separators == kListSeparators;
+  const std::string ends = std::string(layout.separators) + '\n';
+  const auto skip_blanks = [&] {
+    while (text.starts_with(' ') || (is_list && text.starts_with('\t'))) text.remove_prefix(1);
+  };
+  HostCells cells;
+  for (skip_blanks(); !text.empty() && text.front() != '\n'; skip_blanks()) {
+    if (text.front() == '#' && (is_list || cells.empty())) break;
+    std::optional<std::string> cell = text.front() == '"' ? take_quoted_cell(text) : "";
+    if (!cell) return std::nullopt;
+    std::string_view plain = text.substr(0, text.find_first_of(ends));
+    // A table may have a cell such as "Rack #5", so its comments follow the last column, as " # ".
+    const std::size_t comment =
+        cells.size() + 1 < layout.header.size() ? std::string_view::npos : plain.find(" # ");
+    plain = plain.substr(0, comment);
+    cells.emplace_back(without_padding(cell->append(plain)));
+    if (comment != std::string_view::npos) break;
+    text.remove_prefix(plain.size());
+    skip_blanks();
+    if (text.substr(0, 1).find_first_of(layout.separators) == 0) text.remove_prefix(1);
+  }
+  take_hosts_line(text);
+  while (!cells.empty() && cells.back().empty()) cells.pop_back();
+  // A spreadsheet quotes a comment that has a comma.
+  if (!cells.empty() && cells.front().starts_with('#')) cells.clear();
+  return cells;
+}
+
+std::vector<std::size_t> columns_headed(const HostCells& header,
+                                        std::span<const std::string_view> headings) {
+  std::vector<std::size_t> columns;
+  for (std::size_t column = 0; column < header.size(); ++column) {
+    std::string heading = lower_cased(header[column]);
+    std::erase_if(heading, [](char c) { return c == ' ' || c == '_' || c == '-' || c == ':'; });
+    if (std::ranges::find(headings, heading) != headings.end()) columns.push_back(column);
+  }
+  return columns;
+}
+
+// The layout that `line` announces, if it is a header. A vague heading counts only `at_top`.
+Result<std::optional<HostsLayout>> as_hosts_header(std::string_view line, std::size_t number,
+                                                   bool at_top) {
+  for (const std::string_view separators :
+       {std::string_view(","), std::string_view(";"), std::string_view("\t"), kListSeparators}) {
+    HostsLayout layout{.separators = separators, .header_line = number};
+    std::string_view rest = line;
+    layout.header = take_hosts_row(rest, layout).value_or(HostCells());
+    std::vector<std::size_t> hosts = columns_headed(layout.header, kHostHeadings);
+    if (hosts.empty() && at_top) hosts = columns_headed(layout.header, kVagueHostHeadings);
+    const std::vector<std::size_t> zones = columns_headed(layout.header, kZoneHeadings);
+    // A title such as "Our hosts" is no header.
+    const bool is_prose = separators == kListSeparators && zones.empty();
+    if (hosts.empty() || is_prose) continue;
+    for (const std::vector<std::size_t>& columns : {hosts, zones}) {
+      if (columns.size() < 2) continue;
+      return wrong_hosts_line(number, "the columns " + shown_cell(layout.header[columns[0]]) +
+                                          " and " + shown_cell(layout.header[columns[1]]) +
+                                          " could both be meant; name only one column host, and "
+                                          "only one zone");
+    }
+    layout.host_column = hosts.front();
+    layout.zone_column = zones.empty() ? std::nullopt : std::optional(zones.front());
+    return std::optional(std::move(layout));
+  }
+  return std::optional<HostsLayout>();
+}
+
+// Looks for a header. If there is one, it removes the header and the titles above it from `text`.
+Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::string>& warnings) {
+  std::vector<std::string> titles;
+  std::size_t first_name_line = 0;
+  std::string_view rest = text;
+  for (std::size_t number = 1; !rest.empty(); ++number) {
+    const std::string_view line = take_hosts_line(rest);
+    std::string_view copy = line;
+    const HostCells words = take_hosts_row(copy, {}).value_or(HostCells{"\""});
+    if (words.empty() || line.starts_with("sep=")) continue;
+    const bool at_top = titles.empty() && first_name_line == 0;
+    Result<std::optional<HostsLayout>> header = as_hosts_header(line, number, at_top);
+    if (!header) return header.error();
+    std::optional<HostsLayout>& layout = *header;
+    if (layout && first_name_line != 0) {
+      return wrong_hosts_line(first_name_line, "this line stands above the header in line " +
+                                                   std::to_string(number) +
+                                                   "; move it down, or begin it with #");
+    }
+    if (layout) {
+      warnings = std::move(titles);
+      text = rest;
+      return *std::move(layout);
+    }
+    if (without_padding(line).find(' ') != std::string_view::npos) {
+      titles.push_back(at_hosts_line(number, "this line is above the header, and is ignored"));
+    } else if (first_name_line == 0) {
+      first_name_line = number;
+    }
+  }
+  return HostsLayout{};
+}
+
+Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
+                                                 const HostsLayout& layout) {
+  if (layout.header.empty() && cells.size() > 2) {
+    return std::string(
+        "this line has more than a host and a zone; write one host on each line, or add a header "
+        "that names the columns host and zone");
+  }
+  if (!layout.header.empty() && cells.size() > layout.header.size()) {
+    return "this line has more columns than the header in line " +
+           std::to_string(layout.header_line);
+  }
+  const auto cell = [&cells](std::size_t column) {
+    return column < cells.size() ? cells[column] : std::string();
+  };
+  HostsFile::Host host{cell(layout.host_column), cell(layout.zone_column.value_or(cells.size()))};
+  Result<void> good = session::check_part("the host's name", host.id);
+  if (good && !host.zone.empty()) good = session::check_part("the zone", host.zone);
+  if (!good) return good.error().message;
+  if (!is_utf8(host.id) || !is_utf8(host.zone)) {
+    return std::string("this line is not UTF-8; save the file as CSV in UTF-8");
+  }
+  const auto is_inside = [&host](const InvisibleCharacter& each) {
+    return host.id.find(each.bytes) != std::string::npos;
+  };
+  if (host.id.find_first_of(",;\"'|=*[]{}#") != std::string::npos || host.id.starts_with('-') ||
+      std::ranges::any_of(kInvisibleCharacters, is_inside)) {
+    return shown_cell(host.id) + " is not the name of one host";
+  }
+  return host;
+}
+
+// Without a header, a second column might also hold more hosts, or their addresses.
+Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>& lines) {
+  std::set<std::string_view> ids;
+  for (const HostsFile::Host& host : file.hosts) ids.insert(host.id);
+  std::set<std::string_view> zones;
+  bool is_shared = false;
+  for (std::size_t i = 0; i < file.hosts.size(); ++i) {
+    const std::string& zone = file.hosts[i].zone;
+    if (zone.empty()) continue;
+    const auto is_address = [](const std::string& text) {
+      return std::ranges::count(text, '.') == 3 &&
+             text.find_first_not_of("0123456789.") == std::string::npos;
+    };
+    if (ids.size() == 1 || ids.contains(zone) || is_address(zone) || is_address(file.hosts[i].id)) {
+      return wrong_hosts_line(lines[i], shown_cell(zone) +
+                                            " may be a zone or a host; write one host on each "
+                                            "line, or add the header host,zone");
+    }
+    is_shared |= !zones.insert(zone).second;
+  }
+  if (!zones.empty() && !is_shared) {
+    file.warnings.push_back(
+        at_hosts_line(lines.front(),
+                      "the file has no header, so the second word of each line is read as a zone"));
+  }
+  return {};
+}
+
+void warn_of_hosts_header(const HostsLayout& layout, std::vector<std::string>& warnings) {
+  if (layout.header.size() > 1 && !layout.zone_column) {
+    warnings.push_back(
+        at_hosts_line(layout.header_line, "no column is named zone, so the hosts have no zones"));
+  } else if (layout.header.size() == 1 && columns_headed(layout.header, kHostHeadings).empty()) {
+    warnings.push_back(at_hosts_line(
+        layout.header_line, shown_cell(layout.header[0]) + " is read as a header, not as a host"));
+  }
+}
+
+}  // namespace
+
+Result<HostsFile> parse_hosts_file(std::string_view bytes) {
+  if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xd0\xcf\x11\xe0")) {
+    return Error{Errc::invalid_argument, "this is a spreadsheet's own format; save it as CSV"};
+  }
+  const std::string whole = saved_text(bytes);
+  std::string_view text = whole;
+  HostsFile file;
+  const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);
+  if (!layout) return layout.error();
+  warn_of_hosts_header(*layout, file.warnings);
+
+  std::vector<std::size_t> lines;             // of each host
+  std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
+  for (std::size_t next_line = layout->header_line + 1; !text.empty();) {
+    const std::size_t line = next_line;
+    const std::string_view before = text;
+    const std::optional<HostCells> cells = take_hosts_row(text, *layout);
+    if (!cells) return wrong_hosts_line(line, "a quote is not closed");
+    next_line += static_cast<std::size_t>(
+        std::ranges::count(before.substr(0, before.size() - text.size()), '\n'));
+    // Files that were joined repeat the header.
+    if (cells->empty() || *cells == layout->header) continue;
+    Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout);
+    if (!host) return wrong_hosts_line(line, host.error());
+    const auto [place, is_new] = places.emplace(lower_cased(host->id), file.hosts.size());
+    if (is_new) {
+      file.hosts.push_back(*std::move(host));
+      lines.push_back(line);
+      continue;
+    }
+    const HostsFile::Host& first = file.hosts[place->second];
+    const std::string again =
+        shown_cell(host->id) + " is also in line " + std::to_string(lines[place->second]);
+    if (first.id != host->id) return wrong_hosts_line(line, again + ", with other capitals");
+    if (first.zone != host->zone) return wrong_hosts_line(line, again + ", with another zone");
+    file.warnings.push_back(at_hosts_line(line, again + ", and counts once"));
+  }
+  if (file.hosts.empty()) return Error{Errc::invalid_argument, "the file lists no host"};
+  if (layout->header.empty()) {
+    if (Result<void> clear = check_unnamed_zones(file, lines); !clear) return clear.error();
+  }
+  return file;
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,83 @@
+#include "conclave/cli/rollout/hosts_file.h"
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace conclave::cli {
+namespace {
+
+// "web1/a web2/", or the error.
+std::string hosts_read_from(std::string_view bytes) {
+  const Result<HostsFile> file = parse_hosts_file(bytes);
+  if (!file) return file.error().message;
+  std::string text;
+  for (const HostsFile::Host& host : file->hosts) {
+    text += (text.empty() ? "" : " ") + host.id + "/" + host.zone;
+  }
+  return text;
+}
+
+TEST(HostsFile, IsReadAsPeopleAndSpreadsheetsSaveIt) {
+  std::string utf16 = "\xff\xfe";
+  for (const char c : std::string_view("Host\tZone\r\nweb1\ta\r\nweb2\t\r\nweb3\ta\r\n")) {
+    utf16 += {c, '\0'};
+  }
+  for (const std::string& bytes : std::vector<std::string>{
+           "web1 a\nweb2\nweb3 a",
+           "# our \"fleet\n\n  web1\t\ta  #new, fast\nweb2 # old\nweb3, a\n\n",
+           "\xef\xbb\xbfhost;zone\r\nweb1;a\r\nweb2;\r\n;\r\nweb3;a\r\n",
+           "sep=;\rHost Name;Zone;\rweb1;a;\rweb2\rweb3 ; a # new; fast\r",
+           "Zone,Note,ID,Hostname\na,\"two\nlines, \"\"x\"\"\",1,web1\n,see # "
+           "5,2,web2\na,,3,web3\n",
+           "\"host\",\"zone\"\n\"# a, b\",\n\"web1\",\"a\"\nhost,zone\nweb2\xc2\xa0,\"\"\nweb3,a\n",
+           "host\tnote\tzone\nweb1\t\ta\nweb2\tis old\nweb3\t\ta\n",
+           "HOST  ZONE\nweb1  a\nweb2\nweb3  a\n", utf16}) {
+    EXPECT_EQ(hosts_read_from(bytes), "web1/a web2/ web3/a") << bytes;
+    EXPECT_THAT(parse_hosts_file(bytes).value().warnings, testing::IsEmpty()) << bytes;
+  }
+  EXPECT_EQ(hosts_read_from("name,zone\n007,Rack #5\n"), "007/Rack #5");
+  EXPECT_EQ(hosts_read_from("web1\nserver\n"), "web1/ server/");
+}
+
+TEST(HostsFile, SaysWhatItAssumed) {
+  for (const auto& [bytes, warning] : std::vector<std::pair<std::string, std::string>>{
+           {"web1\nweb2\nweb1\n", "line 3: 'web1' is also in line 1, and counts once"},
+           {"Our hosts\n\nhost\nweb1\nweb2\n", "line 1: this line is above the header"},
+           {"server\nweb1\nweb2\n", "line 1: 'server' is read as a header"},
+           {"host,rack\nweb1,a\nweb2,b\n", "line 1: no column is named zone"},
+           {"web1,a\nweb2,b\n", "line 1: the file has no header"}}) {
+    const HostsFile file = parse_hosts_file(bytes).value();
+    EXPECT_EQ(file.hosts.size(), 2U) << bytes;
+    EXPECT_THAT(file.warnings, testing::ElementsAre(testing::StartsWith(warning)));
+  }
+}
+
+TEST(HostsFile, RefusesWhatIsAmbiguousAndNamesTheLine) {
+  for (const auto& [bytes, error] : std::vector<std::pair<std::string, std::string>>{
+           {"# nobody\nhost\n", "the file lists no host"},
+           {"PK\x03\x04", "this is a spreadsheet's own format"},
+           {"web1,web2\n", "line 1: 'web2' may be a zone or a host"},
+           {"web1\nweb2 web1\n", "line 2: 'web1' may be a zone or a host"},
+           {"10.0.0.1 web1\n10.0.0.2 web2\n", "line 1: 'web1' may be a zone or a host"},
+           {"\nweb1 web2 web3\n", "line 2: this line has more than a host and a zone"},
+           {"web1 a\nweb1 b\n", "line 2: 'web1' is also in line 1, with another zone"},
+           {"web1\nWeb1\n", "line 2: 'Web1' is also in line 1, with other capitals"},
+           {"id,name\n1,web1\n", "line 1: the columns 'id' and 'name' could both be meant"},
+           {"web1\nhost,zone\nweb2,a\n", "line 1: this line stands above the header in line 2"},
+           {"host,note\nweb1,\"a\nb\"\nweb2,a,b\n", "line 4: this line has more columns"},
+           {"host,zone\nweb1;a\n", "line 2: 'web1;a' is not the name of one host"},
+           {"host,zone\n,a\n", "line 2: the host's name must not be empty"},
+           {"host,zone\nweb1,\"a\nweb2,b\n", "line 2: a quote is not closed"},
+           {"host,zone\nweb1,Z\xfcrich\n", "line 2: this line is not UTF-8"},
+           {"web[1-9]\n", "line 1: 'web[1-9]' is not the name of one host"}}) {
+    EXPECT_THAT(hosts_read_from(bytes), testing::StartsWith(error));
+  }
+}
+
+}  // namespace
+}  // namespace conclave::cli
