@@ -8,6 +8,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/actions.h"
+#include "conclave/machine/store_timer.h"
 #include "conclave/machine/wait_list.h"
 #include "conclave/store/executor.h"
 #include "conclave/store/store.h"
@@ -120,10 +121,10 @@ class Driver : public std::enable_shared_from_this<Host> {
                }));
   }
   void carry_out(SendTxn& send) {
-    store_.txn(std::move(send.txn), send.deadline,
-               to_machine([request = send.request](Host& host, const Result<TxnResult>& answer) {
-                 host.machine().on_txn(host.present(), request, answer);
-               }));
+    send_txn(store_, std::move(send.txn), send.deadline,
+             to_machine([request = send.request](Host& host, const Result<TxnResult>& answer) {
+               host.machine().on_txn(host.present(), request, answer);
+             }));
   }
   void carry_out(SendGrant& send) {
     store_.grant(send.ttl, send.id, send.deadline,

@@ -25,6 +25,7 @@ namespace conclave::machine {
 struct Clocks {
   Instant now;
   std::int64_t wall_ms = 0;
+  std::uint64_t cluster_id = 0;  // Store::cluster_id()
 };
 
 // Requests have begun to fail, and are repeated.
@@ -66,7 +67,9 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   using Base = Driver<OperationDriver>;
   friend Base;
   Operation& machine() { return *operation_; }
-  Clocks present() const { return {this->executor().now(), this->executor().wall_clock_ms()}; }
+  Clocks present() const {
+    return {this->executor().now(), this->executor().wall_clock_ms(), this->store().cluster_id()};
+  }
   void report(Fact fact) {
     if (auto* ended = std::get_if<Ended<Value>>(&fact)) {
       this->stop();

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/machine/store_timer.h"
 #include "conclave/session/guest_call.h"
 
 namespace conclave::session {
@@ -16,7 +17,7 @@ Result<GetResult> read(Store& store, Get get, Duration timeout) {
 Result<TxnResult> commit(Store& store, Txn txn, Duration timeout) {
   return await_as_guest<Result<TxnResult>>(
       store, [&store, timeout, txn = std::move(txn)](Store::Done<TxnResult> done) mutable {
-        store.txn(std::move(txn), store.executor().now() + timeout, std::move(done));
+        machine::send_txn(store, std::move(txn), store.executor().now() + timeout, std::move(done));
       });
 }
 

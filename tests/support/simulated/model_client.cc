@@ -28,7 +28,7 @@ struct Answer {
 
 Result<Grant> ModelServer::grant(Duration ttl, LeaseId id) {
   Result<Grant> granted = store_.grant(ttl, id, world_.now());
-  if (granted) world_.after(ttl, [this, id] { expire(id); });
+  if (granted) world_.after(ttl, [this, id = granted->id] { expire(id); });
   return granted;
 }
 

@@ -207,6 +207,11 @@ void ModelStore::compact(std::int64_t revision) {
 
 Result<Grant> ModelStore::grant(Duration ttl, LeaseId id, Instant now) {
   if (full_) return no_space();
+  // An id that the store chooses must not repeat after a restore, so it follows the time.
+  if (id == 0) {
+    id = now.time_since_epoch().count() + 1;
+    while (expiries_.contains(id)) ++id;
+  }
   if (expiries_.contains(id))
     return Error{Errc::refused, "lease already exists", ErrorReason::lease_exists};
   expiries_[id] = now + ttl;

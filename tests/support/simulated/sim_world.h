@@ -66,11 +66,12 @@ class SimExecutor final : public Executor {
       : world_(world), offset_(offset), rate_ppm_(rate_ppm) {}
 
   Instant now() const override { return local(world_.now()); }
-  // Everybody's wall clock shows the true time.
   std::int64_t wall_clock_ms() const override {
-    const Duration since_start = world_.now().time_since_epoch();
+    const Duration since_start = world_.now().time_since_epoch() + wall_clock_error_;
     return std::chrono::duration_cast<std::chrono::milliseconds>(since_start).count();
   }
+  // The wall clock shows the true time until this sets it ahead, or back if `error` is negative.
+  void set_wall_clock_error(Duration error) { wall_clock_error_ = error; }
   void post(Task task) override;
   TimerId run_at(Instant when, Task task) override;
   void cancel(TimerId timer) override { timers_.erase(timer); }
@@ -90,6 +91,7 @@ class SimExecutor final : public Executor {
   World& world_;
   Duration offset_;
   std::int64_t rate_ppm_;
+  Duration wall_clock_error_{};
   bool paused_ = false;
   bool crashed_ = false;
   TimerId last_timer_ = 0;

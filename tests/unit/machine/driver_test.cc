@@ -8,6 +8,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/machine/store_timer.h"
+
 #include "tests/support/simulated/model_client.h"
 
 namespace conclave::machine {
@@ -97,6 +99,68 @@ class DriverTest : public ::testing::Test {
   std::vector<Heard> heard_;
   std::shared_ptr<Host> host_ = std::make_shared<Host>(client_, heard_);
 };
+
+class StoreTimerTest : public DriverTest {
+ protected:
+  void start(std::vector<Op> timers) {
+    send_txn(client_, {.success = std::move(timers)}, executor_.now() + 1s,
+             [this](const Result<TxnResult>& answer) { sent_ = answer; });
+    pass(100ms);
+  }
+  bool is_running(TimerWatch& watch, const std::string& key) {
+    const KeyValue* timer = server_.store().find(key);
+    watch.observe(timer == nullptr ? std::vector<KeyValue>() : std::vector{*timer},
+                  executor_.now());
+    return watch.is_running(key);
+  }
+
+  Result<TxnResult> sent_ = Error{Errc::unavailable, "not sent"};
+};
+
+TEST_F(StoreTimerTest, EndsWithItsKeyForAProcessThatHasNotWatched) {
+  start({start_timer("short", 2500ms), start_timer("long", 9s), start_timer("twin", 9s)});
+  ASSERT_TRUE(sent_);
+  EXPECT_EQ(server_.store().leases().size(), 2U);
+  const auto running = [this](const std::string& key) {
+    TimerWatch fresh;
+    return is_running(fresh, key);
+  };
+  pass(2400ms);
+  EXPECT_TRUE(running("short"));
+  pass(2s);
+  EXPECT_FALSE(running("short"));
+  EXPECT_TRUE(running("long") && running("twin"));
+}
+
+TEST_F(StoreTimerTest, EndsForAWatcherAlthoughTheStoreRestartsItsLeases) {
+  start({start_timer("t", 5s)});
+  TimerWatch watch;
+  ASSERT_TRUE(is_running(watch, "t"));
+  EXPECT_EQ(watch.next_end(), executor_.now() + 5s);
+  pass(4s);
+  server_.store().renew_all(world_.now());
+  EXPECT_TRUE(is_running(watch, "t"));
+  pass(1s);
+  EXPECT_FALSE(is_running(watch, "t"));
+  EXPECT_NE(server_.store().find("t"), nullptr);
+  EXPECT_EQ(watch.next_end(), Instant::max());
+}
+
+TEST_F(StoreTimerTest, RunsItsWholeLengthWhenItIsStartedAgain) {
+  start({start_timer("t", 5s)});
+  TimerWatch watch;
+  ASSERT_TRUE(is_running(watch, "t"));
+  pass(4s);
+  start({start_timer("t", 5s)});
+  pass(4s);
+  EXPECT_TRUE(is_running(watch, "t"));
+}
+
+TEST_F(StoreTimerTest, IsRefusedByAFullStore) {
+  server_.store().set_full(true);
+  start({start_timer("t", 5s)});
+  EXPECT_TRUE(is_store_full(sent_.error()));
+}
 
 TEST_F(DriverTest, KeepsAnyNumberOfWatchesApart) {
   host_->give([](Listener& listener) {
