@@ -6,8 +6,8 @@ macro(cli_folder folder)
   list(APPEND sources ${batched})
 endmacro()
 
-cli_folder(args account_requests.cc arguments.cc help.cc input_rules.cc member_requests.cc numbers.cc parse.cc
-  requests.cc secrets.cc suggestions.cc txn_script.cc unread_variables.cc)
+cli_folder(args account_requests.cc arguments.cc help.cc input_rules.cc line_wrap.cc member_requests.cc
+  numbers.cc parse.cc requests.cc secrets.cc suggestions.cc txn_script.cc unread_variables.cc)
 
 cli_folder(format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
   member_text.cc printer.cc simple.cc table.cc text.cc)

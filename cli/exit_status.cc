@@ -4,23 +4,23 @@ namespace conclave::cli {
 
 std::string exit_status_help(bool holding) {
   std::string text =
-      "    0  done\n"
-      "    1  refused by the store, or an operation on this machine failed\n";
+      "    0  success\n"
+      "    1  the cluster refused the request, or something failed on this machine\n";
   if (holding) {
     text +=
-        "  120  timed out: the lock, leadership or permit was not acquired in time; see -E\n"
-        "  121  lost: it was lost while held; the command has been ended\n";
+        "  120  the lock, leadership or permit was not acquired within --timeout\n"
+        "  121  the lock, leadership or permit was lost, and COMMAND was terminated\n";
   }
   text +=
-      "  122  the store is unreachable or cannot serve this now, or the outcome is unknown\n"
-      "  123  wrong usage\n";
+      "  122  the cluster is unreachable or busy, or the request's outcome is unknown\n"
+      "  123  the command line is wrong\n";
   if (holding) {
     text +=
-        "  124  the command ran for longer than --max-runtime, and has been ended\n"
-        "  126  the command cannot be executed\n"
-        "  127  the command was not found\n"
-        "  The command's own exit status or signal passes through; if that is one of 120 to 123,\n"
-        "  a line on stderr says that it is the command's.\n";
+        "  124  COMMAND ran for longer than --max-runtime, and was terminated\n"
+        "  126  COMMAND cannot be executed\n"
+        "  127  COMMAND was not found\n"
+        "  Otherwise conclave exits with COMMAND's own status or signal. If COMMAND\n"
+        "  itself exits with 120 to 123, conclave says so on stderr.\n";
   }
   return text;
 }

@@ -272,9 +272,10 @@ int run_auth_status(const Invocation& invocation) {
       });
 }
 
-constexpr Flag kInteractive{.name = "interactive",
-                            .fallback = "true",
-                            .help = "ask on the terminal; false: read it from standard input"};
+constexpr Flag kInteractive{
+    .name = "interactive",
+    .fallback = "true",
+    .help = "ask for the password on the terminal; with =false, read it from standard input"};
 constexpr Flag kUserAddFlags[] = {
     {.name = "no-password", .help = "the user can only log in with a certificate of this name"},
     {.name = "new-user-password",
@@ -283,20 +284,25 @@ constexpr Flag kUserAddFlags[] = {
      .input = InputKind::line},
     kInteractive};
 constexpr Flag kPasswdFlags[] = {kInteractive};
-constexpr Flag kUserGetFlags[] = {{.name = "detail", .help = "also what the roles allow"}};
+constexpr Flag kUserGetFlags[] = {{.name = "detail", .help = "also show what the roles allow"}};
 constexpr Flag kRangeFlags[] = {
     {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
     {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"}};
 
 constexpr std::string_view kGrantDetails =
-    "TYPE is read, write or readwrite. What locks, elections, semaphores and services need is\n"
-    "readwrite below their keys: NAME/ for a lock or an election, +sem/NAME/ for a semaphore,\n"
-    "+once/NAME/ for a job of conclave once, +svc/SERVICE/ for a service.";
+    "TYPE is read, write or readwrite. The recipes need readwrite with --prefix on these keys:\n"
+    "  NAME/           a lock or an election\n"
+    "  +elect/NAME/    also for an election with hooks, checks or priorities\n"
+    "  +sem/NAME/      a semaphore\n"
+    "  +once/NAME/     a job of conclave once\n"
+    "  +svc/SERVICE/   a service\n"
+    "\n"
+    "The manual's page on security has the whole list, including the roles for rollouts.";
 
 constexpr VerbRow kRows[] = {
     {{.name = "auth enable",
       .summary = "require a login, and allow users only what their roles allow",
-      .details = "There must be a user root, who may do everything.",
+      .details = "Create the user root first. That user may do everything.",
       .example = "  conclave user add root && conclave auth enable"},
      run_auth_enable},
     {{.name = "auth disable",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/exit_status.h"
 
@@ -12,7 +13,7 @@ constexpr Flag kGlobal[] = {
     {.name = "endpoints",
      .kind = FlagKind::text,
      .fallback = "127.0.0.1:2379",
-     .help = "addresses of the store, separated by commas",
+     .help = "addresses of the members, separated by commas",
      .input = InputKind::addresses},
     {.name = "command-timeout",
      .kind = FlagKind::duration,
@@ -26,24 +27,24 @@ constexpr Flag kGlobal[] = {
      .letter = 'w',
      .kind = FlagKind::text,
      .fallback = "simple",
-     .help = "simple, json, fields, table or protobuf",
+     .help = "output format: simple, json, fields, table or protobuf",
      .input = InputKind::word},
     {.name = "hex", .help = "print keys and values in hexadecimal"},
     {.name = "cacert",
      .kind = FlagKind::text,
-     .help = "PEM file: the authority that signed the server's certificate",
+     .help = "PEM file of the CA that signed the server's certificate",
      .input = InputKind::path},
     {.name = "cert",
      .kind = FlagKind::text,
-     .help = "PEM file: the client's certificate",
+     .help = "PEM file of the client's certificate",
      .input = InputKind::path},
     {.name = "key",
      .kind = FlagKind::text,
-     .help = "PEM file: the client's key",
+     .help = "PEM file of the client's private key",
      .input = InputKind::path},
     {.name = "user",
      .kind = FlagKind::text,
-     .help = "NAME or NAME:PASSWORD",
+     .help = "user to log in as: NAME or NAME:PASSWORD",
      .input = InputKind::login},
     {.name = "password",
      .kind = FlagKind::text,
@@ -61,14 +62,15 @@ std::string flag_lines(std::span<const Flag> flags) {
   for (const Flag& flag : flags) {
     std::string line = (flag.letter == 0 ? "      " : "  ") + flag_form(flag);
     line.resize(std::max(line.size() + 2, column), ' ');
-    line += flag.help;
-    if (!flag.fallback.empty()) line += " (" + std::string(flag.fallback) + ")";
-    lines += line + "\n";
+    std::string help(flag.help);
+    if (!flag.fallback.empty()) help.append(" (default: ").append(flag.fallback).append(")");
+    lines += wrapped_words(line, help, column);
   }
   return lines;
 }
 
 std::string verb_lines(std::span<const Verb> verbs, std::string_view group) {
+  constexpr std::size_t column = 26;
   std::string lines;
   std::string_view job;
   for (const Verb& verb : verbs) {
@@ -77,10 +79,16 @@ std::string verb_lines(std::span<const Verb> verbs, std::string_view group) {
     if (group.empty() && verb.job != job) lines.append("\n").append(verb.job).append(":\n");
     job = verb.job;
     std::string line = "  " + std::string(verb.name);
-    line.resize(std::max<std::size_t>(line.size() + 2, 26), ' ');
-    lines += line + std::string(verb.summary) + "\n";
+    line.resize(std::max(line.size() + 2, column), ' ');
+    lines += wrapped_words(line, verb.summary, column);
   }
   return lines;
+}
+
+std::string global_flag_lines() {
+  return "\nFlags of every command (or variables, such as CONCLAVE_ENDPOINTS):\n" +
+         flag_lines(global_flags()) +
+         "\nWrite a TIME as 500ms, 10s, 1h30m or 7d. A number alone means seconds.\n";
 }
 
 }  // namespace
@@ -111,41 +119,55 @@ std::span<const Flag> global_flags() {
   return kGlobal;
 }
 
+// This text has to fit on a screen of 24 lines, together with the shell's next prompt.
 std::string help_text(std::span<const Verb> verbs) {
-  std::string text =
-      "conclave: locks, semaphores, leader election and the keys of any etcd v3 store\n\n"
-      "Usage: conclave COMMAND [ARGUMENTS] [FLAGS]\n";
-  text += verb_lines(verbs, {});
-  text += "\nFlags of every command (each also as CONCLAVE_<NAME>, as in CONCLAVE_ENDPOINTS):\n";
-  text += flag_lines(global_flags());
-  text +=
-      "\nA TIME is written as 500ms, 10s, 1h30m, 7d or \"12 min\"; a number alone is seconds.\n";
-  text += "\nExit status:\n" + exit_status_help(true);
-  text +=
-      "\nExamples:\n"
-      "  conclave lock deploy -- ./deploy.sh\n"
-      "  conclave --endpoints 10.0.0.1:2379,10.0.0.2:2379 get --prefix config/\n\n"
-      "conclave help COMMAND, or conclave COMMAND --help, says more about one command.\n";
-  return text;
+  return "conclave: locks, leader election, fleet upgrades and service discovery\n"
+         "\n"
+         "Usage: conclave COMMAND [ARGUMENTS] [FLAGS]\n"
+         "\n"
+         "Main commands:\n"
+         "  lock       run a command while holding a lock\n"
+         "  elect      keep one leader among several servers, and fail over when it dies\n"
+         "  rollout    upgrade or reboot a fleet, a few hosts at a time\n"
+         "  semaphore  run a command on at most N machines at once\n"
+         "  once       run a cron job on only one of several machines\n"
+         "  register   run a service, and publish its address while it is healthy\n"
+         "  discover   print the addresses of a service\n"
+         "  render     keep a gateway's configuration file up to date\n"
+         "  status     show who holds what, and what needs attention\n"
+         "  console    show the same in a browser\n"
+         "\n"
+         "Example: conclave lock deploy -- ./deploy.sh\n"
+         "\n"
+         "conclave connects to 127.0.0.1:2379, unless you give --endpoints or set\n"
+         "CONCLAVE_ENDPOINTS. The server is conclaved, or any etcd v3 cluster.\n"
+         "\n"
+         "conclave help COMMAND  explains one command\n"
+         "conclave help all      lists all " +
+         std::to_string(verbs.size()) + " commands, common flags and exit statuses\n";
 }
 
 std::string help_text(std::span<const Verb> verbs, std::string_view group) {
-  const std::string name(group);
-  return "Usage: conclave " + name + " COMMAND [ARGUMENTS] [FLAGS]\n\nCommands:\n" +
-         verb_lines(verbs, group) + "\nconclave " + name +
-         " COMMAND --help says more about one command.\n";
+  const bool all = group == kAllCommands;
+  const std::string program = all ? "conclave" : "conclave " + std::string(group);
+  std::string text = "Usage: " + program + " COMMAND [ARGUMENTS] [FLAGS]\n";
+  if (all) {
+    text += verb_lines(verbs, {}) + global_flag_lines();
+    text += "\nExit status:\n" + exit_status_help(true);
+  } else {
+    text += "\nCommands:\n" + verb_lines(verbs, group);
+  }
+  return text + "\n" + program + " COMMAND --help explains one command.\n";
 }
 
 std::string help_text(const Verb& verb) {
-  std::string text =
-      "conclave " + std::string(verb.name) + ": " + std::string(verb.summary) + "\n\n";
-  text += "Usage: " + usage_of(verb) + "\n";
-  if (!verb.details.empty()) text += "\n" + std::string(verb.details) + "\n";
+  std::string text = wrapped_words("conclave " + std::string(verb.name) + ": ", verb.summary, 2);
+  text += "\n" + wrapped_words("Usage: ", usage_of(verb), 9);
+  if (!verb.details.empty()) text += "\n" + wrapped_prose(verb.details);
   if (!verb.flags.empty()) text += "\nFlags:\n" + flag_lines(verb.flags);
-  text += "\nFlags of every command (each also as CONCLAVE_<NAME>):\n" + flag_lines(global_flags());
+  text += global_flag_lines();
   text += "\nExit status:\n" + exit_status_help(verb.holds_turn);
-  text += "\nExample:\n" + std::string(verb.example) + "\n";
-  return text;
+  return text + "\nExample:\n" + wrapped_commands(verb.example);
 }
 
 }  // namespace conclave::cli

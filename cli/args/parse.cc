@@ -8,6 +8,7 @@
 #include <boost/program_options.hpp>
 
 #include "conclave/cli/args/flag_words.h"
+#include "conclave/cli/args/help.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
 #include "conclave/cli/format/text.h"
@@ -184,6 +185,10 @@ class Parser {
       words_.erase(words_.begin() + static_cast<std::ptrdiff_t>(first));
       return {};
     }
+    const bool asks_help = std::any_of(words_.begin(), words_.end(), [](const std::string& word) {
+      return word == "--help" || word == "-h";
+    });
+    if (asks_help && words_[first] == kAllCommands) group = true;
     if (!group) return unknown_word(first, "unknown command ", {});
     std::string known;
     for (const Verb& verb : verbs_) {
@@ -191,10 +196,7 @@ class Parser {
       known +=
           (known.empty() ? "" : ", ") + std::string(verb.name.substr(words_[first].size() + 1));
     }
-    const bool asks_help = std::any_of(words_.begin(), words_.end(), [](const std::string& word) {
-      return word == "--help" || word == "-h";
-    });
-    if (asks_help && (!begins_with_help_ || second >= words_.size())) {
+    if (asks_help && (!begins_with_help_ || second >= words_.size() || known.empty())) {
       arguments_.group = words_[first];
       words_ = {"--help"};
       return {};

@@ -139,21 +139,27 @@ constexpr Flag kConsoleFlags[] = {
      .fallback = "127.0.0.1:2390",
      .help = "HOST:PORT to serve on",
      .input = InputKind::word},
-    {.name = "read-only", .help = "allow no action", .excludes = "allow-actions"},
+    {.name = "read-only",
+     .help = "let visitors look, but not change anything",
+     .excludes = "allow-actions"},
     {.name = "allow-actions",
-     .help = "let visitors act without a login, although --listen is not loopback"},
+     .help = "let visitors act without a login, even if --listen is not a loopback address"},
     {.name = "origin",
      .kind = FlagKind::text,
-     .help = "URL by which it is reached, behind a proxy or by a name: https://ops.example",
+     .help = "the console's public URL, such as https://ops.example; needed behind a proxy or with "
+             "a DNS name",
      .is_list = true},
     {.name = "title", .kind = FlagKind::text, .help = "the cluster's name, shown on every page"},
-    {.name = "color", .kind = FlagKind::text, .help = "the cluster's colour, as '#d9480f'"},
+    {.name = "color",
+     .kind = FlagKind::text,
+     .help = "a colour that marks this cluster's pages, such as '#d9480f'"},
     kExpectElectionsFlag,
     kExpectServicesFlag,
     kPrefixesFlag,
     {.name = "show-keys",
      .kind = FlagKind::text,
-     .help = "with --cert: further prefixes that visitors may browse without a login; '*': all",
+     .help =
+         "with --cert, more prefixes that visitors may browse without a login; '*' means all keys",
      .is_list = true,
      .input = InputKind::prefix},
     kCertFileFlag,
@@ -163,15 +169,22 @@ constexpr Flag kConsoleFlags[] = {
 };
 
 constexpr std::string_view kConsoleDetails =
-    "Prints its address, and serves a live page there: what conclave status shows, in detail, and\n"
-    "all keys. Each action asks first, and is refused if what the page showed has changed. A line\n"
-    "on stderr records it.\n"
+    "Serves a live web page, and prints its address. The page shows the details behind conclave "
+    "status, and lets you browse the keys.\n"
     "\n"
-    "If the store has authentication on, visitors log in as its users, and see and do what these\n"
-    "may. If not, and --listen is not loopback, they may only look. If the console has a client\n"
-    "certificate (--cert), such visitors see only Conclave's own keys and those of --show-keys.\n"
+    "The page also offers actions, such as breaking a lock. Each action asks for confirmation, "
+    "and is logged on stderr. An action is refused if the state that you saw has changed "
+    "meanwhile.\n"
     "\n"
-    "/metrics has the state of the recipes for Prometheus, which then logs in by basic_auth.";
+    "If the cluster has authentication enabled, visitors log in as its users and have those "
+    "users' rights. Otherwise visitors need no login, but can act only if --listen is a "
+    "loopback address or you give --allow-actions.\n"
+    "\n"
+    "If the console connects with a client certificate (--cert), visitors without a login see "
+    "only Conclave's own keys and the prefixes in --show-keys.\n"
+    "\n"
+    "Prometheus can scrape the state of elections, rollouts and the other recipes from "
+    "/metrics. If authentication is enabled, give Prometheus a user in basic_auth.";
 
 constexpr VerbRow kConsoleRows[] = {
     {{.name = "console",

@@ -34,10 +34,10 @@ constexpr Flag kTimeToLiveFlags[] = {{.name = "keys", .help = "also list its key
 constexpr Flag kKeepAliveFlags[] = {{.name = "once", .help = "renew once and exit"}};
 
 constexpr std::string_view kTxnDetails =
-    "Reads three blocks from standard input, each followed by an empty line: compares, the\n"
-    "operations to carry out if all compares hold, and those to carry out if not. A block may\n"
-    "be empty. Input that ends before the third empty line is refused.\n"
-    "  compares:    value|version|create|mod|lease(\"KEY\") =|!=|<|> \"VALUE\"\n"
+    "Reads three blocks from standard input: the conditions, the operations to run if all "
+    "conditions are true, and the operations to run otherwise. End each block with an empty "
+    "line, even if the block is empty. Input that ends before the third empty line is refused.\n"
+    "  conditions:  value|version|create|mod|lease(\"KEY\") =|!=|<|> \"VALUE\"\n"
     "  operations:  put, get and del, as on the command line";
 
 constexpr VerbRow kKeyRows[] = {
@@ -55,10 +55,11 @@ constexpr VerbRow kKeyRows[] = {
       .takes_command = true,
       .summary = "print changes as they happen; resumes by itself",
       .details =
-          "With COMMAND after --, runs it for every event, with ETCD_WATCH_EVENT_TYPE,\n"
+          "If you give a COMMAND, it runs once for every change. It gets ETCD_WATCH_EVENT_TYPE, "
           "ETCD_WATCH_KEY, ETCD_WATCH_VALUE and ETCD_WATCH_REVISION in its environment.\n"
-          "COMMAND's exit status is ignored; if it cannot be run, the watch ends with 1. If\n"
-          "it still runs when the watch ends, it is ended, too.",
+          "\n"
+          "COMMAND's exit status is ignored. If COMMAND cannot be started, the watch exits with "
+          "status 1. If COMMAND is still running when the watch ends, COMMAND is terminated.",
       .example = "  conclave watch --prefix config/ --rev 1\n"
                  "  conclave watch config/limit -- ./reload.sh",
       .flags = kWatchFlags},

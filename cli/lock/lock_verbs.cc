@@ -13,65 +13,72 @@ constexpr Flag kLockFlags[] = {
     kTtlFlag,
     {.name = "timeout",
      .kind = FlagKind::duration,
-     .help = "how long to wait for the lock; 0: not at all (without it: for ever)"},
+     .help = "how long to wait for the lock; 0 means do not wait (default: no limit)"},
     kConflictFlag,
     kQuietFlag,
-    {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
+    {.name = "label",
+     .kind = FlagKind::text,
+     .help = "what you hold the lock for; waiters see this text"},
     kMaxRuntimeFlag,
     kLeaveRunningFlag,
     {.name = "shared",
-     .help = "hold it as a reader, together with other readers",
+     .help = "hold the lock as a reader, together with other readers",
      .excludes = "renew downgrade list break"},
     {.name = "also",
      .kind = FlagKind::text,
-     .help = "further locks to take in the same step, without deadlock: B,C",
+     .help = "more locks to take in the same step, separated by commas",
      .is_list = true,
      .input = InputKind::exclusive_name,
      .excludes = "renew downgrade list break"},
     {.name = "detach",
-     .help = "print a token and exit; the lock stays held for --ttl",
+     .help = "take the lock, print a token and exit; the lock stays held for --ttl or until "
+             "conclave unlock",
      .excludes = "list break max-runtime COMMAND"},
     {.name = "renew",
      .kind = FlagKind::text,
-     .help = "start the --ttl of this token anew instead",
+     .help = "restart the TTL of the detached lock that has this token",
      .input = InputKind::word,
      .acts_on_existing = true,
      .excludes = "downgrade detach list break ttl max-runtime COMMAND"},
     {.name = "downgrade",
      .kind = FlagKind::text,
-     .help = "make the holder with this token a reader instead",
+     .help = "turn the holder that has this token into a reader",
      .input = InputKind::word,
      .acts_on_existing = true,
      .excludes = "detach list break ttl max-runtime COMMAND"},
     {.name = "list",
-     .help = "show holders and waiters instead; without NAME, of all locks",
+     .help = "show the holders and waiters of NAME, or of all locks",
      .acts_on_existing = true},
     kBreakFlag,
 };
 
 constexpr std::string_view kLockDetails =
-    "Waits for the lock NAME, runs COMMAND while holding it, and releases it. Without COMMAND,\n"
-    "prints the lock's key and holds it until interrupted.\n"
+    "Waits for the lock NAME, runs COMMAND, and releases the lock. Without COMMAND, conclave "
+    "prints the lock's key and holds the lock until you interrupt it.\n"
     "\n"
-    "COMMAND and all its descendants have ended before another can hold the lock, even if\n"
-    "conclave is killed or stopped: a guardian process ends them in time (SIGTERM, then\n"
-    "SIGKILL). If COMMAND leaves processes behind, the guardian names them and ends them, too,\n"
-    "unless --leave-running is set.\n"
+    "COMMAND and all processes that it started have exited before the next holder gets the "
+    "lock. A separate guardian process ensures this even if conclave is killed: it sends them "
+    "SIGTERM and then SIGKILL. The guardian also terminates processes that COMMAND leaves "
+    "behind, unless you give --leave-running.\n"
     "\n"
-    "If the store is unreachable, COMMAND runs on for at least half of --ttl, 5 s by default,\n"
-    "and is then ended. For a backup of an hour choose --ttl 5m; others then wait up to 5\n"
-    "minutes if this machine dies. Keep no data in keys below NAME/: etcdctl and Go clients\n"
-    "would wait for them for ever.\n"
+    "If the cluster is unreachable, COMMAND keeps running for at least half of --ttl, which is "
+    "5 s by default. Then COMMAND is terminated. For a long job such as a backup, use --ttl 5m. "
+    "In return, others wait up to 5 minutes if this machine dies.\n"
     "\n"
-    "COMMAND finds in its environment:\n"
-    "  CONCLAVE_FENCE      a number that grows with every holder; send it along with your writes,\n"
-    "                      so that their receiver can refuse those of an earlier holder\n"
-    "  CONCLAVE_LOCK_NAME  NAME\n"
-    "  CONCLAVE_LOCK_TOKEN  for --downgrade\n"
-    "  ETCD_LOCK_KEY, ETCD_LOCK_REV  the lock's key and its revision, as from etcdctl\n"
+    "COMMAND gets these environment variables:\n"
+    "  CONCLAVE_FENCE       a number that is higher for each new holder; send it with your "
+    "writes, so that their receiver can refuse a former holder\n"
+    "  CONCLAVE_LOCK_NAME   NAME\n"
+    "  CONCLAVE_LOCK_TOKEN  the token for --downgrade\n"
+    "  ETCD_LOCK_KEY        the lock's key, as etcdctl sets it\n"
+    "  ETCD_LOCK_REV        the lock's revision, as etcdctl sets it\n"
     "\n"
-    "If --break takes the lock from a holder, its COMMAND is killed. A holder that cannot be\n"
-    "reached goes on; then only its fence keeps it from writing.";
+    "--break takes the lock away from its holder, whose COMMAND is then killed. A holder that "
+    "is cut off from the cluster does not notice this at once. Meanwhile only the fence can "
+    "stop its writes.\n"
+    "\n"
+    "Do not store your own keys below NAME/. etcdctl and Go clients would mistake them for "
+    "holders, and wait forever.";
 
 constexpr VerbRow kLockRows[] = {
     {{.name = "lock",
@@ -98,8 +105,8 @@ constexpr VerbRow kLockRows[] = {
       .operands_max = 2,
       .operand_inputs = {InputKind::name, InputKind::word},
       .summary = "release a lock that was taken with lock --detach",
-      .details = "Releases all locks of TOKEN. A token whose lock has expired, or was released or\n"
-                 "broken, frees nothing; the exit status is then 121.",
+      .details = "Releases all locks that were taken with TOKEN. If the lock has already expired, "
+                 "or was released or broken, unlock changes nothing and exits with status 121.",
       .example = "  conclave unlock deploy 41-694d77aa9e38260f-5c1e0b7d93a2f648"},
      run_lock},
 };

@@ -12,61 +12,67 @@ namespace {
 constexpr Flag kOnceFlags[] = {
     {.name = "every",
      .kind = FlagKind::duration,
-     .help = "time from one run to the next, as in 1h; the same on all machines"},
+     .help = "the time from one run to the next, such as 1h; use the same value on all machines"},
     {.name = "standby",
-     .help = "wait while another machine runs COMMAND, and take over if that fails or dies"},
+     .help = "wait while another machine runs COMMAND, and take over if that run fails or its "
+             "machine dies"},
     {.name = "attempts",
      .kind = FlagKind::number,
      .fallback = "5",
-     .help = "how often COMMAND may run in one period, if it fails or dies"},
+     .help = "how many times a failing COMMAND is tried in one period"},
     {.name = "ttl",
      .kind = FlagKind::duration,
      .fallback = "10",
      .help = "time after which another machine can take over if this one dies; at most 8760h"},
     {.name = "timeout",
      .kind = FlagKind::duration,
-     .help = "how long to wait for the store or, with --standby, for the others (as --every)"},
+     .help = "how long to wait for an unreachable cluster, or for another machine's run under "
+             "--standby (default: the value of --every)"},
     kMaxRuntimeFlag,
     {.name = "quiet",
      .letter = 'q',
-     .help = "print nothing about waiting, nor why COMMAND does not run here"},
+     .help = "print no messages about waiting, or about why COMMAND does not run here"},
     {.name = "label",
      .kind = FlagKind::text,
-     .help = "what runs, for --list (without it: COMMAND's name)"},
+     .help = "the text that --list shows for this run (default: COMMAND's name)"},
     {.name = "leave-running",
-     .help = "do not end processes that COMMAND leaves behind; they run on beside the next run"},
+     .help = "let processes that COMMAND leaves behind keep running, even during the next run"},
     {.name = "list",
-     .help = "show the last runs instead: when, how they ended, how long they took, and where",
+     .help = "show the latest runs, with their start, result, duration and machine",
      .acts_on_existing = true,
      .excludes = "COMMAND"},
 };
 
 constexpr std::string_view kOnceDetails =
-    "Put the same line into the crontab of every machine: one of them runs COMMAND in each period\n"
-    "of --every. The others see that it is under way or done, and exit with 0; on a terminal they\n"
-    "say so. Clocks that differ by less than half of --every do no harm.\n"
+    "Put the same line into the crontab of every machine. In each period of --every, one "
+    "machine runs COMMAND, and the others exit with status 0. The machines' clocks may differ "
+    "by less than half of --every.\n"
     "\n"
-    "So a run that begins less than half of --every before the next one is due takes its place.\n"
-    "For a run beside the schedule start COMMAND itself, under conclave lock if need be.\n"
+    "If you start this command by hand less than half a period before the next scheduled run, "
+    "your run replaces that one. For an extra run, start COMMAND directly.\n"
     "\n"
-    "If COMMAND fails, or its machine dies, it runs again on the next machine that asks within\n"
-    "half of --every, or on one that waits with --standby. So COMMAND must bear being repeated; "
-    "if\n"
-    "it does not, set --attempts 1. Two runs never overlap: if one takes longer than --every, the\n"
-    "periods meanwhile are left out, which one machine says on stderr, and --list shows.\n"
-    "--max-runtime ends a run that hangs. What conclave lock promises of its COMMAND holds here\n"
-    "too.\n"
+    "If COMMAND fails or its machine dies, another machine repeats the run. That is either a "
+    "machine that waits with --standby, or one that starts this command within half a period. "
+    "So COMMAND must be idempotent. If it is not, use --attempts 1.\n"
     "\n"
-    "COMMAND finds in its environment:\n"
-    "  CONCLAVE_FENCE     a number that grows with every run; hand it to what you write to\n"
+    "Two runs never overlap. If a run takes longer than --every, the runs that were due "
+    "meanwhile are skipped. One machine reports this on stderr, and --list shows it. Use "
+    "--max-runtime to terminate a run that hangs. COMMAND is supervised in the same way as "
+    "under conclave lock.\n"
+    "\n"
+    "COMMAND gets these environment variables:\n"
+    "  CONCLAVE_FENCE     a number that is higher for each new run; send it with your writes\n"
     "  CONCLAVE_JOB_NAME  NAME\n"
-    "  CONCLAVE_TICK      when the period began, in seconds since 1970; a repeated run has the\n"
-    "                     same\n"
-    "  CONCLAVE_ATTEMPT   1 or, if this run repeats others, a higher number\n"
+    "  CONCLAVE_TICK      the start of the period, in seconds since 1970; it stays the same "
+    "when a run is repeated\n"
+    "  CONCLAVE_ATTEMPT   the number of this run within its period, from 1\n"
     "\n"
-    "If COMMAND has run here, its exit status or signal passes through. 121: the store was out of\n"
-    "reach for too long, and COMMAND has been ended; 124: --max-runtime has passed; 126: it\n"
-    "cannot be executed; 127: it was not found.";
+    "If COMMAND ran on this machine, conclave exits with COMMAND's status or signal, or with "
+    "one of these statuses:\n"
+    "  121  the cluster was unreachable for too long, and COMMAND was terminated\n"
+    "  124  COMMAND ran for longer than --max-runtime, and was terminated\n"
+    "  126  COMMAND cannot be executed\n"
+    "  127  COMMAND was not found";
 
 constexpr VerbRow kOnceRows[] = {
     {{.name = "once",

@@ -87,7 +87,7 @@ int run_status(const Invocation& invocation) {
 }
 
 constexpr Flag kOverallStatusFlags[] = {
-    {.name = "watch", .help = "show it again whenever something changes, also through outages"},
+    {.name = "watch", .help = "keep running, and show the status again whenever it changes"},
     {.name = "all", .help = "list everything, not only what fits on the screen"},
     kExpectElectionsFlag,
     kExpectServicesFlag,
@@ -95,20 +95,25 @@ constexpr Flag kOverallStatusFlags[] = {
 };
 
 constexpr std::string_view kOverallStatusDetails =
-    "Shows the members, then what needs attention, then locks, elections, semaphores, rollouts,\n"
-    "jobs and services, as far as the user may read them. If not everything fits on the screen,\n"
-    "problems come first.\n"
+    "Shows the cluster's members, the problems that need attention, and the locks, elections, "
+    "semaphores, rollouts, jobs and services that you may read. If the screen is too small for "
+    "everything, the problems come first.\n"
     "\n"
-    "The exit status is 2 if there is a problem (marked with !): a member that is unreachable,\n"
-    "stalled or nearly full, has an alarm, or has a certificate that expires soon; an election\n"
-    "without a leader; a frozen semaphore; a stopped rollout; a holder, host or job that is\n"
-    "overdue or has failed; a service without an instance that gets requests. A pause, for\n"
-    "example, is only a notice.\n"
+    "A problem is marked with !, and makes the command exit with status 2. These count as "
+    "problems:\n"
+    "  - a member that is unreachable, stalled or nearly full\n"
+    "  - an alarm, or a member's certificate that expires soon\n"
+    "  - an election without a leader\n"
+    "  - a frozen semaphore, or a rollout that failures have stopped\n"
+    "  - a holder, host or job that is overdue or has failed\n"
+    "  - a service in which no instance can take requests\n"
     "\n"
-    "An election without candidates and a service without instances have no keys. One that the\n"
-    "store's recent history shows is a notice, as it may have been given up. To make it a "
-    "problem,\n"
-    "name it with --expect-elections or --expect-services.";
+    "A state that an operator asked for, such as a paused rollout, is only a notice.\n"
+    "\n"
+    "An election without candidates has no keys, and neither has a service without instances. "
+    "If one disappeared recently, status shows a notice, because you may have shut it down on "
+    "purpose. To make its absence a problem, name it in --expect-elections or "
+    "--expect-services.";
 
 constexpr VerbRow kOverallStatusRows[] = {
     {{.name = "status",

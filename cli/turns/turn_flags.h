@@ -9,28 +9,26 @@ inline constexpr Flag kTtlFlag{
     .name = "ttl",
     .kind = FlagKind::duration,
     .fallback = "10",
-    .help = "time after which the next waiter takes over if conclave dies; at most 8760h"};
+    .help = "how long the next waiter has to wait if this machine dies; at most 8760h"};
 inline constexpr Flag kConflictFlag{
     .name = "conflict-exit-code",
     .letter = 'E',
     .kind = FlagKind::number,
-    .help = "exit status if --timeout has passed (without it: 120)"};
+    .help = "exit with this status instead of 120 if --timeout passes"};
 inline constexpr Flag kQuietFlag{
-    .name = "quiet",
-    .letter = 'q',
-    .help = "print nothing about waiting, nor that --timeout has passed"};
+    .name = "quiet", .letter = 'q', .help = "print no messages about waiting or about --timeout"};
 inline constexpr Flag kLeaveRunningFlag{
     .name = "leave-running",
-    .help = "do not end processes that COMMAND leaves behind; they run on after the release"};
+    .help = "let processes that COMMAND leaves behind keep running after the release"};
 inline constexpr Flag kBreakFlag{
     .name = "break",
     .kind = FlagKind::number,
-    .help = "take it from the holder whose fence is N (see --list), and from no other",
+    .help = "remove the holder whose fence is N; --list shows the fence",
     .acts_on_existing = true};
-inline constexpr Flag kMaxRuntimeFlag{
-    .name = "max-runtime",
-    .kind = FlagKind::duration,
-    .help =
-        "end COMMAND after this time (SIGTERM, 2 s later SIGKILL); the exit status is then 124"};
+inline constexpr Flag kMaxRuntimeFlag{.name = "max-runtime",
+                                      .kind = FlagKind::duration,
+                                      .help =
+                                          "terminate COMMAND after this time (SIGTERM, then "
+                                          "SIGKILL 2 s later), and exit with status 124"};
 
 }  // namespace conclave::cli

@@ -9,19 +9,19 @@ namespace conclave::cli {
 inline constexpr Flag kExpectElectionsFlag{
     .name = "expect-elections",
     .kind = FlagKind::text,
-    .help = "elections that must have a leader, even if nobody stands: A,B",
+    .help = "elections that must have a leader, separated by commas",
     .is_list = true,
     .input = InputKind::name};
 inline constexpr Flag kExpectServicesFlag{
     .name = "expect-services",
     .kind = FlagKind::text,
-    .help = "services that must have an instance, even if none is announced: A,B",
+    .help = "services that must have an instance, separated by commas",
     .is_list = true,
     .input = InputKind::name};
 inline constexpr Flag kPrefixesFlag{
     .name = "prefixes",
     .kind = FlagKind::text,
-    .help = "read only the keys with these prefixes: locks/,+svc/ (without it: all keys)",
+    .help = "read only the keys with these prefixes, such as locks/,+svc/ (default: all keys)",
     .is_list = true,
     .input = InputKind::prefix};
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/cli/args/help.h"
+#include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/conclaved/flag_list.h"
@@ -56,9 +57,9 @@ std::string man_flags(std::span<const cli::Flag> flags) {
 
 std::string man_verb(const cli::Verb& verb) {
   std::string out = ".SH " + roff(cli::usage_of(verb)) + roff(verb.summary);
-  if (!verb.details.empty()) out += unfilled(verb.details);
+  if (!verb.details.empty()) out += unfilled(cli::wrapped_prose(verb.details));
   if (!verb.flags.empty()) out += ".SS Flags\n" + man_flags(verb.flags);
-  return out + ".SS Example\n" + unfilled(verb.example);
+  return out + ".SS Example\n" + unfilled(cli::wrapped_commands(verb.example));
 }
 
 std::string see_also(std::string_view pages) {

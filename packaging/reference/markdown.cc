@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "conclave/cli/args/help.h"
+#include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/verb_table.h"
@@ -62,12 +63,12 @@ std::string verb_section(const cli::Verb& verb, std::span<const cli::Verb> earli
   const auto alike = std::ranges::find(earlier, verb.details, &cli::Verb::details);
   std::string text;
   if (alike == earlier.end()) {
-    text = verb.details;
+    text = cli::wrapped_prose(verb.details);
   } else if (!verb.details.empty()) {
     out += "See also `" + std::string(alike->name) + "`.\n";
   }
-  if (!text.empty()) text += "\n\n";
-  return out + block(text.append(verb.example)) + flag_table(verb.flags);
+  if (!text.empty()) text += "\n";
+  return out + block(text + cli::wrapped_commands(verb.example)) + flag_table(verb.flags);
 }
 
 std::string anchor_of(std::string_view heading) {
@@ -116,9 +117,10 @@ std::string commands_page() {
   out += kGenerated;
   out += index_of(verbs);
   out +=
-      "\n## Every command\n\nEach of these flags is also a variable, as in `CONCLAVE_ENDPOINTS`.\n";
+      "\n## Every command\n\nYou can also set each of these flags by an environment variable, such "
+      "as\n`CONCLAVE_ENDPOINTS`.\n";
   out += flag_table(cli::global_flags());
-  out += "\nExit statuses; 120, 121 and those from 124 on are of commands that hold something:\n";
+  out += "\nThese are the exit statuses. COMMAND is your program, which you name after `--`.\n";
   out += block(cli::exit_status_help(true));
   for (std::size_t i = 0; i < verbs.size(); ++i) {
     if (i == 0 || verbs[i].job != verbs[i - 1].job) {

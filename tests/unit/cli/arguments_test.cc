@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <iomanip>
 #include <iterator>
 #include <map>
@@ -7,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/exit_status.h"
@@ -208,21 +210,61 @@ TEST_F(ArgumentsTest, HelpIsACommandToo) {
   EXPECT_TRUE(parse({"help", "run"})->help);
   EXPECT_EQ(parse({"help", "lease", "grant"})->verb->name, "lease grant");
   EXPECT_EQ(parse({"help", "lease"})->group, "lease");
+  EXPECT_EQ(parse({"help", "all"})->group, "all");
+  EXPECT_THAT(complaint({"all"}), HasSubstr("unknown command"));
   EXPECT_THAT(parse({"get", "help"})->operands, ElementsAre("help"));
 }
 
 TEST(Help, CommandsStandUnderTheirJobsRecipesFirst) {
-  const std::string text = help_text(all_verbs());
+  const std::string text = help_text(all_verbs(), "all");
   EXPECT_THAT(text, HasSubstr("[FLAGS]\n\nLocks, elections and scheduled jobs:\n  lock "));
   EXPECT_THAT(text, HasSubstr("\nKeys and leases:\n  put "));
 }
 
+TEST(Help, TheFirstScreenNamesOnlyRealCommandsAndPointsToTheRest) {
+  const std::string text = help_text(all_verbs());
+  EXPECT_LT(std::ranges::count(text, '\n'), 24);
+  EXPECT_THAT(text, HasSubstr("conclave help all"));
+  const std::string all = help_text(all_verbs(), "all");
+  int commands = 0;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    if (!line.starts_with("  ")) continue;
+    EXPECT_THAT(all, HasSubstr("\n" + line.substr(0, line.find(' ', 2) + 1)));
+    ++commands;
+  }
+  EXPECT_GT(commands, 5);
+}
+
+TEST(Help, EveryLineFitsEightyColumns) {
+  std::string texts = help_text(all_verbs()) + help_text(all_verbs(), "all");
+  for (const Verb& verb : all_verbs()) {
+    texts += help_text(verb);
+    texts += help_text(all_verbs(), verb.name.substr(0, verb.name.find(' ')));
+  }
+  std::istringstream lines(texts);
+  for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 80U) << line;
+}
+
+TEST(Help, ParagraphsAreFilledAndRowsContinueBelowTheirText) {
+  const std::string word(70, 'x');
+  EXPECT_EQ(wrapped_prose("a\nb\n\nc " + word + " 12345678"), "a b\n\nc " + word + "\n12345678\n");
+  EXPECT_EQ(wrapped_prose("Rows:\n  A  one\n     two\n  B  " + word + " three\n  - item\n  x\n  y"),
+            "Rows:\n  A  one two\n  B  " + word + "\n     three\n  - item\n  x\n  y\n");
+}
+
+TEST(Help, ACommandIsNotBrokenInsideQuotes) {
+  const std::string check = "--check 'test -f " + std::string(50, 'x') + "'";
+  EXPECT_EQ(wrapped_commands("  conclave elect db " + check + " -- ./serve"),
+            "  conclave elect db \\\n    " + check + " \\\n    -- ./serve\n");
+}
+
 TEST_F(ArgumentsTest, HelpNamesFlagsStatusesAndAnExample) {
   parse({"get", "a"}).value();
-  const std::string whole = help_text(verbs_);
+  const std::string whole = help_text(verbs_, "all");
   for (const Verb& verb : verbs_) EXPECT_THAT(whole, HasSubstr(std::string(verb.name)));
   EXPECT_THAT(whole, HasSubstr("CONCLAVE_ENDPOINTS"));
-  EXPECT_THAT(whole, HasSubstr("121  lost"));
+  EXPECT_THAT(whole, HasSubstr("121  the lock, leadership or permit was lost"));
   for (const Verb& verb : kv_verbs()) {
     const std::string text = help_text(verb);
     for (const Flag& flag : verb.flags) EXPECT_THAT(text, HasSubstr("--" + std::string(flag.name)));
@@ -250,7 +292,7 @@ std::vector<std::vector<std::string>> commands_of(std::string example) {
 TEST(Help, EveryVerbHasExamplesThatItTakes) {
   const auto nothing = [](const std::string&) { return std::optional<std::string>(); };
   for (const Verb& verb : all_verbs()) {
-    const auto commands = commands_of(std::string(verb.example));
+    const auto commands = commands_of(wrapped_commands(verb.example));
     EXPECT_FALSE(commands.empty()) << verb.name;
     bool shows_itself = false;
     for (const auto& words : commands) {

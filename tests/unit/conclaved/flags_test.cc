@@ -2,6 +2,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 
 #include <gtest/gtest.h>
 
@@ -210,6 +211,8 @@ TEST(Flags, HelpAndVersionAreTexts) {
                                "Exit status", "--auto-compaction-retention"}) {
     EXPECT_NE(help->text.find(expected), std::string::npos) << expected << "\n" << help->text;
   }
+  std::istringstream lines(help->text);
+  for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 80U) << line;
   const auto version = parse({"--version", "--name=x"});
   ASSERT_TRUE(version && !version->config);
   EXPECT_EQ(version->text.find("conclaved "), 0U);
