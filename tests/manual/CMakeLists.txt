@@ -11,3 +11,5 @@ add_test(NAME manual_examples
           $<TARGET_FILE_DIR:conclave>:${CONCLAVE_PEERS_DIR}:${CONCLAVE_PEERS_DIR}/../sbin)
 set_tests_properties(manual_examples PROPERTIES LABELS processes TIMEOUT 600)
 add_test(NAME manual_checks COMMAND ${python} ${here}/checks_test.py)
+add_test(NAME manual_production COMMAND ${python} ${here}/production_test.py ${PROJECT_SOURCE_DIR} $<TARGET_FILE_DIR:conclave>)
+set_tests_properties(manual_production PROPERTIES LABELS processes TIMEOUT 600 SKIP_RETURN_CODE 77)

@@ -12,6 +12,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+from typing import Protocol
 
 from examples import Step, has_printed, steps_of
 from pages import Page, pages_of, report
@@ -30,8 +31,16 @@ class Failure(Exception):
                          + "".join(f"    {line}\n" for line in job.output().splitlines()[-20:]))
 
 
+class Shell(Protocol):
+    """What a run needs of a Sandbox."""
+
+    def localized(self, text: str) -> str: ...
+
+    def start(self, command: str, in_background: bool) -> Job: ...
+
+
 class PageRun:
-    def __init__(self, sandbox: Sandbox, patience_s: float) -> None:
+    def __init__(self, sandbox: Shell, patience_s: float) -> None:
         self.sandbox = sandbox
         self.patience_s = patience_s
         self.background: list[tuple[Step, Job]] = []

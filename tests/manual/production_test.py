@@ -1,0 +1,94 @@
+#!/usr/bin/env python3
+"""Follows docs/production.md on five pretend machines, with its real addresses, paths, certificates and users.
+
+    production_test.py TREE PROGRAMS
+
+Each machine is a shell with its own /etc, /var and /usr/local. They share a network that has only a loopback device.
+stand_ins/machine.sh replaces apt-get, scp and systemctl. This needs root; status 77 means that it cannot run here.
+"""
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+from examples import Step, console_steps
+from pages import Block, parse_page, report
+from run_examples import PATIENCE_S, Failure, PageRun
+from sandbox import STAND_INS, Job
+
+ADDRESSES = {"workstation": "10.0.0.9", "a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3", "app": "10.0.0.7"}
+# When this process ends, the kernel ends all others in its namespace.
+ISOLATED = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+
+
+class Machine:
+    def __init__(self, work: pathlib.Path, name: str, tree: str, programs: str) -> None:
+        self.root = work / ADDRESSES[name]
+        self.commands = 0
+        (self.root / "home").mkdir(parents=True)
+        variables = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": str(self.root / "home"),
+                     "tree": tree, "programs": programs, "address": ADDRESSES[name]}
+        self.shell = subprocess.Popen(["unshare", "--mount", "bash"], stdin=subprocess.PIPE, env=variables, text=True)
+        # Without its own folders, the shell must not go on to the page's commands.
+        self.send(f"set -e; . '{STAND_INS}/machine.sh'; set +e")
+
+    def send(self, line: str) -> None:
+        print(line, file=self.shell.stdin, flush=True)
+
+    def localized(self, text: str) -> str:
+        # Any of the members may be the one that answers.
+        return re.sub(r"from https://\S+,", "from …,", text)
+
+    def start(self, command: str, in_background: bool) -> Job:
+        assert not in_background
+        self.commands += 1
+        job = Job(self.root / str(self.commands))
+        # In a block of several commands, the trap remembers the failure of any.
+        job.script.write_text(f"trap 'status=$?' ERR\n{command}\n", encoding="utf-8")
+        self.send(f"status=0; . '{job.script}' < /dev/null > '{job.script}.output' 2>&1; "
+                  f"echo $status > '{job.script}.status'")
+        return job
+
+
+def machines_of(block: Block) -> list[str]:
+    marks = (re.fullmatch(r"production_test.py runs this on (.*)", text) for text in block.marked("not run"))
+    return [name for mark in marks if mark for name in mark[1].split()]
+
+
+def follow(blocks: list[Block], runs: dict[str, PageRun]) -> None:
+    for block in blocks:
+        text = "\n".join(block.lines)
+        # A reader would repeat a single command while the cluster is starting, but not a whole script.
+        repeats = block.language == "console"
+        for name in machines_of(block):
+            if "restore.db" in text:
+                runs[name].run(Step(block.line, "cp ../../10.0.0.1/var/backups/conclave/*.db /var/backups/restore.db"),
+                               repeats=False)
+            for step in console_steps(block) if repeats else [Step(block.line, text)]:
+                runs[name].run(step, repeats)
+
+
+def main() -> int:
+    if os.getpid() != 1:
+        if os.geteuid() != 0 or subprocess.run([*ISOLATED, "true"]).returncode != 0:
+            print("skipped: this needs root and namespaces")
+            return 77
+        return subprocess.run([*ISOLATED, sys.executable, "-B", *sys.argv]).returncode
+    tree, programs = (os.path.realpath(path) for path in sys.argv[1:3])
+    page = parse_page("docs/production.md", pathlib.Path(tree, "docs/production.md").read_text(encoding="utf-8"))
+    blocks = [block for block in page.blocks if machines_of(block)]
+    findings = [] if len(blocks) == len(page.blocks) - 1 else ["every block but `make package` must name its machines"]
+    with tempfile.TemporaryDirectory(prefix="manual-", ignore_cleanup_errors=True) as work:
+        try:
+            follow(blocks, {name: PageRun(Machine(pathlib.Path(work), name, tree, programs), PATIENCE_S)
+                            for name in ADDRESSES})
+        except Failure as failure:
+            logs = "".join(log.read_text() for log in sorted(pathlib.Path(work).glob("*/conclaved.log")))
+            findings.append(f"{page.name}:{failure}{logs}")
+    return report(findings, f"followed {len(blocks)} blocks")
+
+
+if __name__ == "__main__":
+    sys.exit(main())
