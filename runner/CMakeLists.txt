@@ -6,8 +6,9 @@ conclave_batch(hosts conclave_runner_hosts permit/checkpoint.cc permit/limit_fie
 conclave_batch(permits conclave_runner_permits permit/command_permit.cc permit/permit_acquirer.cc
   permit/rollout_policy.cc permit/semaphore_policy.cc permit/settling.cc policies/rollout_watch.cc)
 conclave_batch(hooks conclave_runner_hooks hooks/guarded_hooks.cc hooks/demotion_socket.cc hooks/hook_guardian.cc
-  hooks/candidacy.cc hooks/hook_machine.cc)
-conclave_batch(policies conclave_runner_policies policies/election.cc policies/election_setup.cc
+  hooks/candidacy.cc hooks/hook_folder.cc hooks/hook_machine.cc hooks/service_health.cc)
+conclave_batch(policies conclave_runner_policies policies/election.cc policies/election_checks.cc
+  policies/election_setup.cc
   policies/election_wait.cc policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc
   health/check_options.cc health/shell_line.cc)
 conclave_batch(supervisor conclave_runner_supervisor guardian/repeated_command.cc supervisor/queue_text.cc

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/text/text.h"
@@ -14,10 +15,14 @@
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/election/election.h"
+#include "conclave/runner/hooks/hook_folder.h"
 #include "conclave/runner/policies/election.h"
 
 namespace conclave::cli {
 namespace {
+
+// The follow hook of a folder may have to copy a whole database.
+constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
 
 // The flags of `elect`, but for those that supervisor_options() reads.
 struct ElectFlags {
@@ -36,15 +41,46 @@ Error wrong_election_flag(const std::string& why) {
   return {Errc::invalid_argument, why};
 }
 
-// The part of elect_flags() that reads a candidate's flags.
-Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments) {
+// The shell lines of the hooks and of --priority-from, and the check of a folder. A flag overrides
+// the file of its name.
+Result<runner::HookLines> hook_lines(const Arguments& arguments) {
+  Result<runner::HookLines> lines = runner::HookLines();
+  if (arguments.has("hooks")) lines = runner::read_hook_folder(arguments.text("hooks"));
+  if (!lines) return lines;
+  if (arguments.has("check")) lines->erase("check");
   for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
-    if (arguments.has(flag) && trimmed(arguments.text(flag)).empty()) {
+    if (!arguments.has(flag)) continue;
+    if (trimmed(arguments.text(flag)).empty()) {
       return wrong_election_flag(std::string("--") + flag + " takes a shell line");
     }
+    (*lines)[flag] = arguments.text(flag);
   }
-  const auto check = check_options(arguments);
+  if (arguments.has("priority") && lines->contains("priority-from")) {
+    return wrong_election_flag("--priority and the file priority-from exclude each other");
+  }
+  return lines;
+}
+
+// A flag of a check that never runs would let the user believe that something is checked.
+Result<void> refuse_unused_check_flags(const Arguments& arguments, const runner::HookLines& lines) {
+  if (arguments.has("check") || lines.contains("check")) return {};
+  for (const Flag& flag : kCheckFlags) {
+    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
+    if (arguments.has(flag.name) && !(is_pace && lines.contains("priority-from"))) {
+      return wrong_election_flag(std::string("--").append(flag.name) + " needs --check");
+    }
+  }
+  return {};
+}
+
+// The part of elect_flags() that reads a candidate's flags.
+Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
+                                                runner::HookLines lines) {
+  auto check = check_options(arguments);
   if (!check) return check.error();
+  const bool has_folder = arguments.has("hooks");
+  if (lines.contains("check")) check->line = lines["check"];
+  check->prints_errors_once = has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);
   identity.insert(identity.end(), arguments.operands.begin(), arguments.operands.end());
@@ -53,32 +89,33 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments) {
                                                 .rank = arguments.number("priority"),
                                                 .preempts = arguments.is_set("preempt"),
                                                 .stays = arguments.is_set("stay")},
-                                  .hooks = {.on_leader = arguments.text("on-leader"),
-                                            .on_follower = arguments.text("on-follower"),
-                                            .on_demote = arguments.text("on-demote"),
+                                  .hooks = {.on_leader = lines["on-leader"],
+                                            .on_follower = lines["on-follower"],
+                                            .on_demote = lines["on-demote"],
+                                            .hooks_leave_running = has_folder,
                                             .identity = joined(identity, "\n")},
                                   .check = *check,
-                                  .priority_from = arguments.text("priority-from")};
+                                  .priority_from = lines["priority-from"]};
   if (arguments.has("register")) request.service = arguments.text("register");
-  if (arguments.has("hook-timeout")) {
-    request.hook_timeout = arguments.duration("hook-timeout");
-    if (request.hook_timeout->count() <= 0 || request.hook_timeout > std::chrono::hours(8760)) {
-      return wrong_election_flag("--hook-timeout is longer than 0, and at most 8760h");
+  for (const auto& [flag, timeout] : {std::pair("hook-timeout", &request.hook_timeout),
+                                      std::pair("follow-timeout", &request.follow_timeout)}) {
+    if (!arguments.has(flag)) continue;
+    *timeout = arguments.duration(flag);
+    if (*timeout <= std::chrono::hours(0) || *timeout > std::chrono::hours(8760)) {
+      return wrong_election_flag(std::string("--") + flag + " is longer than 0, and at most 8760h");
     }
+  }
+  if (has_folder && !request.follow_timeout && !request.hook_timeout) {
+    request.follow_timeout = kFollowTimeoutOfFolder;
   }
   return request;
 }
 
 Result<ElectFlags> elect_flags(const Arguments& arguments) {
   using Action = ElectFlags::Action;
-  // A flag of a check that never runs would let the user believe that something is checked.
-  for (const Flag& flag : kCheckFlags) {
-    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
-    const bool has_use = arguments.has("check") || (is_pace && arguments.has("priority-from"));
-    if (arguments.has(flag.name) && !has_use) {
-      return wrong_election_flag(std::string("--").append(flag.name) + " needs --check");
-    }
-  }
+  const auto lines = hook_lines(arguments);
+  if (!lines) return lines.error();
+  if (const auto used = refuse_unused_check_flags(arguments, *lines); !used) return used.error();
   ElectFlags flags{.format = arguments.text("write-out")};
   if (!arguments.operands.empty()) {
     flags.name = arguments.operands.front();
@@ -111,7 +148,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments) {
     return wrong_election_flag(
         "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break");
   } else {
-    const auto request = candidate_flags(arguments);
+    const auto request = candidate_flags(arguments, *lines);
     if (!request) return request.error();
     flags.request = *request;
   }

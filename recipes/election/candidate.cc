@@ -1,7 +1,5 @@
 #include "conclave/election/candidate.h"
 
-#include <algorithm>
-#include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <mutex>
@@ -14,6 +12,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/machine/own_thread.h"
+#include "conclave/session/requeue_delay.h"
 
 namespace conclave {
 namespace election {
@@ -192,19 +191,18 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
   if (name.empty()) return Error{Errc::invalid_argument, "a name must not be empty"};
   const Result<session::SessionConfig> sessions = session::config_of(options.session);
   if (!sessions) return sessions.error();
-  election::CandidateConfig config{
-      .name = std::move(name),
-      .value = std::move(value),
-      .process = HolderInfo::of_this_process({}),
-      .rank = options.priority,
-      .preempts = options.preempt,
-      .healthy = options.healthy,
-      .stays = true,
-      .follows = static_cast<bool>(options.on_follower),
-      .needs_entry = true,
-      .outlasts_refusals = true,
-      .stop_margin = sessions->ttl / 5,
-      .requeue_delay = std::min<Duration>(sessions->ttl / 2, std::chrono::seconds(5))};
+  election::CandidateConfig config{.name = std::move(name),
+                                   .value = std::move(value),
+                                   .process = HolderInfo::of_this_process({}),
+                                   .rank = options.priority,
+                                   .preempts = options.preempt,
+                                   .healthy = options.healthy,
+                                   .stays = true,
+                                   .follows = static_cast<bool>(options.on_follower),
+                                   .needs_entry = true,
+                                   .outlasts_refusals = true,
+                                   .stop_margin = sessions->ttl / 5,
+                                   .requeue_delay = session::requeue_delay(sessions->ttl)};
   auto thread = std::make_shared<election::CandidateThread>(
       std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed()),
       std::move(options));

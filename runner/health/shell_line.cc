@@ -4,18 +4,23 @@
 #include <optional>
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/base/text/text.h"
+#include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::runner {
 
-Result<ShellLine> ShellLine::prepare(const std::string& text, bool captures_output,
+Result<ShellLine> ShellLine::prepare(const std::string& text, Options options,
                                      std::span<char> command_line) {
   UniqueFd own_output;
   UniqueFd read_end;
-  if (captures_output) {
+  UniqueFd own_errors;
+  UniqueFd errors;
+  if (options.captures_output) {
     own_output = UniqueFd(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
     int ends[2];
     if (!own_output.valid() || ::pipe2(ends, O_CLOEXEC) != 0) {
@@ -26,14 +31,25 @@ Result<ShellLine> ShellLine::prepare(const std::string& text, bool captures_outp
     // The line inherits the standard output that its guardian was forked with.
     ::dup2(UniqueFd(ends[1]).get(), STDOUT_FILENO);
   }
+  if (options.prints_errors_once) {
+    own_errors = UniqueFd(::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+    // Unlike a pipe, a file never blocks a line that writes much.
+    if (own_errors.valid()) errors = UniqueFd(::memfd_create("errors", MFD_CLOEXEC));
+    if (errors.valid()) {
+      ::fcntl(errors.get(), F_SETFL, O_APPEND);
+      ::dup2(errors.get(), STDERR_FILENO);
+    }
+  }
   auto line = GuardedCommand::prepare({"/bin/sh", "-c", text},
                                       {.repeated = true, .outlasts_readers = true}, command_line);
-  if (captures_output) ::dup2(own_output.get(), STDOUT_FILENO);
+  if (options.captures_output) ::dup2(own_output.get(), STDOUT_FILENO);
+  if (errors.valid()) ::dup2(own_errors.get(), STDERR_FILENO);
   if (!line) return line.error();
-  return ShellLine(*std::move(line), std::move(read_end));
+  return ShellLine(*std::move(line), std::move(read_end), std::move(errors));
 }
 
-Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop) {
+Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop,
+                                   Environment environment) {
   const Instant deadline = BootClock::now() + timeout;
   if (runs_) {
     line_.end_now();
@@ -42,7 +58,7 @@ Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop
   }
   std::optional<CommandEnd> end;
   if (!runs_) {
-    start_once(line_, {});
+    start_once(line_, std::move(environment));
     end = await_end(line_, stop, deadline);
     runs_ = !end;
     if (runs_) line_.terminate();
@@ -51,6 +67,7 @@ Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop
     runs_ = !await_end(line_, {}, BootClock::now() + 2 * KillSchedule::kGrace);
   }
   std::string output = take_output();
+  if (!stop.stop_requested()) print_new_errors();
   if (!end || BootClock::now() >= deadline) return Error{Errc::io, "has not ended in time"};
   if (!end->started) return Error{Errc::io, "cannot be run"};
   if (end->cause == EndCause::abandoned) {
@@ -69,6 +86,14 @@ std::string ShellLine::take_output() const {
     output.append(bytes, static_cast<std::size_t>(size));
   }
   return output;
+}
+
+void ShellLine::print_new_errors() {
+  char bytes[2048];
+  const ssize_t size = ::pread(errors_.get(), bytes, sizeof(bytes), 0);
+  if (size < 0 || ::ftruncate(errors_.get(), 0) != 0) return;
+  const std::string errors(trimmed({bytes, static_cast<std::size_t>(size)}));
+  if (std::exchange(last_errors_, errors) != errors && !errors.empty()) try_to_tell(errors);
 }
 
 }  // namespace conclave::runner

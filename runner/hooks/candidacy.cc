@@ -1,5 +1,6 @@
 #include "conclave/runner/hooks/candidacy.h"
 
+#include "conclave/runner/hooks/hook_machine.h"
 #include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {
@@ -49,6 +50,11 @@ void Candidacy::inherit_demotion() {
 
 void Candidacy::on_order(const election::Order& order) {
   using Kind = election::Order::Kind;
+  if (!health_.on_order(order)) {
+    if (follow_report_) port_.report(*follow_report_);
+    return;
+  }
+  follow_report_.reset();
   if (order.kind == Kind::lead) {
     term_ = order;
     ending_.owes_demotion = true;
@@ -69,6 +75,8 @@ void Candidacy::on_order(const election::Order& order) {
 void Candidacy::on_report(election::Report report, const CommandEnd& command) {
   using election::Report;
   port_.report(report);
+  health_.on_report(report);
+  if (is_about_following(report)) follow_report_ = report;
   command_end_ = command;
   if (report == Report::work_ended) ending_.command_ended_itself = true;
   if (report == Report::demoted) ending_.owes_demotion = false;

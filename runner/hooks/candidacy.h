@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/election/standing/role.h"
+#include "conclave/runner/hooks/service_health.h"
 #include "conclave/runner/run_end.h"
 
 namespace conclave::runner {
@@ -60,7 +61,7 @@ class CandidacyPort {
 };
 
 // Decides what the process of `conclave elect` does between the candidate's machine, the hook
-// guardian and the signals, and how the process ends. Pure.
+// guardian, the check and the signals, and how the process ends. Pure.
 class Candidacy {
  public:
   struct Config {
@@ -68,14 +69,22 @@ class Candidacy {
     bool stays = false;
     bool has_command = false;
     bool has_demote_hook = false;
+    int rise = 1;  // of the check
+    int fall = 1;
   };
-  Candidacy(CandidacyPort& port, Config config) : port_(port), config_(std::move(config)) {}
+  Candidacy(CandidacyPort& port, Config config)
+      : port_(port), config_(std::move(config)), health_(config_.rise, config_.fall) {}
 
   // An earlier process has left a demotion undone.
   void inherit_demotion();
   void on_order(const election::Order& order);
   // `command`: how COMMAND has ended in this term, if it has.
   void on_report(election::Report report, const CommandEnd& command);
+  // These two are those of ServiceHealth.
+  ServiceHealth::Expectation expectation() const { return health_.expectation(); }
+  std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed) {
+    return health_.on_check(now, serial, has_passed);
+  }
   void on_guardian_killed();
   void on_signal(int signal);
   // The candidate has left the queue for good. `last_term`: nullopt if it has never led.
@@ -87,8 +96,10 @@ class Candidacy {
  private:
   CandidacyPort& port_;
   Config config_;
+  ServiceHealth health_;
   CandidacyEnding ending_;
-  election::Order term_;  // the latest order to lead
+  election::Order term_;                           // the latest order to lead
+  std::optional<election::Report> follow_report_;  // the latest since the hooks' last order
   CommandEnd command_end_;
   bool told_stop_ = false;
   bool is_unguarded_ = false;  // the last hook guardian was killed

@@ -9,17 +9,6 @@
 #include "conclave/runner/hooks/hook_guardian.h"
 
 namespace conclave::runner {
-namespace {
-
-bool send_hook_request(const UniqueFd& connection, HookRequest request, const ToGuardian& body,
-                       election::StopReason reason = {}) {
-  const std::string bytes =
-      std::string{static_cast<char>(request), static_cast<char>(reason)} + encode(body);
-  // An extension may be dropped, since the next one replaces it.
-  return send_packet(connection, bytes, /*may_block=*/request != HookRequest::extend) == 0;
-}
-
-}  // namespace
 
 Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
                                            std::span<char> command_line) {
@@ -31,6 +20,14 @@ Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
   return GuardedHooks(std::move(ours), *guardian);
 }
 
+bool GuardedHooks::send(HookRequest request, const ToGuardian& body, election::StopReason reason) {
+  const std::string head{static_cast<char>(request), static_cast<char>(reason),
+                         static_cast<char>(serial_)};
+  // An extension may be dropped, since the next one replaces it.
+  const bool may_block = request != HookRequest::extend;
+  return send_packet(connection_, head + encode(body), may_block) == 0;
+}
+
 bool GuardedHooks::order(const election::Order& order, Instant valid_until,
                          Environment environment) {
   using Kind = election::Order::Kind;
@@ -39,23 +36,23 @@ bool GuardedHooks::order(const election::Order& order, Instant valid_until,
                               : order.kind == Kind::follow ? HookRequest::follow
                                                            : HookRequest::wait;
   told_until_ = {};
-  return send_hook_request(connection_, request,
-                           {.valid_until = valid_until, .environment = std::move(environment)},
-                           order.reason);
+  ++serial_;
+  return send(request, {.valid_until = valid_until, .environment = std::move(environment)},
+              order.reason);
 }
 
 void GuardedHooks::extend(Instant valid_until) {
   if (valid_until <= told_until_) return;
   const ToGuardian body{.valid_until = valid_until, .environment = {}};
-  if (send_hook_request(connection_, HookRequest::extend, body)) told_until_ = valid_until;
+  if (send(HookRequest::extend, body)) told_until_ = valid_until;
 }
 
 void GuardedHooks::adopt_demotion(Environment environment) {
-  send_hook_request(connection_, HookRequest::adopt, {.environment = std::move(environment)});
+  send(HookRequest::adopt, {.environment = std::move(environment)});
 }
 
 void GuardedHooks::pass_signal(int signal) {
-  send_hook_request(connection_, HookRequest::signal, {.signal = signal, .environment = {}});
+  send(HookRequest::signal, {.signal = signal, .environment = {}});
 }
 
 std::optional<GuardedHooks::Message> GuardedHooks::next() {
@@ -68,8 +65,11 @@ std::optional<GuardedHooks::Message> GuardedHooks::next() {
     connection_.reset();
     return std::nullopt;
   }
-  const auto end = decode_command_end(packet->substr(1));
-  return Message{static_cast<election::Report>(packet->front()), end.value_or(CommandEnd{})};
+  const auto report = static_cast<election::Report>(packet->at(0));
+  if (is_about_following(report) && static_cast<std::uint8_t>(packet->at(1)) != serial_) {
+    return next();
+  }
+  return Message{report, decode_command_end(packet->substr(2)).value_or(CommandEnd{})};
 }
 
 bool take_over_demotion(const std::string& identity, int cancel_fd) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -16,13 +17,16 @@
 
 namespace conclave::runner {
 
+enum class HookRequest : std::uint8_t;
+
 struct HookSetting {
   // Shell lines; an empty one succeeds at once.
   std::string on_leader{};
   std::string on_follower{};
   std::string on_demote{};
   std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
-  GuardOptions guard{};                // of the command; `leave_running` is about the hooks, too
+  GuardOptions guard{};                // of the command
+  bool hooks_leave_running = false;    // a daemon that a hook starts outlives the hook
   HookRules rules{};
   // The same for each process of one candidate on this machine: see take_over_demotion().
   std::string identity{};
@@ -56,6 +60,7 @@ class GuardedHooks {
 
   // Becomes readable when next() may have a result.
   int fd() const { return connection_.get(); }
+  // Leaves out a report on following that has crossed a newer order.
   std::optional<Message> next();
   // The guardian was killed, and what it ran has ended. Known after next().
   bool is_gone() const { return !connection_.valid(); }
@@ -63,10 +68,12 @@ class GuardedHooks {
  private:
   GuardedHooks(UniqueFd connection, pid_t guardian)
       : connection_(std::move(connection)), guardian_(guardian) {}
+  bool send(HookRequest request, const ToGuardian& body, election::StopReason reason = {});
 
   UniqueFd connection_;
   pid_t guardian_;
   Instant told_until_{};
+  std::uint8_t serial_ = 0;  // of the latest order
 };
 
 // Whether the guardian of an earlier process with that identity, and of this user, was still

@@ -78,7 +78,8 @@ class HookGuardian {
       machine_.abandon(BootClock::now());
       return true;
     }
-    auto body = decode_to_guardian(std::string_view(bytes).substr(2));
+    auto body = decode_to_guardian(std::string_view(bytes).substr(3));
+    serial_ = bytes[2];
     CONCLAVE_CHECK(body, "the supervisor is of the same program");
     on_request(static_cast<HookRequest>(bytes[0]), static_cast<election::StopReason>(bytes[1]),
                std::move(body).value());
@@ -122,7 +123,8 @@ class HookGuardian {
   void carry_out(const HookAction& action) {
     using Kind = HookAction::Kind;
     if (action.kind == Kind::report) {
-      const std::string bytes = static_cast<char>(action.report) + encode(command_end_);
+      const std::string bytes =
+          std::string{static_cast<char>(action.report), serial_} + encode(command_end_);
       send_packet(connection_, bytes, /*may_block=*/true);
       return;
     }
@@ -144,7 +146,7 @@ class HookGuardian {
     if (line.empty()) return machine_.on_end(BootClock::now(), job, true);
     auto hook = GuardedCommand::prepare(
         {"/bin/sh", "-c", line},
-        {.leave_running = setting_.guard.leave_running, .outlasts_readers = true}, command_line_);
+        {.leave_running = setting_.hooks_leave_running, .outlasts_readers = true}, command_line_);
     if (!hook) return on_hook_end({});
     hook->start(kHookWithoutDeadline, BootClock::now() + kHookWithoutDeadline,
                 job == HookJob::follow ? of_leader_ : of_term_);
@@ -216,6 +218,7 @@ class HookGuardian {
   std::span<char> command_line_;
   HookMachine machine_;
   UniqueFd signals_;
+  char serial_ = 0;
 
   GuardedHooks::Environment of_term_;
   GuardedHooks::Environment of_leader_;

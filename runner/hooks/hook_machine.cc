@@ -12,7 +12,7 @@ void HookMachine::lead(Instant now, Instant valid_until) {
   urgency_ = Urgency::patient;
   // A lost turn is valid until the earliest Instant; subtracting a margin from that would overflow.
   valid_until_ = std::max(valid_until, Instant{});
-  following_due_ = follows_newest_ = false;
+  stop_following();
   forget_failures();
   advance(now);
 }
@@ -32,8 +32,8 @@ void HookMachine::stop(Instant now, election::StopReason reason) {
 }
 
 void HookMachine::follow(Instant now, bool is_due) {
+  stop_following();
   following_due_ = is_due;
-  follows_newest_ = false;
   if (term_ == Term::none) forget_failures();
   advance(now);
 }
@@ -42,12 +42,13 @@ void HookMachine::adopt_demotion(Instant now) {
   term_ = Term::stopping;
   urgency_ = Urgency::lost;
   demotion_due_ = true;
+  stop_following();
+  forget_failures();
   advance(now);
 }
 
 void HookMachine::abandon(Instant now) {
-  following_due_ = follows_newest_ = false;
-  if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
+  stop_following();
   begin_stop(Urgency::orderly);
   advance(now);
 }
@@ -100,6 +101,11 @@ void HookMachine::begin_stop(Urgency urgency) {
   urgency_ = std::max(urgency_, urgency);
 }
 
+void HookMachine::stop_following() {
+  following_due_ = follows_newest_ = false;
+  if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
+}
+
 void HookMachine::advance(Instant now) {
   wake_at_ = Instant::max();
   if (term_ != Term::none && !CONCLAVE_PLANTED(demotes_on_order_only) &&
@@ -115,7 +121,7 @@ void HookMachine::advance(Instant now) {
   }
   if (!hook_ && term_ == Term::none && following_due_ && has_come(now, retry_at_)) {
     follows_newest_ = true;
-    hook_ = start(HookJob::follow, now + rules_.timeout);
+    hook_ = start(HookJob::follow, now + rules_.follow_timeout);
   }
   if (hook_ && has_come(now, hook_->limit)) force(hook_.value(), HookAction::Kind::terminate);
 }

@@ -15,11 +15,16 @@ namespace conclave::runner {
 // What runs for a candidate: three hooks, one at a time, and the leader's command.
 enum class HookJob : std::uint8_t { promote, follow, demote, command };
 
+inline bool is_about_following(election::Report report) {
+  return report == election::Report::followed || report == election::Report::following_failed;
+}
+
 struct HookRules {
   Duration ttl{};
-  Duration timeout{};           // of a promotion, and of an attempt to follow
+  Duration timeout{};           // of a promotion
   Duration demotion_timeout{};  // of one attempt
   bool has_command = false;
+  Duration follow_timeout = timeout;  // of one attempt
 };
 
 struct HookAction {
@@ -45,7 +50,8 @@ class HookMachine {
   void lead(Instant now, Instant valid_until);
   void extend(Instant now, Instant valid_until);
   void stop(Instant now, election::StopReason reason);
-  // `is_due`: there is a new leader to follow; otherwise there is none.
+  // `is_due`: there is a new leader to follow; otherwise there is none. Like every other order,
+  // this terminates an attempt to follow the former leader.
   void follow(Instant now, bool is_due);
   // Another process has left a demotion undone. Ends with Report::demoted, as a term does.
   void adopt_demotion(Instant now);
@@ -73,6 +79,7 @@ class HookMachine {
   void advance(Instant now);
   void wind_down(Instant now);
   void begin_stop(Urgency urgency);
+  void stop_following();
   void on_hook_end(Instant now, HookJob job, bool succeeded);
   Running start(HookJob job, Instant limit);
   void force(Running& running, HookAction::Kind kind);

@@ -3,11 +3,10 @@
 
 #include "conclave/runner/policies/election.h"
 
-#include <charconv>
 #include <cstdint>
 #include <memory>
 #include <mutex>
-#include <string_view>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -16,12 +15,13 @@
 #include <unistd.h>
 
 #include "conclave/base/os/random_seed.h"
-#include "conclave/base/text/text.h"
+#include "conclave/base/text/display.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/election/standing/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
+#include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/election_wait.h"
 #include "conclave/runner/policies/lock.h"
@@ -57,16 +57,15 @@ class MainThreadCalls {
   UniqueFd event_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 };
 
-Result<std::int64_t> number_in(const Result<std::string>& output) {
-  if (!output) return output.error();
-  const std::string_view text = trimmed(*output);
-  std::int64_t number = 0;
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && rest == text.data() + text.size()) return number;
-  return Error{Errc::io, "has not printed one whole number of 64 bits"};
-}
-
 class ElectionPolicy final : CandidacyPort {
+  // Makes a callback for other threads, which calls `method` on the main thread.
+  template <class Method>
+  auto on_main_thread(Method method) {
+    return [this, method, calls = calls_](const auto&... arguments) {
+      calls->post([this, method, arguments...] { (this->*method)(arguments...); });
+    };
+  }
+
  public:
   ElectionPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print,
                  CandidateProcesses& processes)
@@ -78,11 +77,14 @@ class ElectionPolicy final : CandidacyPort {
         hooks_(processes.hooks),
         name_(request.candidate.name),
         what_("the leadership " + name_text(name_)),
-        wait_(supervisor, name_, what_, hooks_.has_value()),
         candidacy_(*this, {.what = what_,
                            .stays = request.candidate.stays,
                            .has_command = !options_.command.empty(),
-                           .has_demote_hook = !request.hooks.on_demote.empty()}) {}
+                           .has_demote_hook = !request.hooks.on_demote.empty(),
+                           .rise = request.check.pace.rise,
+                           .fall = request.check.pace.fall}) {
+    if (!hooks_) wait_.emplace(supervisor, name_, what_);
+  }
 
   Result<Outcome> run(election::CandidateConfig config) {
     SessionOptions session_options = supervisor_.session_options();
@@ -100,16 +102,15 @@ class ElectionPolicy final : CandidacyPort {
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
     to_core([listener = listener()](CandidateCore& core) { core.start(listener); });
-    const HealthCheck ranking({.fall = 1, .interval = request_.check.pace.interval},
-                              std::bind_front(&ElectionPolicy::read_rank, this));
-    const std::jthread checks = start_checks();
-    const std::jthread ranks = start_ranking(ranking);
+    ElectionChecks checks(request_, processes_, on_main_thread(&ElectionPolicy::on_check),
+                          on_main_thread(&ElectionPolicy::on_rank));
     for (;;) {
       while (const auto signal = supervisor_.next_signal()) candidacy_.on_signal(*signal);
       for (const auto& call : calls_->take()) call();
       if (finished_) return outcome(*finished_);
       attend_hooks();
-      if (!candidacy_.is_signalled()) wait_.show_place();
+      checks.expect(candidacy_.expectation());
+      if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
       supervisor_.sleep(extend_interval_for(options_.ttl),
                         {calls_->fd(), hooks_ ? hooks_->fd() : -1});
     }
@@ -146,14 +147,6 @@ class ElectionPolicy final : CandidacyPort {
   void tell(const std::string& text) override { supervisor_.tell(text); }
   void warn(const std::string& text) override { remark(text); }
 
-  // Makes a callback for other threads, which calls `method` on the main thread.
-  template <class Method>
-  auto on_main_thread(Method method) {
-    return [this, method, calls = calls_](const auto&... arguments) {
-      calls->post([this, method, arguments...] { (this->*method)(arguments...); });
-    };
-  }
-
   election::CandidateListener listener() {
     const auto order = [this, pass_on = on_main_thread(&ElectionPolicy::on_order)](
                            const Order& given, const std::shared_ptr<session::Claim>& turn) {
@@ -169,9 +162,15 @@ class ElectionPolicy final : CandidacyPort {
             .trouble = on_main_thread(&ElectionPolicy::on_trouble),
             .finished = on_main_thread(&ElectionPolicy::on_finished)};
   }
-  void on_waiting(const std::string& key) { wait_.on_waiting(key); }
+  void on_waiting(const std::string& key) {
+    if (wait_) return wait_->on_waiting(key);
+    if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
+  }
   void on_trouble(const Error& error) {
-    if (!wait_.on_trouble(with_rights(error))) quit();
+    // These end the candidacy, and are told then.
+    if (error.code == Errc::timed_out || error.code == Errc::would_block) return;
+    if (!wait_) return tell(printable(with_rights(error).message) + "; trying again");
+    if (!wait_->on_trouble(with_rights(error))) quit();
   }
   void on_finished(const election::Finished& finished) { finished_ = finished; }
 
@@ -180,7 +179,8 @@ class ElectionPolicy final : CandidacyPort {
       turn_ = turn;
       leader_ = {order.key, order.value, order.fence, turn->session().lease(),
                  order.fence.revision};
-      wait_.on_elected();
+      told_waiting_ = false;
+      if (wait_) wait_->on_elected();
     }
     if (hooks_) return candidacy_.on_order(order);
     if (order.kind != Order::Kind::lead) return;
@@ -255,30 +255,19 @@ class ElectionPolicy final : CandidacyPort {
     return all;
   }
 
-  std::jthread start_checks() {
-    if (!processes_.check) return {};
-    return processes_.check->start(on_main_thread(&ElectionPolicy::on_health));
+  void on_check(std::uint64_t serial, const Result<void>& passed) {
+    const std::optional<bool> is_healthy =
+        candidacy_.on_check(BootClock::now(), serial, passed.has_value());
+    if (!is_healthy) return;
+    to_core([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
+    tell(passed ? "healthy" : "not healthy: " + passed.error().message);
   }
-  void on_health(HealthCount::State state, const std::string& failure) {
-    const bool is_healthy = state == HealthCount::State::healthy;
-    to_core([is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
-    tell(is_healthy ? "healthy" : "not healthy: " + failure);
-  }
-
-  std::jthread start_ranking(const HealthCheck& ranking) const {
-    if (!processes_.priority) return {};
-    return ranking.start([](HealthCount::State, const std::string& failure) {
-      if (!failure.empty()) remark("--priority-from " + failure + "; ranking last");
-    });
-  }
-  // On the thread of the ranking.
-  Result<void> read_rank(const std::stop_token& stop) {
-    const Result<std::int64_t> number =
-        number_in(processes_.priority.value().run(request_.check.timeout, stop));
+  void on_rank(std::uint64_t /*serial*/, const Result<std::int64_t>& number) {
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
     to_core([rank](CandidateCore& core) { core.set_rank(rank); });
-    if (!number) return number.error();
-    return {};
+    if (std::exchange(has_rank_, rank.has_value()) && !number) {
+      warn("--priority-from " + number.error().message + "; ranking last");
+    }
   }
 
   Error with_rights(const Error& error) const {
@@ -303,7 +292,10 @@ class ElectionPolicy final : CandidacyPort {
       remark("gave up " + what_ + ": " + stop_reason_text(finished.last_term.value()));
     }
     if (end.kind != Kind::wait_failed) return end.outcome;
-    Error error = wait_.cause_of(finished.error.value_or(Error{Errc::cancelled, "cancelled"}));
+    Error error = finished.error.value_or(Error{Errc::cancelled, "cancelled"});
+    if (wait_) error = wait_->cause_of(error);
+    // The command line has been checked, so the store's "invalid argument" is no wrong usage.
+    if (error.code == Errc::invalid_argument) error.code = Errc::refused;
     if (hooks_ && error.code == Errc::permission_denied) return with_rights(error);
     if (request_.candidate.rank != 0 || request_.candidate.preempts) error = with_rights(error);
     return supervisor_.wait_failed(
@@ -318,7 +310,9 @@ class ElectionPolicy final : CandidacyPort {
   std::optional<GuardedHooks>& hooks_;
   std::string name_;
   std::string what_;
-  ElectionWait wait_;
+  std::optional<ElectionWait> wait_;  // only without a hook guardian
+  bool told_waiting_ = false;
+  bool has_rank_ = true;  // the last run of --priority-from has printed a number
   Candidacy candidacy_;
   std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
   std::shared_ptr<CandidateCore> core_;

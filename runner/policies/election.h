@@ -17,10 +17,11 @@ namespace conclave::runner {
 struct ElectionRequest {
   // The caller sets name, value, rank, preempts and stays. The rest follows from the other fields.
   election::CandidateConfig candidate{};
-  // The caller sets the shell lines and the identity.
+  // The caller sets the shell lines, `hooks_leave_running` and the identity.
   HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
-  CheckOptions check{};                  // its interval and timeout also apply to `priority_from`
+  std::optional<std::chrono::milliseconds> follow_timeout{};
+  CheckOptions check{};                  // all but its checks also apply to `priority_from`
   std::string priority_from{};           // a shell line; may be empty
   std::optional<std::string> service{};  // of --register
 };

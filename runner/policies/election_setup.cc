@@ -17,7 +17,8 @@ constexpr const char* kLeaderInstanceId = "leader";
 bool needs_hook_guardian(const ElectionRequest& request) {
   return request.candidate.stays || request.check.has_check() || !request.priority_from.empty() ||
          !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
-         !request.hooks.on_demote.empty() || request.hook_timeout || request.service;
+         !request.hooks.on_demote.empty() || request.hook_timeout || request.follow_timeout ||
+         request.service;
 }
 
 Result<election::Announcement> announcement_of(const std::string& service, const std::string& id,
@@ -41,7 +42,9 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   config.changing = config.awaits_rank = !request.priority_from.empty();
   if (config.changing) config.rank.reset();
   config.healthy = !request.check.has_check();
-  config.follows = !request.hooks.on_follower.empty() || request.service;
+  // The check and --priority-from are told who leads, too.
+  config.follows = !request.hooks.on_follower.empty() || request.service ||
+                   request.check.has_check() || config.changing;
   config.needs_entry = has_hook_guardian || config.rank != 0 || config.preempts;
   config.requeue_delay = requeue_delay(options.ttl);
   if (has_hook_guardian || !options.command.empty()) {
@@ -80,22 +83,27 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
   HookSetting setting = request.hooks;
   setting.command = options.command;
   setting.guard = options.guard;
+  setting.hooks_leave_running = setting.hooks_leave_running || options.guard.leave_running;
+  const std::chrono::milliseconds timeout = request.hook_timeout.value_or(kDefaultHookTimeout);
   setting.rules = {.ttl = options.ttl,
-                   .timeout = request.hook_timeout.value_or(kDefaultHookTimeout),
+                   .timeout = timeout,
                    .demotion_timeout = request.hook_timeout.value_or(options.ttl),
-                   .has_command = !options.command.empty()};
+                   .has_command = !options.command.empty(),
+                   .follow_timeout = request.follow_timeout.value_or(timeout)};
   // First: if the guardian of a check or of --priority-from is killed, all younger ones are, too.
   if (!request.hooks.on_demote.empty()) {
     auto spare = GuardedHooks::prepare(setting, options.command_line);
     if (!spare) return spare.error();
     processes.spare.emplace(*std::move(spare));
   }
-  auto check = prepare_check(request.check, options.command_line);
+  auto check = prepare_check_run(request.check, options.command_line);
   if (!check) return check.error();
   processes.check = *std::move(check);
   if (!request.priority_from.empty()) {
-    auto source =
-        ShellLine::prepare(request.priority_from, /*captures_output=*/true, options.command_line);
+    auto source = ShellLine::prepare(
+        request.priority_from,
+        {.captures_output = true, .prints_errors_once = request.check.prints_errors_once},
+        options.command_line);
     if (!source) return source.error();
     processes.priority.emplace(*std::move(source));
   }

@@ -19,7 +19,7 @@ void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
 
 // The processes that are forked before the first thread starts.
 struct CandidateProcesses {
-  std::optional<HealthCheck> check{};
+  CheckRun check{};  // empty: there is no check
   std::optional<ShellLine> priority{};
   std::optional<GuardedHooks> hooks{};  // nullopt: no flag needs a hook guardian
   std::optional<GuardedHooks> spare{};  // demotes if the other guardian is killed

@@ -3,24 +3,21 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/text/display.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/turn/claim_wait.h"
 
 namespace conclave::runner {
 
-ElectionWait::ElectionWait(Supervisor& supervisor, std::string name, std::string what,
-                           bool is_daemon)
+ElectionWait::ElectionWait(Supervisor& supervisor, std::string name, std::string what)
     : supervisor_(supervisor),
       name_(std::move(name)),
       what_(std::move(what)),
-      is_daemon_(is_daemon),
       machine_(what_, supervisor.options().ttl, BootClock::now(), supervisor.options().timeout),
       queue_options_(supervisor.terms_of(machine_, {}).queue_options(name_)) {}
 
 void ElectionWait::on_waiting(const std::string& key) {
   on_store_answers();
-  if (std::exchange(key_, key).empty() && is_daemon_) supervisor_.tell("waiting for " + what_);
+  key_ = key;
   show_place_at_ = {};
 }
 
@@ -36,12 +33,6 @@ void ElectionWait::on_store_answers() {
 }
 
 bool ElectionWait::on_trouble(const Error& error) {
-  // These end the candidacy, and are told then.
-  if (error.code == Errc::timed_out || error.code == Errc::would_block) return true;
-  if (is_daemon_) {
-    supervisor_.tell(printable(error.message) + "; trying again");
-    return true;
-  }
   const bool is_unreachable = error.code == Errc::unavailable;
   const bool is_refused_login =
       error.reason == ErrorReason::login_refused || error.reason == ErrorReason::login_required;
@@ -58,7 +49,7 @@ bool ElectionWait::on_trouble(const Error& error) {
 }
 
 void ElectionWait::show_place() {
-  if (is_daemon_ || !queue_options_.on_wait || key_.empty()) return;
+  if (!queue_options_.on_wait || key_.empty()) return;
   if (BootClock::now() < show_place_at_) return;
   const auto read = session::read_place(supervisor_.client(), name_, key_, place_.status.position);
   place_ = read ? *read : session::QueuePlace{};
@@ -67,10 +58,8 @@ void ElectionWait::show_place() {
                                                          session::status_lifetime(place_.keys));
 }
 
-Error ElectionWait::cause_of(Error error) const {
-  if (fault_ && machine::is_transient(error.code)) return *fault_;
-  if (error.code == Errc::invalid_argument) error.code = Errc::refused;
-  return error;
+Error ElectionWait::cause_of(const Error& error) const {
+  return fault_ && machine::is_transient(error.code) ? *fault_ : error;
 }
 
 }  // namespace conclave::runner

@@ -8,24 +8,22 @@
 
 namespace conclave::runner {
 
-// Reports the wait of a candidate. The candidate's machine waits out every fault of the store; this
-// class says when the process should give up instead.
-//
-// A candidate with a hook guardian is a daemon, and says each thing once. One without waits as a
-// lock does: it follows a WaitMachine, and keeps showing its place in the queue.
+// Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the
+// queue. The candidate's machine waits out every fault of the store, and this class asks a
+// WaitMachine when the process should give up instead.
 class ElectionWait {
  public:
-  ElectionWait(Supervisor& supervisor, std::string name, std::string what, bool is_daemon);
+  ElectionWait(Supervisor& supervisor, std::string name, std::string what);
 
   // Another candidate is ahead of `key`.
   void on_waiting(const std::string& key);
   void on_elected();
   // Returns false if the wait should end.
   bool on_trouble(const Error& error);
-  // Call it often. It may block for a read from the store, but never for a daemon.
+  // Call it often. It may block for a read from the store.
   void show_place();
   // Why the wait has failed, given the error with which the candidate's machine has ended.
-  Error cause_of(Error error) const;
+  Error cause_of(const Error& error) const;
 
  private:
   void on_store_answers();
@@ -33,7 +31,6 @@ class ElectionWait {
   Supervisor& supervisor_;
   std::string name_;
   std::string what_;
-  bool is_daemon_;
   WaitMachine machine_;
   AcquireOptions queue_options_;
   std::optional<Error> fault_;  // what keeps the candidate out of the queue

@@ -5,6 +5,7 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/runner/planted_bugs.h"
+#include "conclave/session/requeue_delay.h"
 
 namespace conclave::runner {
 namespace {
@@ -12,14 +13,13 @@ namespace {
 // Limits the requests to a store that refuses connections, or ends each session at once.
 constexpr Duration kSessionPause = std::chrono::milliseconds(100);
 constexpr Duration kFullStorePause = std::chrono::seconds(1);
-constexpr Duration kLongestRequeueDelay = std::chrono::seconds(5);
 
 }  // namespace
 
 Duration requeue_delay(Duration ttl, Duration left) {
   if (CONCLAVE_PLANTED(requeues_at_once)) return Duration(0);
   // Half of the time that is left stays for the wait itself.
-  return std::max(Duration(0), std::min({kLongestRequeueDelay, ttl / 2, left / 2}));
+  return std::max(Duration(0), std::min(session::requeue_delay(ttl), left / 2));
 }
 
 WaitMachine::WaitMachine(std::string what, Duration ttl, Instant now,

@@ -9,11 +9,7 @@
 
 namespace conclave::runner {
 
-// How long a waiter that has lost its session waits before it queues again, counted from the moment
-// when the store grants it a new session. `left` is the time until its --timeout.
-//
-// A wiped or restored store that has forgotten a waiter may have forgotten the holder, too. The
-// holder learns of that by its watch or its next renewal, and needs a moment to end its COMMAND.
+// session::requeue_delay() for a waiter whose --timeout comes in `left`.
 Duration requeue_delay(Duration ttl, Duration left = Duration::max());
 
 // Decides how a wait for a lock, a leadership or a permit goes on while the store is unreachable or

@@ -151,6 +151,78 @@ class OnConclaved(Candidates):
             self.serves("db-replica", ill)
         self.assert_one_at_a_time()
 
+    def hooks_folder(self, **scripts: str) -> str:
+        folder = self.folder / "it's a folder"
+        folder.mkdir(exist_ok=True)
+        for name, text in scripts.items():
+            path = folder / name.replace("_", "-")
+            path.write_text(f"#!/bin/sh\n{text}\n")
+            path.chmod(0o755)
+        return folder.name
+
+    def test_a_folder_of_hooks_keeps_correcting_the_role(self) -> None:
+        role = '"$CONCLAVE_VALUE.role"'
+        folder = self.hooks_folder(
+            check=f'echo "$CONCLAVE_VALUE warns" >&2; [ $CONCLAVE_ROLE = none ] || [ $CONCLAVE_ROLE = "$(cat {role})" ]',
+            priority_from='echo "$CONCLAVE_VALUE is $CONCLAVE_ROLE $CONCLAVE_LEADER" >> events; echo 7',
+            on_leader=f"echo leader > {role}; sh hook lead; (sleep 0.5; echo daemon runs >> events) &",
+            on_follower=f"echo follower > {role}; sh hook follow", on_demote="exit 1")
+        for value in (A, B):
+            self.conclave("elect", "db", value, "--stay", "--hooks", folder, "--on-demote", "sh hook demote",
+                          "--check-interval", "100ms", "--fall", 1)
+            self.sees(f"{A} is leader {A}")
+        self.assertEqual(self.events()[0], f"{A} is none ")
+        self.sees("daemon runs")
+        self.sees(f"{B} is follower {A}")
+        (self.folder / f"{B}.role").write_text("leader")
+        self.sees(f"{B} follow {A}", 2)
+        (self.folder / f"{A}.role").write_text("follower")
+        self.sees(f"{A} demote {A}")
+        self.sees(f"{B} is leader {B}")
+        self.assertEqual((self.folder / "log").read_text().count(f"{A} warns"), 1)
+
+    def test_a_bad_folder_of_hooks(self) -> None:
+        def refusal(*words: str) -> str:
+            refused = self.ask("elect", "db", A, "--hooks", *words)
+            self.assertEqual((refused.returncode, refused.stderr.count("\n")), (123, 1), refused.stderr)
+            return refused.stderr
+        self.assertIn("No such file", refusal("missing"))
+        self.assertIn("none of the files", refusal(self.hooks_folder()))
+        folder = self.hooks_folder(priority_from="echo 1")
+        self.assertIn("--priority", refusal(folder, "--priority", "1"))
+        self.assertIn("--fall needs", refusal(folder, "--fall", "1"))
+        self.touch(f"{folder}/on-demote.sh")
+        self.assertIn("rename it to on-demote", refusal(folder))
+        self.touch(f"{folder}/on-demote")
+        self.assertIn("on-demote is not an executable", refusal(folder))
+
+    def test_hooks_that_restart_the_service_run_once(self) -> None:
+        restart = ('touch $CONCLAVE_VALUE.down; n=$(grep -c "$CONCLAVE_VALUE fails" events);'
+                   ' until [ $(grep -c "$CONCLAVE_VALUE fails" events) -gt $((n + 2)) ]; do sleep 0.05; done;'
+                   ' rm $CONCLAVE_VALUE.down; sh hook ')
+        check = "! test -e $CONCLAVE_VALUE.down || ! echo $CONCLAVE_VALUE fails >> events"
+        self.touch(f"{A}.lead.hangs")
+        flags = ("--on-leader", restart + "lead", "--on-follower", restart + "follow", "--check-interval", "50ms",
+                 "--fall", 1, "--check", check + "&& echo $CONCLAVE_VALUE passes as $CONCLAVE_ROLE >> events")
+        self.stand(A, *flags)
+        self.stand(B, *flags)
+        self.sees(f"{B} passes")
+        self.remove(f"{A}.lead.hangs")
+        self.sees(f"{B} passes as follower", 10)
+        self.serves("db-replica", B)
+        self.assertEqual([line for line in self.events() if "begins" in line], [f"{A} lead begins", f"{B} follow begins"])
+
+    def test_a_follow_hook_ends_at_its_timeout_and_with_its_leaders_term(self) -> None:
+        leader = self.stand(A)
+        self.serves("db", A)
+        self.touch(f"{B}.follow.hangs")
+        self.touch(f"{C}.follow.hangs")
+        self.stand(B, "--hook-timeout", "10s", "--follow-timeout", "1h")
+        self.stand(C, "--follow-timeout", "200ms", "--priority", "-1")
+        self.sees(f"{C} follow begins", 2)
+        leader.terminate()
+        self.serves("db", B)
+
     def test_priorities_that_change(self) -> None:
         for value, number in ((A, "1"), (B, "3"), (C, "2")):
             (self.folder / value).write_text(number + "\r\n")
@@ -376,7 +448,7 @@ class OnConclaved(Candidates):
     def test_bad_input(self) -> None:
         for words in ((A, "--on-leader", " "), (A, "--on-demote", ""), ("a", "--register", "db"), (A, "--register", ""),
                       (A, "--priority-from", "true", "--priority", "1"), (A, "--hook-timeout", "0"), (A, "--fall", "2"),
-                      (A, "--check", "ftp://127.0.0.1"), ("--list", "--stay")):
+                      (A, "--check", "ftp://127.0.0.1"), (A, "--follow-timeout", "0"), ("--list", "--stay")):
             refused = self.ask("elect", "db", *words)
             self.assertEqual((refused.returncode, refused.stderr.count("\n")), (123, 1), (words, refused.stderr))
             self.assertIn(words[1], refused.stderr)

@@ -133,12 +133,30 @@ TEST_F(HookMachineTest, OnlyTheNewestLeaderIsFollowedAndAfterTheDemotion) {
   EXPECT_EQ(end(1s, HookJob::demote), "demoted, start follow");
   machine_.follow(at(1s), true);
   machine_.follow(at(1s), true);
+  EXPECT_EQ(did(), "terminate follow");
   EXPECT_EQ(end(2s, HookJob::follow), "start follow");
   EXPECT_EQ(end(3s, HookJob::follow, false), "following_failed");
   EXPECT_EQ(wake(3200ms), "start follow");
   machine_.lead(at(4s), at(13s));
-  EXPECT_EQ(did(), "");
+  EXPECT_EQ(did(), "terminate follow");
   EXPECT_EQ(end(5s, HookJob::follow, false), "start promote");
+}
+
+TEST_F(HookMachineTest, FollowingEndsWithItsLeadersTermAndIsNotReported) {
+  machine_.follow(at(0s), true);
+  machine_.follow(at(1s), false);
+  EXPECT_EQ(did(), "start follow, terminate follow");
+  EXPECT_EQ(end(2s, HookJob::follow), "");
+  EXPECT_EQ(machine_.timer(), Instant::max());
+}
+
+TEST_F(HookMachineTest, FollowingHasATimeoutOfItsOwn) {
+  machine_ = HookMachine({.ttl = 10s, .timeout = 5s, .demotion_timeout = 5s, .follow_timeout = 1h});
+  machine_.follow(at(0s), true);
+  EXPECT_EQ(wake(1h), "start follow, terminate follow");
+  EXPECT_EQ(end(1h, HookJob::follow), "following_failed");
+  machine_.lead(at(1h), at(2h));
+  EXPECT_EQ(wake(1h + 5s), "start promote, terminate promote");
 }
 
 }  // namespace

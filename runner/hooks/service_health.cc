@@ -1,0 +1,92 @@
+#include "conclave/runner/hooks/service_health.h"
+
+#include <utility>
+
+namespace conclave::runner {
+namespace {
+
+// A failure that begins this soon after the follow hook may be a restart which the hook has begun.
+constexpr std::chrono::seconds kAftermathOfHook(10);
+// How often the hook is repeated in a row before it is blamed for such failures. If the check has
+// passed in between, the hook is less suspect.
+constexpr int kRepeatsWithoutPass = 1;
+constexpr int kRepeatsWithPass = 3;
+
+}  // namespace
+
+bool ServiceHealth::on_order(const election::Order& order) {
+  using Kind = election::Order::Kind;
+  const bool is_repeat = order.kind == Kind::follow && order_.kind == Kind::follow &&
+                         order.key == order_.key && order.value == order_.value &&
+                         order.fence.revision == order_.fence.revision;
+  if (is_repeat && phase_ != Phase::idle) return false;
+  repeats_ = is_repeat ? repeats_ + 1 : 0;
+  if (!is_repeat) excuses_.reset();
+  is_excused_ = false;
+  order_ = order;
+  enter(order.kind == Kind::lead     ? Phase::promoting
+        : order.kind == Kind::follow ? Phase::following
+                                     : Phase::idle);
+  return true;
+}
+
+void ServiceHealth::on_report(election::Report report) {
+  using election::Report;
+  if (report == Report::promoted && phase_ == Phase::promoting) enter(Phase::leader);
+  if (report == Report::out_of_time && phase_ == Phase::leader) enter(Phase::idle);
+  if (report != Report::followed || phase_ != Phase::following) return;
+  enter(Phase::follower);
+  followed_at_.reset();
+  has_passed_as_follower_ = false;
+  excused_until_.reset();
+}
+
+void ServiceHealth::enter(Phase phase) {
+  phase_ = phase;
+  ++serial_;
+}
+
+ServiceHealth::Expectation ServiceHealth::expectation() const {
+  const char* const role = phase_ == Phase::leader     ? "leader"
+                           : phase_ == Phase::follower ? "follower"
+                                                       : "none";
+  return {role, order_.value, serial_};
+}
+
+std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, bool has_passed) {
+  if (!followed_at_) followed_at_ = now;
+  // A promotion may restart the service. And a run that has outlasted its role looked for the wrong
+  // thing.
+  if (!has_passed && (phase_ == Phase::promoting || serial != serial_)) return std::nullopt;
+  if (!has_passed && !std::exchange(is_failing_, true)) {
+    is_excused_ = count_.state() == HealthCount::State::healthy && is_caused_by_hook(now);
+  }
+  const bool has_changed = count_.add(has_passed);
+  if (!has_passed) on_failure(now);
+  const bool is_healthy = count_.state() == HealthCount::State::healthy;
+  if (has_passed && is_healthy) {
+    is_failing_ = false;
+    has_passed_as_follower_ = has_passed_as_follower_ || serial == serial_;
+  }
+  if (!has_changed) return std::nullopt;
+  return is_healthy;
+}
+
+// An unhealthy follower loses its role. Its check then asks only whether the service can work, and
+// when it passes, the follow hook corrects the role.
+void ServiceHealth::on_failure(Instant now) {
+  if (phase_ != Phase::follower || count_.state() != HealthCount::State::ill) return;
+  if (is_excused_ && !excused_until_) excused_until_ = now + excuses_.next();
+  if (is_excused_ && now < excused_until_) return;
+  is_excused_ = false;
+  enter(Phase::idle);
+}
+
+bool ServiceHealth::is_caused_by_hook(Instant now) {
+  if (phase_ != Phase::follower) return phase_ == Phase::following;
+  if (!has_passed_as_follower_) return repeats_ >= kRepeatsWithoutPass;
+  if (now - followed_at_.value_or(now) > kAftermathOfHook) repeats_ = 0;
+  return repeats_ >= kRepeatsWithPass;
+}
+
+}  // namespace conclave::runner
