@@ -18,6 +18,8 @@ struct PlantedBugs {
   bool forgotten_is_taken = false;
   // One that was taken away counts as forgotten, and is put back.
   bool taken_is_forgotten = false;
+  // An old state file brings back a pinned permit whose run is over.
+  bool old_pin_comes_back = false;
   // An overdue run that succeeds is removed before it is counted.
   bool finish_uncounted = false;
   // The checkpoint is copied to the store only when the command changes it.

@@ -30,6 +30,7 @@ Error too_heavy(const Demand& demand, const std::string& what) {
 
 Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs) {
   Picture picture;
+  std::set<std::string> timers;
   for (const KeyValue& kv : kvs) {
     if (kv.key == keys.limit) {
       picture.limit = StoredLimit::decode(kv);
@@ -38,8 +39,11 @@ Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs) {
       picture.holders.push_back(*std::move(holder));
     } else if (auto run = Run::decode(keys, kv)) {
       picture.runs.push_back(*std::move(run));
+    } else if (kv.key.starts_with(keys.timers)) {
+      timers.insert(kv.key);
     }
   }
+  for (Holder& holder : picture.holders) holder.timer_running = timers.contains(holder.timer);
   return picture;
 }
 
@@ -117,7 +121,8 @@ std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_cl
 std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_t wall_clock_ms) {
   std::optional<std::int64_t> next;
   for (const Holder& holder : picture.holders) {
-    if (holder.deadline_ms == 0 || holder.is_overdue(wall_clock_ms)) continue;
+    if (!holder.timer.empty() || holder.deadline_ms == 0 || holder.is_overdue(wall_clock_ms))
+      continue;
     next = std::min(next.value_or(holder.deadline_ms), holder.deadline_ms);
   }
   return next;
@@ -172,6 +177,10 @@ void store_counted(Txn& txn, const Keys& keys, const std::vector<Run>& failures)
       txn.success.emplace_back(Delete{.key = key});
     } else {
       txn.success.emplace_back(Put{.key = key, .value = run.encode()});
+      // If we have watched the timer to its end, others must also see that the run is overdue.
+      if (run.state == Run::State::running) {
+        txn.success.emplace_back(Delete{.key = keys.timer(run.id)});
+      }
     }
   }
 }

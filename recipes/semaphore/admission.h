@@ -31,7 +31,8 @@ struct Picture {
   std::vector<Holder> holders{};
   std::vector<Run> runs{};
 };
-// Reads the state of a semaphore from its keys. Errc::refused: the limit cannot be read.
+// Reads the state of a semaphore from its keys, which must include the timers. Errc::refused: the
+// limit cannot be read.
 Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs);
 
 // The limit that applies to this demand. Errors: invalid_argument: the demand names another limit
@@ -57,7 +58,7 @@ std::int64_t free_slot(const std::vector<Holder>& holders);
 // passed its deadline.
 inline constexpr std::size_t kMostFailures = 32;
 std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_clock_ms);
-// The next deadline of a holder; nullopt: none.
+// The next deadline of a holder that has no timer; nullopt: none.
 std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_t wall_clock_ms);
 
 // Adds `failures` (may be empty) to the count, and freezes the semaphore if its budget is spent.

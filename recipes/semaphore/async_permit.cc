@@ -37,10 +37,13 @@ void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
 
 void Permit::async_release(Handler<void> done) {
   if (valid()) {
-    const std::int64_t now_ms = store().executor().wall_clock_ms();
-    const bool overdue = terms_->deadline_ms != 0 && terms_->deadline_ms <= now_ms;
+    using semaphore::RunEnd;
     // The run stays, so that the next contender counts its failure.
-    if (overdue || terms_->uncounted) terms_->run_end = semaphore::RunEnd::unfinished;
+    if (terms_->has_failed(store().executor().wall_clock_ms())) {
+      terms_->run_end = RunEnd::unfinished;
+    } else if (terms_->has_timer && terms_->run_end == RunEnd::finished) {
+      terms_->run_end = RunEnd::finished_if_in_time;
+    }
   }
   Holding::async_release(std::move(done));
 }

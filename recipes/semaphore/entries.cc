@@ -29,6 +29,7 @@ Keys::Keys(std::string_view name)
       limit(root + "limit"),
       gate(root + "g/"),
       holders(root + "h/"),
+      timers(root + "o/"),
       runs(root + "r/") {}
 
 std::string Keys::queue(std::string_view zone) const {
@@ -46,6 +47,14 @@ std::string Keys::run(std::string_view id) const {
 
 std::string Keys::receipt(std::string_view id, const PermitPin& pin) const {
   return root + "e/" + encode_part(id) + "+" + encode_part(pin.token);
+}
+
+std::string Keys::latest_pin(std::string_view id) const {
+  return root + "e/" + encode_part(id);
+}
+
+std::string Keys::timer(std::string_view id) const {
+  return timers + encode_part(id);
 }
 
 std::string Keys::user_lock(std::string_view id) const {
@@ -100,6 +109,7 @@ std::string Holder::encode() const {
   fields.set("weight", weight);
   fields.set("slot", slot);
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
+  if (!timer.empty()) fields.set("timer", timer);
   if (!pin.machine.empty()) {
     fields.set("pin_machine", pin.machine);
     fields.set("pin_token", pin.token);
@@ -128,7 +138,18 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.info = HolderInfo::decode(kv.value).value_or(HolderInfo());
   holder.pin = {.machine = fields.text("pin_machine"), .token = fields.text("pin_token")};
   holder.pinned_ms = fields.number("pinned_ms").value_or(0);
+  holder.timer = fields.text("timer");
   return holder;
+}
+
+std::string encode_latest_pin(std::int64_t pinned_ms) {
+  return "pinned_ms=" + std::to_string(pinned_ms) + "\n";
+}
+
+// Bounded, so that the next pin's time cannot overflow.
+std::int64_t latest_pin_ms(std::string_view value) {
+  const Fields fields = Fields::decode(value).value_or(Fields());
+  return std::min(fields.number("pinned_ms").value_or(0), std::int64_t{1} << 60);
 }
 
 std::int64_t weight_of(std::string_view value) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -22,9 +23,11 @@ namespace conclave::semaphore {
 //   g/<t>                       a waiter at the gate, through which all zones go (the same)
 //   h/<zone>/<id>+<nonce>       a holder (the same; a durable one has no lease)
 //   r/<id>                      a run: holders with an id have one, and all if failures are counted
+//   o/<id>                      the timer of a holder's deadline; see machine/store_timer.h
 //   c/<id>                      the checkpoint of a run
 //   a/<id>/…                    a lock for those who use the same durable permit, one at a time
 //   e/<id>+<token>              the receipt for a pinned permit, which only its holder deletes
+//   e/<id>                      the latest pin of this id, which nobody deletes
 //
 // Without a zone, the holder's <zone> is empty. Without an id, a run's <id> is "+<nonce>". Nothing
 // lies below "<name>/", since a lock of that name would wait for it.
@@ -37,13 +40,16 @@ struct Keys {
   std::string limit{};
   std::string gate{};     // "…/g/"
   std::string holders{};  // "…/h/"
+  std::string timers{};   // "…/o/"
   std::string runs{};     // "…/r/"
 
   std::string queue(std::string_view zone) const;
   std::string zone_holders(std::string_view zone) const;
   std::string checkpoint(std::string_view id) const;
   std::string run(std::string_view id) const;
+  std::string timer(std::string_view id) const;
   std::string receipt(std::string_view id, const PermitPin& pin) const;
+  std::string latest_pin(std::string_view id) const;
   std::string user_lock(std::string_view id) const;  // the lock's name
 };
 
@@ -79,15 +85,28 @@ struct Holder {
   std::int64_t deadline_ms = 0;  // by the wall clock; 0: none
   HolderInfo info{};
   PermitPin pin{};
-  std::int64_t pinned_ms = 0;  // when it got this pin, by the wall clock
+  // When it got this pin, by its wall clock, but later than every pin of its id before it.
+  std::int64_t pinned_ms = 0;
+  // The key of the timer that measures the deadline. It is empty if release 0.2 or earlier has
+  // written the holder, or if the deadline is shorter than any lease.
+  std::string timer{};
+  bool timer_running = true;  // not stored: whoever reads the timer sets it
 
   bool is_overdue(std::int64_t wall_clock_ms) const {
+    if (!timer.empty()) return !timer_running;
     return deadline_ms != 0 && deadline_ms <= wall_clock_ms;
+  }
+  std::chrono::milliseconds hold_for() const {
+    return std::chrono::milliseconds(deadline_ms == 0 ? 0 : deadline_ms - info.since_ms);
   }
   std::string encode() const;  // the value
   // nullopt: not a holder's key. A key with an unreadable value counts as a holder of weight 1.
   static std::optional<Holder> decode(const Keys& keys, const KeyValue& kv);
 };
+
+// The value of Keys::latest_pin(), and the way back.
+std::string encode_latest_pin(std::int64_t pinned_ms);
+std::int64_t latest_pin_ms(std::string_view value);
 
 // Parses the weight from a waiter's or a holder's value; the default is 1.
 std::int64_t weight_of(std::string_view value);

@@ -39,12 +39,12 @@ void Permit::leave_unfinished() {
 Result<void> Permit::release(Timeout timeout) {
   if (!valid() || terms_->run_end != RunEnd::finished) return give_back(timeout);
   const Executor& executor = store().executor();
-  const bool overdue = terms_->deadline_ms != 0 && terms_->deadline_ms <= executor.wall_clock_ms();
-  if (!overdue && !terms_->uncounted) return give_back(timeout);
+  const bool has_failed = terms_->has_failed(executor.wall_clock_ms());
+  if (!has_failed && !terms_->has_timer) return give_back(timeout);
   const Instant began = executor.now();
   // If it cannot be counted now, the run stays, and counts as that of a holder that has died.
   if (!semaphore::count_failures(store(), terms_->name, timeout.length() / 2)) {
-    terms_->run_end = RunEnd::unfinished;
+    terms_->run_end = has_failed ? RunEnd::unfinished : RunEnd::finished_if_in_time;
   }
   return give_back(timeout.deadline_from(began) - executor.now());
 }

@@ -28,8 +28,13 @@ inline constexpr std::chrono::seconds kReinstatementGrace{5};
 //   permit   receipt
 //   there    there     It is held. The keeper brings the store up to date, or records the result.
 //   gone     there     An operator, a deadline or another host has revoked it.
-//   gone     gone      The result is recorded, or the store has lost the permit. In that case the
-//                      keeper writes it back, even above the limit, because the host is at work.
+//   gone     gone      The result is recorded, or the store has lost the permit.
+//
+// The host's record cannot tell the last two cases apart, because it may be old: a write has
+// failed, or the disk was rolled back. So each admission also leaves a number in the store, which
+// grows with every admission of the same id and outlasts the result. Only a store that lacks this
+// admission's number has gone back. The keeper then writes the permit back, even above the limit,
+// because the host is at work.
 //
 // Errors: not_held: the permit was revoked; cancelled or unavailable after give_up(); a refusal by
 // the store, unless the goal is `keep`.
@@ -79,7 +84,8 @@ class PermitKeeper {
   struct Evidence {
     bool held = false;
     bool receipt = false;
-    // The permit must not be written back, for example because another host has one with its id.
+    // The permit must not be written back, for example because the store knows of its outcome or of
+    // a later admission.
     bool superseded = false;
   };
   enum class Request : std::uint8_t { none, read, update, reinstatement, result };

@@ -91,6 +91,13 @@ void PermitMachine::sleep(Instant now, const Reading& seen, const Obstacle& obst
   } else {
     stop_watch(kLimit);
   }
+  // Only the first of a queue has read the timers, and it counts those that run out.
+  if (settled_ && !seen.timers.empty() && overdue_at_ != Instant::max()) {
+    const std::string& timers = requests_.keys().timers;
+    watch(kTimers, {.key = timers, .range_end = prefix_end(timers), .no_put = true}, seen.revision);
+  } else {
+    stop_watch(kTimers);
+  }
   const std::string reported = obstacle.why + obstacle.first;
   if (reported != std::exchange(obstacle_, reported)) {
     actions_.emplace_back(Waiting{obstacle.first, /*far=*/!obstacle.limit});
@@ -142,7 +149,7 @@ void PermitMachine::grant(Moment moment, std::int64_t create_revision, std::int6
   phase_ = Phase::holding;
   overdue_at_ = Instant::max();
   seen_revision_ = revision;
-  for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate}) stop_watch(id);
+  for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate, kTimers}) stop_watch(id);
   settle_at_ = moment.now + session::kBriskHold;
   actions_.emplace_back(Granted{{create_revision}});
 }
@@ -253,15 +260,19 @@ RemoveKey PermitMachine::removal_of_holder(RunEnd run_end) const {
   if (!requests_.receipt_key().empty()) {
     removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
   }
-  if (!has_run_ || run_end == RunEnd::unfinished) return removal;
   const PermitTerms& terms = *config_.terms;
-  if (run_end == RunEnd::unused && earlier_run_) {
+  const std::string timer = requests_.keys().timer(config_.demand.id);
+  if (has_run_ && run_end == RunEnd::unused && earlier_run_) {
     removal.with.emplace_back(Put{.key = terms.run_key, .value = earlier_run_->encode()});
-    return removal;
+  } else if (has_run_ && run_end != RunEnd::unfinished) {
+    Txn in_time{.compares = {exists(timer)}};
+    auto& deletes = run_end == RunEnd::finished_if_in_time ? in_time.success : removal.with;
+    for (const std::string& key : {terms.run_key, terms.checkpoint_key}) {
+      if (!key.empty()) deletes.emplace_back(Delete{.key = key});
+    }
+    if (!in_time.success.empty()) removal.with.emplace_back(std::move(in_time));
   }
-  for (const std::string& key : {terms.run_key, terms.checkpoint_key}) {
-    if (!key.empty()) removal.with.emplace_back(Delete{.key = key});
-  }
+  if (terms.has_timer) removal.with.emplace_back(Delete{.key = timer});
   return removal;
 }
 
@@ -269,7 +280,7 @@ void PermitMachine::end(Error error) {
   phase_ = Phase::ended;
   retry_at_ = Instant::max();
   stop_following();
-  for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate}) stop_watch(id);
+  for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate, kTimers}) stop_watch(id);
   overdue_at_ = Instant::max();
   actions_.emplace_back(Ended{std::move(error)});
 }

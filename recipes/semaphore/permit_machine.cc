@@ -25,6 +25,7 @@ using session::WatchId;
 namespace {
 
 constexpr Duration kRetryWhileFull = std::chrono::seconds(1);
+constexpr Duration kShortestLease = std::chrono::seconds(1);
 constexpr std::size_t kMostLeftHolders = 32;
 
 const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
@@ -102,11 +103,16 @@ void PermitMachine::wait_for_room(Instant now, const Error& error) {
   actions_.emplace_back(Waiting{});
 }
 
-HoldTimes PermitMachine::hold_times(std::int64_t since_ms, std::int64_t now_ms) const {
+HoldTimes PermitMachine::hold_times(const Reading& seen, std::int64_t since_ms,
+                                    std::int64_t now_ms) const {
   const bool ends = config_.hold_for != Duration::zero();
+  const bool has_timer =
+      config_.hold_for >= kShortestLease && !CONCLAVE_PLANTED(deadline_by_wall_clock);
   return {.since_ms = since_ms,
           .deadline_ms = ends ? since_ms + to_ms(config_.hold_for) : 0,
-          .pinned_ms = now_ms};
+          .pinned_ms = std::max(now_ms, seen.latest_pin_ms + 1),
+          .has_timer = has_timer,
+          .starts_timer = has_timer};
 }
 
 // An operator may change the limit while we wait. So once the user's limit has matched the stored
@@ -161,8 +167,10 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
   }
   const TxnResult* seen = asked_ == Asked::look ? &*answer : look_within(*answer);
   if (seen == nullptr) return leave(kMalformed);
-  const Result<Reading> reading = requests_.read(level_, *seen, answer->revision);
+  Result<Reading> reading = requests_.read(level_, *seen, answer->revision);
   if (!reading) return leave(reading.error());
+  timers_.observe(reading->timers, moment.now);
+  for (Holder& holder : reading->holders) holder.timer_running = timers_.is_running(holder.timer);
   on_reading(moment, *reading);
 }
 
@@ -173,6 +181,7 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   if (seen.own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
     config_.terms->slot = seen.own_holder->slot;
     config_.terms->deadline_ms = seen.own_holder->deadline_ms;
+    config_.terms->has_timer = !seen.own_holder->timer.empty();
     return grant(moment, seen.own_holder->create_revision, seen.revision);
   }
   if (level_ == Level::outside) return decide_outside(moment, seen);
@@ -235,8 +244,10 @@ bool PermitMachine::count_failures(Moment moment, const Reading& seen, const Sto
     send(moment.now, Asked::place, requests_.count(level_, seen, limit, failures));
     return true;
   }
+  overdue_at_ = timers_.next_end();
   if (const auto next = next_deadline_ms(picture, now_ms)) {
-    overdue_at_ = moment.now + std::chrono::milliseconds(*next - now_ms);
+    overdue_at_ =
+        std::min<Instant>(overdue_at_, moment.now + std::chrono::milliseconds(*next - now_ms));
   }
   return false;
 }
@@ -316,8 +327,9 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   config_.terms->weight = config_.demand.weight;
   config_.terms->taken_up = earlier_run_.has_value();
   config_.terms->taken_over = false;  // that permit is gone
-  const HoldTimes times = hold_times(moment.wall_clock_ms, moment.wall_clock_ms);
+  const HoldTimes times = hold_times(seen, moment.wall_clock_ms, moment.wall_clock_ms);
   config_.terms->deadline_ms = times.deadline_ms;
+  config_.terms->has_timer = times.has_timer;
   if (level_ == Level::outside) {
     return send(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, times));
   }
@@ -351,7 +363,7 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   config_.terms->taken_up = true;
   config_.terms->taken_over = true;
   // The deadline counts from the first holder's start, so that repeated reboots cannot extend it.
-  HoldTimes times = hold_times(earlier.info.since_ms, moment.wall_clock_ms);
+  HoldTimes times = hold_times(seen, earlier.info.since_ms, moment.wall_clock_ms);
   const auto stored = std::ranges::find(seen.runs, demand.id, &Run::id);
   Run run = stored == seen.runs.end() ? Run{} : *stored;
   const bool counts = seen.limit && seen.limit->limit.failure_budget > 0;
@@ -362,8 +374,14 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   } else if (run.counted) {
     run = Run{.mod_revision = run.mod_revision};  // a new attempt, which may fail anew
   }
+  // Only a deadline of another length starts the timer again.
+  if (times.deadline_ms == earlier.deadline_ms) {
+    times.has_timer = !earlier.timer.empty();
+    times.starts_timer = false;
+  }
   config_.terms->earlier_holder = earlier.info;
   config_.terms->deadline_ms = times.deadline_ms;
+  config_.terms->has_timer = times.has_timer;
   send(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), times));
 }
 

@@ -10,6 +10,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/machine/store_timer.h"
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/permit_requests.h"
 #include "conclave/semaphore/permit_terms.h"
@@ -60,6 +61,7 @@ class PermitMachine final : public session::ClaimMachine {
   static constexpr session::WatchId kOwnKey{1};
   static constexpr session::WatchId kLimit{2};
   static constexpr session::WatchId kLateGate{3};  // a delayed request may put us at the gate
+  static constexpr session::WatchId kTimers{4};    // of the holders' deadlines
 
   explicit PermitMachine(PermitConfig config);
 
@@ -97,7 +99,7 @@ class PermitMachine final : public session::ClaimMachine {
   void look_later(Instant now, const Error& error);
   void note_unanswered(const Error& error);
   void wait_for_room(Instant now, const Error& error);
-  HoldTimes hold_times(std::int64_t since_ms, std::int64_t now_ms) const;
+  HoldTimes hold_times(const Reading& seen, std::int64_t since_ms, std::int64_t now_ms) const;
   // Counts the failures in `picture` or, if there are none, sets the timer to the next deadline and
   // returns false.
   bool count_failures(session::Moment moment, const Reading& seen, const StoredLimit& limit,
@@ -174,6 +176,7 @@ class PermitMachine final : public session::ClaimMachine {
   Error last_error_{Errc::unavailable, "no answer from the store"};
   Instant retry_at_ = Instant::max();
   Instant overdue_at_ = Instant::max();  // the next deadline of a holder, for the first at the gate
+  machine::TimerWatch timers_{};
   Backoff backoff_ = machine::kRetryBackoff;
   std::vector<session::ClaimAction> actions_;
 };

@@ -1,10 +1,12 @@
 #include "conclave/semaphore/permit_requests.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/store_timer.h"
 #include "conclave/semaphore/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -86,14 +88,21 @@ Txn PermitRequests::look(Level level) const {
   Txn txn;
   txn.success = own;
   txn.failure = own;
+  const Get timers_and_runs{.key = keys_.timers, .range_end = prefix_end(keys_.runs)};
+  const auto read_latest_pin = [this](std::vector<Op>& branch) {
+    if (!receipt_key_.empty()) branch.emplace_back(read_key(keys_.latest_pin(demand_.id)));
+  };
   if (level == Level::outside) {
     txn.compares.push_back(empty(keys_.gate));
     if (!demand_.zone.empty()) txn.compares.push_back(empty(keys_.queue(demand_.zone)));
     txn.success.emplace_back(read_prefix(keys_.holders));
-    txn.success.emplace_back(read_prefix(keys_.runs));
+    txn.success.emplace_back(timers_and_runs);
+    read_latest_pin(txn.success);
     if (!demand_.id.empty()) {
       txn.failure.emplace_back(read_prefix(keys_.holders));
       txn.failure.emplace_back(read_key(keys_.run(run_id_)));
+      txn.failure.emplace_back(read_key(keys_.timer(demand_.id)));
+      read_latest_pin(txn.failure);
     }
     return txn;
   }
@@ -110,7 +119,8 @@ Txn PermitRequests::look(Level level) const {
   txn.compares.push_back(no_key_in(older.key, older.range_end));
   txn.failure.emplace_back(std::move(older));
   txn.success.emplace_back(read_prefix(at_gate ? keys_.holders : keys_.zone_holders(demand_.zone)));
-  if (at_gate || runs_in_zone_) txn.success.emplace_back(read_prefix(keys_.runs));
+  txn.success.emplace_back(at_gate || runs_in_zone_ ? timers_and_runs : read_prefix(keys_.timers));
+  read_latest_pin(txn.success);
   return txn;
 }
 
@@ -146,14 +156,17 @@ Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
       return reading;
     }
   }
-  if (const GetResult* holders = answers.next()) {
-    for (const KeyValue& kv : holders->kvs) {
-      if (auto one = Holder::decode(keys_, kv)) reading.holders.push_back(*std::move(one));
-    }
-  }
-  if (const GetResult* runs = answers.next()) {
-    for (const KeyValue& kv : runs->kvs) {
-      if (auto run = Run::decode(keys_, kv)) reading.runs.push_back(*std::move(run));
+  while (const GetResult* rest = answers.next()) {
+    for (const KeyValue& kv : rest->kvs) {
+      if (auto one = Holder::decode(keys_, kv)) {
+        reading.holders.push_back(*std::move(one));
+      } else if (auto run = Run::decode(keys_, kv)) {
+        reading.runs.push_back(*std::move(run));
+      } else if (kv.key.starts_with(keys_.timers)) {
+        reading.timers.push_back(kv);
+      } else if (kv.key == keys_.latest_pin(demand_.id)) {
+        reading.latest_pin_ms = latest_pin_ms(kv.value);
+      }
     }
   }
   return reading;
@@ -184,7 +197,19 @@ std::string PermitRequests::description(std::int64_t weight, std::int64_t slot,
   holder.info.since_ms = times.since_ms;
   holder.pin = demand_.pin;
   holder.pinned_ms = times.pinned_ms;
+  if (times.has_timer) holder.timer = keys_.timer(demand_.id);
   return holder.encode();
+}
+
+void PermitRequests::add_pin_and_timer(std::vector<Op>& writes, const HoldTimes& times) const {
+  if (!receipt_key_.empty()) {
+    writes.emplace_back(Put{.key = receipt_key_});
+    writes.emplace_back(
+        Put{.key = keys_.latest_pin(demand_.id), .value = encode_latest_pin(times.pinned_ms)});
+  }
+  if (!times.starts_timer) return;
+  const std::chrono::milliseconds length(times.deadline_ms - times.since_ms);
+  writes.emplace_back(machine::start_timer(keys_.timer(demand_.id), length));
 }
 
 std::vector<Op> PermitRequests::admission(const Reading& seen, const StoredLimit& limit,
@@ -193,7 +218,7 @@ std::vector<Op> PermitRequests::admission(const Reading& seen, const StoredLimit
   writes.emplace_back(Put{.key = holder_key_,
                           .value = description(demand_.weight, free_slot(seen.holders), times),
                           .lease = demand_.durable ? 0 : lease_});
-  if (!receipt_key_.empty()) writes.emplace_back(Put{.key = receipt_key_});
+  add_pin_and_timer(writes, times);
   if (!seen.limit) writes.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
   if (!demand_.id.empty() || limit.limit.failure_budget > 0) {
     Run run;
@@ -274,7 +299,7 @@ Txn PermitRequests::take_over(const Holder& earlier, Run run, const HoldTimes& t
       erase(earlier.key),
       Put{.key = holder_key_, .value = description(earlier.weight, earlier.slot, times)},
       Put{.key = keys_.run(run_id_), .value = run.encode()}};
-  if (!receipt_key_.empty()) writes.emplace_back(Put{.key = receipt_key_});
+  add_pin_and_timer(writes, times);
   return or_look(Level::outside,
                  {created_at(earlier.key, earlier.create_revision),
                   modified_at(keys_.run(run_id_), run.mod_revision)},

@@ -35,6 +35,8 @@ struct Reading {
   // contender with an id that is at Level::outside and not first reads all holders and its own run.
   std::vector<Holder> holders{};
   std::vector<Run> runs{};
+  std::vector<KeyValue> timers{};  // of those holders, at least
+  std::int64_t latest_pin_ms = 0;  // of the contender's id; read only by a pinned contender
 };
 
 // A permit's start time and deadline, by the wall clock. A deadline of 0 means none.
@@ -42,6 +44,8 @@ struct HoldTimes {
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
   std::int64_t pinned_ms = 0;
+  bool has_timer = false;
+  bool starts_timer = false;  // otherwise the timer of an earlier holder goes on
 };
 
 // The transactions of one contender. If the conditions of a transaction do not hold, it reads the
@@ -96,6 +100,7 @@ class PermitRequests {
   std::vector<Compare> as_read(const Reading& seen) const;
   std::vector<Op> admission(const Reading& seen, const StoredLimit& limit,
                             const HoldTimes& times) const;
+  void add_pin_and_timer(std::vector<Op>& writes, const HoldTimes& times) const;
   std::string description(std::int64_t weight, std::int64_t slot, const HoldTimes& times) const;
   std::string waiting() const;
   Txn or_look(Level level, std::vector<Compare> compares, std::vector<Op> success) const;

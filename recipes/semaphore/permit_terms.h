@@ -11,9 +11,10 @@ namespace conclave::semaphore {
 
 // What happens to a run when its permit is released.
 enum class RunEnd : std::uint8_t {
-  finished,    // the release deletes the run and its checkpoint
-  unfinished,  // both stay for the next holder of its id
-  unused,      // it has not begun, so what an earlier holder has left stays as it was
+  finished,             // the release deletes the run and its checkpoint
+  finished_if_in_time,  // the same while the deadline's timer runs, and otherwise `unfinished`
+  unfinished,           // both stay for the next holder of its id
+  unused,               // it has not begun, so what an earlier holder has left stays as it was
 };
 
 // The data that a PermitMachine shares with the handle that users have. The machine writes all but
@@ -29,6 +30,7 @@ struct PermitTerms {
   HolderInfo info{};
   HolderInfo earlier_holder{};   // if taken over
   std::int64_t deadline_ms = 0;  // by the wall clock; 0: none
+  bool has_timer = false;        // the store measures the deadline, not the wall clock
   std::string name;              // of the semaphore
   std::string ticket_end;        // the suffix of the contender's queue keys
   std::string run_key;
@@ -36,6 +38,11 @@ struct PermitTerms {
   std::atomic<std::int64_t> ticket_revision = 0;  // see ticket(); 0: none is drawn yet
   std::atomic<bool> store_full = false;           // the wait goes on only because of that
   std::atomic<RunEnd> run_end = RunEnd::finished;
+
+  // Whether the run has a failure to count, as far as that is known without reading the timer.
+  bool has_failed(std::int64_t wall_clock_ms) const {
+    return uncounted || (!has_timer && deadline_ms != 0 && deadline_ms <= wall_clock_ms);
+  }
 };
 
 }  // namespace conclave::semaphore

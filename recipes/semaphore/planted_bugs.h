@@ -30,6 +30,8 @@ struct PlantedBugs {
   bool forget_the_dead = false;
   // The first waiter takes the place of a holder that has gone without reading how its run ended.
   bool admit_before_counting = false;
+  // A deadline has no timer, so each contender judges it by its own wall clock.
+  bool deadline_by_wall_clock = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

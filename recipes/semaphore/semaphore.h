@@ -50,8 +50,9 @@ struct PermitOptions {
   // same id takes it over. Requires an id.
   bool durable = false;
   // The time, restarts included, after which a durable permit is overdue: status() says so, and it
-  // counts as a failure. It is not released by itself. Each process judges that by its own wall
-  // clock. 0: never.
+  // counts as a failure. It is not released by itself. The store measures the time, so a wrong
+  // clock cannot shorten it. It starts again if a later holder of the id asks for another length.
+  // Only a time under one second goes by each process's wall clock. 0: never.
   std::chrono::milliseconds hold_for{0};
 
   std::stop_token stop{};

@@ -26,7 +26,7 @@ struct PermitHolder {
   std::int64_t slot = 0;
   bool durable = false;
   std::int64_t deadline_ms = 0;  // by the wall clock, since 1970; 0: none
-  bool overdue = false;          // by this machine's wall clock
+  bool overdue = false;          // as the store measures it; see PermitOptions::hold_for
   HolderInfo info{};             // since_ms: when it got the permit
   // Our wall clock minus info.since_ms.
   std::chrono::milliseconds age{};

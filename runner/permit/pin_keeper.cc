@@ -43,8 +43,11 @@ Txn PinKeeper::read_request() const {
   const Holder& own = run_.holder;
   Txn txn;
   txn.success = {
-      Get{.key = keys_.limit}, Get{.key = keys_.receipt(own.id, own.pin)},
+      Get{.key = keys_.limit},
+      Get{.key = keys_.receipt(own.id, own.pin)},
       Get{.key = keys_.run(own.id)},
+      Get{.key = keys_.latest_pin(own.id)},
+      Get{.key = keys_.timer(own.id)},
       Get{.key = keys_.checkpoint(own.id), .keys_only = goal() != Goal::confirm || checkpoint_}};
   const Get holders{.key = keys_.holders, .range_end = prefix_end(keys_.holders)};
   if (own.key.empty()) {
@@ -60,32 +63,47 @@ Txn PinKeeper::read_request() const {
 
 Result<PinKeeper::Evidence> PinKeeper::take_snapshot(const TxnResult& answer) {
   is_copying_ = false;
-  std::vector<const GetResult*> reads;
-  for (const OpResult& result : answer.results) {
-    if (const auto* found = std::get_if<GetResult>(&result)) reads.push_back(found);
-  }
-  if (reads.size() != 5) return Error{Errc::refused, "the store's answer does not fit"};
-  const auto first = [&reads](std::size_t index) {
-    const std::vector<KeyValue>& kvs = reads[index]->kvs;
-    return kvs.empty() ? std::nullopt : std::optional(kvs.front());
-  };
-  snapshot_ = {.revision = answer.revision, .limit = first(0), .checkpoint = first(3)};
-  snapshot_.receipt = first(1).has_value();
-  if (const std::optional<KeyValue> run = first(2)) {
-    snapshot_.run = Run::decode(keys_, *run);
-    snapshot_.run_revision = run->mod_revision;
-  }
   const Holder& own = run_.holder;
-  for (const KeyValue& kv : reads[4]->kvs) {
-    std::optional<Holder> holder = Holder::decode(keys_, kv);
-    if (holder && holder->id == own.id) snapshot_.holder = std::move(holder);
+  snapshot_ = {.revision = answer.revision};
+  for (const OpResult& result : answer.results) {
+    const auto* found = std::get_if<GetResult>(&result);
+    if (found == nullptr) return Error{Errc::refused, "the store's answer does not fit"};
+    for (const KeyValue& kv : found->kvs) take_entry(kv);
   }
+  return Evidence{
+      .held = snapshot_.holder && rival() == nullptr && snapshot_.receipt,
+      .receipt = snapshot_.receipt && !CONCLAVE_PLANTED(taken_is_forgotten),
+      .superseded = own.key.empty() || is_superseded() || CONCLAVE_PLANTED(forgotten_is_taken)};
+}
+
+void PinKeeper::take_entry(const KeyValue& kv) {
+  const Holder& own = run_.holder;
+  if (kv.key == keys_.limit) {
+    snapshot_.limit = kv;
+  } else if (kv.key == keys_.checkpoint(own.id)) {
+    snapshot_.checkpoint = kv;
+  } else if (kv.key == keys_.receipt(own.id, own.pin)) {
+    snapshot_.receipt = true;
+  } else if (kv.key == keys_.latest_pin(own.id)) {
+    snapshot_.latest_pin_ms = semaphore::latest_pin_ms(kv.value);
+  } else if (kv.key == keys_.timer(own.id)) {
+    snapshot_.timers.push_back(kv);
+  } else if (kv.key == keys_.run(own.id)) {
+    snapshot_.run = Run::decode(keys_, kv);
+    snapshot_.run_revision = kv.mod_revision;
+  } else if (auto holder = Holder::decode(keys_, kv); holder && holder->id == own.id) {
+    snapshot_.holder = std::move(holder);
+  }
+}
+
+bool PinKeeper::is_superseded() const {
+  if (CONCLAVE_PLANTED(taken_is_forgotten)) return false;
+  const std::int64_t own_ms = run_.holder.pinned_ms;
+  if (snapshot_.latest_pin_ms >= own_ms && !CONCLAVE_PLANTED(old_pin_comes_back)) return true;
+  // A permit that is not pinned, or that release 0.2 has pinned, leaves no latest pin.
   const Holder* other = rival();
-  const bool newer =
-      other != nullptr && std::max(other->pinned_ms, other->info.since_ms) > own.pinned_ms;
-  return Evidence{.held = snapshot_.holder && other == nullptr && snapshot_.receipt,
-                  .receipt = snapshot_.receipt && !CONCLAVE_PLANTED(taken_is_forgotten),
-                  .superseded = own.key.empty() || newer || CONCLAVE_PLANTED(forgotten_is_taken)};
+  return other != nullptr &&
+         (other->pin.machine.empty() ? other->info.since_ms : other->pinned_ms) > own_ms;
 }
 
 // The holder that has our id, but another permit; null: there is none.
@@ -100,6 +118,9 @@ std::string PinKeeper::why_revoked() const {
 }
 
 void PinKeeper::on_held(machine::Clocks clocks) {
+  timers_.observe(snapshot_.timers, clocks.now);
+  Holder& holder = snapshot_.holder.value();
+  holder.timer_running = timers_.is_running(holder.timer);
   save_changes();
   update_store(clocks);
   // The command does not wait for the update, which a full store refuses.
@@ -128,6 +149,12 @@ Txn PinKeeper::while_held() const {
   return txn;
 }
 
+Put PinKeeper::latest_pin() const {
+  return {.key = keys_.latest_pin(run_.holder.id),
+          .value = semaphore::encode_latest_pin(
+              std::max(snapshot_.latest_pin_ms, run_.holder.pinned_ms))};
+}
+
 void PinKeeper::update_store(machine::Clocks clocks) {
   const Holder& own = run_.holder;
   const std::optional<Run>& stored = snapshot_.run;
@@ -146,7 +173,7 @@ void PinKeeper::update_store(machine::Clocks clocks) {
     if (goal() == Goal::keep) copy_checkpoint(clocks.now);
     return;
   }
-  // This process goes on with the run of an earlier one.
+  // This process goes on with the run of an earlier one, which may have been of release 0.2.
   Holder holder = own;
   holder.info = process_;
   holder.info.since_ms = own.info.since_ms;
@@ -154,7 +181,7 @@ void PinKeeper::update_store(machine::Clocks clocks) {
   const Run run{.counted = counted, .info = process_};
   Txn txn = while_held();
   txn.success = {Put{.key = own.key, .value = holder.encode()},
-                 Put{.key = keys_.run(own.id), .value = run.encode()}};
+                 Put{.key = keys_.run(own.id), .value = run.encode()}, latest_pin()};
   send(clocks.now, Request::update, std::move(txn));
 }
 
@@ -205,6 +232,7 @@ void PinKeeper::record(Instant now, const RunResult& result) {
   if (result.frees) {
     txn.success.emplace_back(Delete{.key = own.key});
     txn.success.emplace_back(Delete{.key = keys_.receipt(own.id, own.pin)});
+    txn.success.emplace_back(Delete{.key = keys_.timer(own.id)});
   }
   send(now, Request::result, std::move(txn));
 }
@@ -232,10 +260,12 @@ void PinKeeper::reinstate(machine::Clocks clocks) {
                         .number = snapshot_.revision + 1};
   Txn txn;
   txn.compares = {modified_at(keys_.limit, revision_of(limit)), std::move(none_admitted)};
-  txn.success = {Put{.key = keys_.limit, .value = limit ? limit->value : run_.limit},
-                 Put{.key = own.key, .value = own.encode()},
-                 Put{.key = keys_.receipt(own.id, own.pin)},
-                 Put{.key = keys_.run(own.id), .value = Run{.info = own.info}.encode()}};
+  txn.success = {
+      Put{.key = keys_.limit, .value = limit ? limit->value : run_.limit},
+      Put{.key = own.key, .value = own.encode()}, Put{.key = keys_.receipt(own.id, own.pin)},
+      Put{.key = keys_.run(own.id), .value = Run{.info = own.info}.encode()}, latest_pin()};
+  // Nobody knows how much of the time has passed, and a deadline must not come early.
+  if (!own.timer.empty()) txn.success.emplace_back(machine::start_timer(own.timer, own.hold_for()));
   // A backup may have the permit and the checkpoint of an earlier run.
   if (snapshot_.holder && snapshot_.holder->key != own.key) {
     txn.success.emplace_back(Delete{.key = snapshot_.holder->key});

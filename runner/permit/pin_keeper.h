@@ -3,7 +3,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "conclave/machine/store_timer.h"
 #include "conclave/runner/permit/pinned_run.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
@@ -11,7 +13,6 @@
 namespace conclave::runner {
 
 // Keeps a pinned permit of a semaphore, copies its checkpoint to the store, and records its result.
-// If the store has lost the permit, only a newer permit with the same id supersedes it.
 class PinKeeper final : public semaphore::PermitKeeper {
  public:
   // `process` describes this process, and `checkpoint` is the one on this host. For Goal::record,
@@ -31,6 +32,8 @@ class PinKeeper final : public semaphore::PermitKeeper {
     std::optional<semaphore::Holder> holder{};  // with our id, whichever host has it
     std::int64_t run_revision = 0;
     bool receipt = false;
+    std::int64_t latest_pin_ms = 0;
+    std::vector<KeyValue> timers{};  // the one of our id, if it is there
   };
 
   Txn read_request() const override;
@@ -41,13 +44,16 @@ class PinKeeper final : public semaphore::PermitKeeper {
   void on_updated(std::int64_t revision) override;
   std::string why_revoked() const override;
 
+  void take_entry(const KeyValue& kv);
   const semaphore::Holder* rival() const;
+  bool is_superseded() const;
   bool may_be_recorded() const { return maybe_recorded_ || is_result_in_doubt(); }
   void save_changes();
   void update_store(machine::Clocks clocks);
   void record(Instant now, const RunResult& result);
   void copy_checkpoint(Instant now);
   Txn while_held() const;
+  Put latest_pin() const;
 
   PinnedRun run_;
   HolderInfo process_;
@@ -55,6 +61,7 @@ class PinKeeper final : public semaphore::PermitKeeper {
   std::optional<std::string> checkpoint_;
   bool maybe_recorded_;
   Snapshot snapshot_{};
+  machine::TimerWatch timers_{};
   // The revision of the store's checkpoint: as we have written it, and as last seen.
   std::optional<std::int64_t> copied_revision_{};
   std::int64_t checkpoint_revision_ = 0;

@@ -92,6 +92,14 @@ TEST_F(PinnedTest, AWipedStoreGetsPermitAndCheckpointBack) {
   EXPECT_EQ(contents("got"), "") << "the next run begins anew";
 }
 
+TEST_F(PinnedTest, AStateDirectoryThatWasRolledBackBringsNoPermitBack) {
+  ASSERT_EQ(status_of(on("a", "cp -r a snapshot")), 0);
+  std::filesystem::remove_all(file("a"));
+  std::filesystem::rename(file("snapshot"), file("a"));
+  EXPECT_EQ(status_of(on("a", "exit 9", {"--resume"})), 120);
+  EXPECT_THAT(status(), HasSubstr("0 of 1 held"));
+}
+
 TEST_F(PinnedTest, AWatchOfTheStatusWaitsForWhatAWipedStoreHasLost) {
   const auto start_version = [&](const std::string& version) {
     ASSERT_EQ(run({"semaphore", name_, "--set-limit", version}).status, 0);

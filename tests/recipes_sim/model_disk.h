@@ -31,7 +31,12 @@ class ModelDisk final : public runner::Disk {
     return {};
   }
 
+  void take_snapshot() { snapshot = files; }
+  // Goes back to the latest snapshot, or to an empty directory if there is none.
+  void roll_back() { files = snapshot; }
+
   std::map<std::string, std::string> files;
+  std::map<std::string, std::string> snapshot;
   bool is_full = false;
 };
 

@@ -23,6 +23,7 @@ RunnerProcess::RunnerProcess(RunnerSetting& setting, RunnerHost& host, Weather w
       setting_(setting),
       simulation_(setting.simulation),
       host_(host) {
+  executor_.set_wall_clock_error(host.clock_error);
   config_.demand = {.name = "s",
                     .zone = host.zone,
                     .id = host.id,
@@ -193,7 +194,8 @@ void RunnerProcess::conclude(bool by_itself) {
   if (!kept_) return on_ended(kept_);
   if (result.is_pause()) return exit();
   if (pinned_) {
-    if (result.is_success() && pinned_->holder().is_overdue(executor_.wall_clock_ms())) {
+    if (result.is_success() &&
+        simulation_.server.store().find(pinned_->holder().timer) == nullptr) {
       setting_.ended_overdue.insert(lineage_);
       simulation_.count("overdue");
     }

@@ -36,6 +36,7 @@ struct RunnerHost {
   std::string id;
   std::string zone;
   bool pinned = false;
+  Duration clock_error{};
   ModelDisk disk{};
 
   runner::PinnedRun new_run(const std::string& token) const {

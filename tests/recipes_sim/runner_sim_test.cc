@@ -11,7 +11,7 @@ namespace {
 TEST(RunnerSimulation, HoldsUnderFaults) {
   expect_no_violation(500, run_runner_simulation,
                       {"commands", "kept", "recorded", "reinstated", "taken", "refused", "overdue",
-                       "waits for room"});
+                       "waits for room", "rolled back"});
 }
 
 TEST(RunnerSimulation, FindsEachPlantedBug) {
@@ -20,6 +20,7 @@ TEST(RunnerSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(runner, free_after_signal)},
                      {PLANTED_BUG(runner, forgotten_is_taken)},
                      {PLANTED_BUG(runner, taken_is_forgotten)},
+                     {PLANTED_BUG(runner, old_pin_comes_back), "and is back"},
                      {PLANTED_BUG(runner, finish_uncounted)},
                      {PLANTED_BUG(runner, checkpoint_copied_once)}});
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "tests/recipes_sim/runner_process.h"
@@ -25,12 +26,16 @@ class RunnerSimulation final : public Simulation {
     server.on_change = [this](const std::vector<Event>& events) { changed(events); };
     for (int i = 0; i < 4; ++i) {
       const std::string id = "host-" + std::to_string(i);
-      hosts_.push_back(
-          {.machine_id = id, .id = id, .zone = i % 2 == 0 ? "x" : "y", .pinned = i != 3});
+      hosts_.push_back({.machine_id = id,
+                        .id = id,
+                        .zone = i % 2 == 0 ? "x" : "y",
+                        .pinned = i != 3,
+                        .clock_error = draw_clock_error()});
       // A store that has lost a permit cannot keep a second host with its id out.
       if (loses_history_ || i < 2) continue;
       hosts_.push_back(RunnerHost(hosts_.back()));
       hosts_.back().machine_id += "-twin";
+      hosts_.back().clock_error = draw_clock_error();
     }
     current_.resize(hosts_.size());
   }
@@ -38,6 +43,7 @@ class RunnerSimulation final : public Simulation {
   SimReport run() {
     start_processes();
     repeat(100ms, 3s, [this] { fault(); });
+    repeat(1s, 8s, [this] { snapshot_or_roll_back(); });
     advance(60s);
     ending = true;
     setting_.commands_last_until = world.now() + 30s;
@@ -52,6 +58,10 @@ class RunnerSimulation final : public Simulation {
   }
 
  private:
+  Duration draw_clock_error() {
+    return world.chance(1, 2) ? world.between(0min, 100min) - 50min : 0min;
+  }
+
   std::vector<Holder> holders() {
     std::vector<Holder> all;
     for (const auto& [key, kv] : server.store().keys()) {
@@ -109,6 +119,14 @@ class RunnerSimulation final : public Simulation {
     }
   }
 
+  void snapshot_or_roll_back() {
+    const std::size_t index = below(hosts_.size());
+    if (world.chance(2, 3)) return hosts_[index].disk.take_snapshot();
+    if (current_[index] != nullptr) current_[index]->power_off();
+    hosts_[index].disk.roll_back();
+    if (hosts_[index].saved_run()) count("rolled back");
+  }
+
   void release_a_permit() {
     const std::vector<Holder> held = holders();
     if (held.empty()) return;
@@ -133,13 +151,17 @@ class RunnerSimulation final : public Simulation {
         if (holder && !loses_history_ && setting_.released.contains(lineage_of(*holder))) {
           fail(lineage_of(*holder) + " was released by an operator, and is back");
         }
+        if (holder && !loses_history_ && freed_.contains(lineage_of(*holder))) {
+          fail(lineage_of(*holder) + " has ended, and is back");
+        }
         continue;
       }
       const KeyValue& gone = before_.at(event.kv.key);
       if (const std::optional<Holder> holder = Holder::decode(keys_, gone)) {
         const std::string lineage = lineage_of(*holder);
-        if (setting_.in_mid_work.contains(lineage) && !setting_.released.contains(lineage) &&
-            std::ranges::count(held, holder->id, &Holder::id) == 0) {
+        if (std::ranges::count(held, holder->id, &Holder::id) > 0) continue;
+        freed_.insert(lineage);
+        if (setting_.in_mid_work.contains(lineage) && !setting_.released.contains(lineage)) {
           fail(lineage + " was freed in the middle of its work");
         }
       }
@@ -197,6 +219,7 @@ class RunnerSimulation final : public Simulation {
   ModelStore empty_;
   ModelStore backup_;
   std::map<std::string, KeyValue> before_;  // the keys before the latest revision
+  std::set<std::string> freed_;             // lineages whose permit is gone
   std::deque<RunnerHost> hosts_;
   std::vector<std::unique_ptr<RunnerProcess>> processes_;
   std::vector<RunnerProcess*> current_;  // of each host

@@ -49,8 +49,11 @@ class SemaphoreSimulation final : public Simulation {
   }
 
  private:
-  void add_process(std::string host) {
-    processes_.push_back(std::make_unique<SemaphoreProcess>(setting_, weather_, std::move(host)));
+  void add_process(const std::string& host) {
+    const Duration error = world.chance(1, 2) ? world.between(0min, 100min) - 50min : 0min;
+    processes_.push_back(std::make_unique<SemaphoreProcess>(setting_, weather_, host));
+    processes_.back()->executor().set_wall_clock_error(
+        checker_.clock_errors.emplace(host, error).first->second);
     processes_.back()->start();
   }
 
@@ -172,17 +175,19 @@ TEST(SemaphoreSimulation, HoldsUnderFaults) {
 }
 
 TEST(SemaphoreSimulation, FindsEachPlantedBug) {
-  expect_bugs_found(600, run_semaphore,
-                    {{PLANTED_BUG(semaphore, overlook_newer_holders)},
-                     {PLANTED_BUG(semaphore, overlook_new_limit)},
-                     {PLANTED_BUG(semaphore, sleep_through_new_limit)},
-                     {PLANTED_BUG(semaphore, forget_own_permit)},
-                     {PLANTED_BUG(semaphore, enter_beside_own_permit)},
-                     {PLANTED_BUG(semaphore, zone_checked_once)},
-                     {PLANTED_BUG(semaphore, overtake_at_gate)},
-                     {PLANTED_BUG(semaphore, leave_keys)},
-                     {PLANTED_BUG(semaphore, forget_late_requests)},
-                     {PLANTED_BUG(semaphore, forget_the_dead)}});
+  expect_bugs_found(
+      600, run_semaphore,
+      {{PLANTED_BUG(semaphore, overlook_newer_holders)},
+       {PLANTED_BUG(semaphore, overlook_new_limit)},
+       {PLANTED_BUG(semaphore, sleep_through_new_limit)},
+       {PLANTED_BUG(semaphore, forget_own_permit)},
+       {PLANTED_BUG(semaphore, enter_beside_own_permit)},
+       {PLANTED_BUG(semaphore, zone_checked_once)},
+       {PLANTED_BUG(semaphore, overtake_at_gate)},
+       {PLANTED_BUG(semaphore, leave_keys)},
+       {PLANTED_BUG(semaphore, forget_late_requests)},
+       {PLANTED_BUG(semaphore, forget_the_dead)},
+       {PLANTED_BUG(semaphore, deadline_by_wall_clock), "counts as failed and holds"}});
 }
 
 class TwoPermits final : public RecipeProcess {

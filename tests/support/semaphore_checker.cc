@@ -11,7 +11,7 @@ using semaphore::StoredLimit;
 
 namespace {
 
-// The wall clocks of the processes drift while they wait.
+// The monotonic clocks of the processes drift while they wait.
 constexpr std::int64_t kClockError_ms = 1000;
 
 std::int64_t to_ms(Duration duration) {
@@ -81,9 +81,9 @@ void SemaphoreChecker::check_count(const StoredLimit& before,
     const bool is_counted = now == runs_.end() || now->second.counted;
     if (run.counted || !is_counted) continue;
     ++counted;
-    const std::int64_t now_ms = to_ms(now_().time_since_epoch());
     const bool at_work = std::ranges::any_of(holders_, [&](const auto& entry) {
       const Holder& holder = entry.second;
+      const std::int64_t now_ms = to_ms(now_().time_since_epoch() + clock_errors[holder.info.host]);
       const bool overdue = holder.deadline_ms != 0 && holder.deadline_ms <= now_ms + kClockError_ms;
       return holder.run == run.id && !overdue;
     });

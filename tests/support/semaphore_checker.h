@@ -36,7 +36,8 @@ struct SemaphoreTally {
 //   within the limit of that revision, for its zone too.
 // - No two holders have the same id or the same slot, and each knows its own slot. A holder does
 //   not queue as well.
-// - Each run that failed is counted once, and only such runs are.
+// - Each run that failed is counted once, and only such runs are. No run counts as overdue before
+//   its time has truly passed, whatever the wall clocks show.
 // - A permit that is valid() by its process's clock has its key in the store, unless an operator
 //   took it. Paused processes are no exception.
 class SemaphoreChecker {
@@ -61,6 +62,7 @@ class SemaphoreChecker {
   // Runs without a holder that nobody has counted.
   std::vector<std::string> uncounted() const;
   SemaphoreTally tally;
+  std::map<std::string, Duration> clock_errors;  // how far each host's wall clock is ahead
 
  private:
   void waiter_changed(const Event& event);

@@ -46,7 +46,9 @@ class Contender {
   }
   // Carries out and answers all requests, until the machine has nothing to ask.
   void run() {
-    while (const std::optional<SendTxn> next = request()) answer(*next, store_.txn(next->txn));
+    while (const std::optional<SendTxn> next = request()) {
+      answer(*next, store_.txn(with_timer_leases(next->txn)));
+    }
   }
   void wake() {
     WatchNotice notice;
@@ -100,6 +102,15 @@ class Contender {
     config.lease = static_cast<LeaseId>(nonce);
     EXPECT_TRUE(store_.grant(1h, config.lease, {}));
     return config;
+  }
+  // Does the part of machine::send_txn().
+  Txn with_timer_leases(Txn txn) {
+    for (Op& op : txn.success) {
+      auto* timer = std::get_if<Put>(&op);
+      if (timer == nullptr || !std::exchange(timer->ignore_lease, false)) continue;
+      timer->lease = store_.grant(std::chrono::seconds(timer->lease), 0, moment.now).value().id;
+    }
+    return txn;
   }
   void collect() {
     for (ClaimAction& action : machine_.take_actions()) {

@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/semaphore/semaphore.h"
+#include "conclave/session/store_calls.h"
 
 #include "tests/unit/semaphore/semaphore_fixture.h"
 
@@ -79,6 +80,29 @@ TEST_F(PermitTest, ADurablePermitIsHeldSinceItsFirstProcess) {
   EXPECT_EQ(after.info.since_ms, before.info.since_ms);
   EXPECT_EQ(after.deadline_ms, before.deadline_ms) << "a machine in a boot loop gets overdue";
   EXPECT_TRUE(again->release());
+}
+
+TEST_F(PermitTest, ADeadlineEndsWithItsTimerWhichOnlyAnotherLengthStartsAgain) {
+  set_limit({.total = {1}, .failure_budget = 5});
+  Semaphore semaphore(session_, "s");
+  const Get timer{.key = "+sem/s/o/web"};
+  const auto timer_after_taking_up = [&](std::chrono::milliseconds hold_for) {
+    EXPECT_TRUE(semaphore.acquire({.id = "web", .durable = true, .hold_for = hold_for}));
+    return session::read(store_, timer).value().kvs.at(0).lease;
+  };
+  const LeaseId first = timer_after_taking_up(1h);
+  EXPECT_EQ(timer_after_taking_up(1h), first);
+  EXPECT_NE(timer_after_taking_up(2h), first);
+  Permit permit = semaphore.acquire({.id = "web", .durable = true, .hold_for = 2h}).value();
+  EXPECT_FALSE(state().holders.at(0).overdue);
+  ASSERT_TRUE(session::commit(store_, {.success = {Delete{.key = timer.key}}}));
+  EXPECT_TRUE(state().holders.at(0).overdue);
+  ASSERT_TRUE(permit.release());
+  EXPECT_EQ(state().failures, 1);
+
+  ASSERT_TRUE(semaphore.acquire({.id = "web", .durable = true, .hold_for = 1h})->release());
+  EXPECT_EQ(state().failures, 1);
+  EXPECT_EQ(keys_left(), std::vector<std::string>{});
 }
 
 TEST_F(PermitTest, ARunThatWasOverdueAndThenFailsIsOneFailure) {

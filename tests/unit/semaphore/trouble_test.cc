@@ -130,7 +130,7 @@ TEST_F(SemaphoreTroubleTest, APinnedPermitIsOnlyForItsMachine) {
   EXPECT_EQ(ask({}).error().code, Errc::refused);
   EXPECT_TRUE(ask({"a", "1"}).value().taken_over_from());
   EXPECT_TRUE(ask({"b", "2"}, true).value().release());
-  EXPECT_EQ(keys_left(), std::vector<std::string>{"+sem/s/e/web+1"});
+  EXPECT_EQ(keys_left(), (std::vector<std::string>{"+sem/s/e/web", "+sem/s/e/web+1"}));
 }
 
 TEST_F(SemaphoreTroubleTest, AnIdleWaiterDoesNotReadALongQueue) {
