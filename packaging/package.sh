@@ -24,6 +24,7 @@ for file in packaging/systemd/*.default; do
   install -D -m 644 "$file" "$root/etc/default/$(basename "$file" .default)"
 done
 install -D -m 644 packaging/systemd/conclaved.sysusers "$root/usr/lib/sysusers.d/conclaved.conf"
+install -D -m 644 -t "$root/etc/needrestart/conf.d" packaging/needrestart/conclave.conf
 doc=$root/usr/share/doc/conclave
 mkdir -p "$root/etc/conclave" "${doc}d"
 packaging/documents.sh "$doc"

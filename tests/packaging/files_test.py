@@ -80,6 +80,17 @@ class Files(Rig):
         for unit in ("conclave-rollout@", "examples/db-master"):
             self.assertIn("\nKillMode=process\n", (PACKAGING / f"systemd/{unit}.service").read_text())
 
+    def test_needrestart_spares_the_units_that_hold_something(self) -> None:
+        """Reads the file and matches a unit as needrestart does."""
+        program = """use strict; my %nrconf; eval do { local (@ARGV, $/) = shift; <> }; die $@ if $@;
+            for my $unit (@ARGV) { print "$unit\\n" if grep { $unit =~ /$_/ && !$nrconf{override_rc}{$_} }
+                                                         keys %{$nrconf{override_rc}} }"""
+        holders = ["conclave-rollout@up.service", "conclave-reboot.service", "conclave-reboot-done.service",
+                   "conclave-elect@db.service"]
+        spared = self.run_tool("perl", "-e", program, PACKAGING / "needrestart/conclave.conf", *holders,
+                               "conclaved.service", "conclave-dns.service")
+        self.assertEqual(spared.split(), holders)
+
     def test_a_mirror_that_refuses_is_not_started_again(self) -> None:
         self.start_store(BIN / "conclaved")
         status = self.conclave("mirror", "a/", "--to", self.folder).wait()
