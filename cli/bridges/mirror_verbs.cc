@@ -37,35 +37,45 @@ constexpr Flag kMirrorFlags[] = {
      .kind = FlagKind::text,
      .help = "PEM file: the key of --dest-cert",
      .input = InputKind::path},
-    {.name = "replace", .help = "make the copy equal to the source, whatever that destroys"},
+    {.name = "replace",
+     .help = "make the copy equal to the source, even if that deletes or overwrites data"},
     {.name = "once", .help = "copy what has changed, and exit"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 
 constexpr std::string_view kMirrorDetails =
-    "Copies the keys that begin with PREFIX (\"\": all), and then every change, deletions\n"
-    "included. After a restart it continues where it was. It waits while a side is unreachable\n"
-    "or full, and copies again what the destination has lost.\n"
+    "Copies the keys that begin with PREFIX, and then copies every change, including deletions. "
+    "An empty PREFIX selects all keys. After a restart, the mirror continues where it stopped. "
+    "It waits while either side is unreachable or full. If the destination loses keys, the "
+    "mirror copies them again.\n"
     "\n"
-    "It deletes a key if the source's history shows the deletion or, after a compaction, if a\n"
-    "younger key has survived. Otherwise the source may have been restored from a backup, so the\n"
-    "key is kept. It overwrites only what a mirror wrote. A line on stderr names each key that it\n"
-    "keeps or leaves. With --once, exit status 0 means that the keys which a mirror wrote equal\n"
-    "the source's, and that none is missing.\n"
+    "The mirror protects the destination in these ways:\n"
+    "  - It overwrites only keys that a mirror wrote.\n"
+    "  - It deletes a key only if the source's history shows the deletion, or if the source "
+    "still has a younger key. Otherwise the source may have been restored from an old backup.\n"
+    "  - It exits if the source was wiped or restored.\n"
+    "  - It does not start if the destination has only keys that no mirror wrote, or has a copy "
+    "of another prefix or cluster.\n"
     "\n"
-    "It refuses to go on if the source was wiped or restored, and to start if the destination has\n"
-    "only keys of others, or a copy of another prefix or cluster. --replace overrides all this:\n"
-    "use it once, not in a service's command line. Files of others in a directory stay even so.\n"
+    "Each key that is left alone for these reasons is named on stderr. --replace turns all four "
+    "protections off, but never deletes other programs' files in a directory. Use --replace "
+    "for one run, and not in a service's command line.\n"
     "\n"
-    "A transaction of up to 100 keys is also one transaction in the other cluster. Keys with a\n"
-    "lease get one there with the same TTL, a minute at least, which the mirror renews: they\n"
-    "expire when no mirror runs. With --once, copies have no lease, except those of locks,\n"
-    "elections and the other recipes. If two mirrors write to the same prefix, the one that was\n"
-    "started first ends. A mirror that would close a circle is refused.\n"
+    "With --once, exit status 0 means that no key is missing, and that every key which a mirror "
+    "wrote is the same as in the source.\n"
     "\n"
-    "If --to has a \"/\" or is an existing directory, each key becomes a file in it, and each\n"
-    "\"/\" in a key begins a subfolder. A file is replaced as a whole. %state and %names record\n"
-    "what the mirror has written. Keys whose names are too long for a file are in %long/.";
+    "If the destination is a cluster:\n"
+    "  - A transaction of up to 100 keys is copied as one transaction.\n"
+    "  - If a key has a lease, its copy gets a lease with the same TTL, but at least a minute. "
+    "The mirror renews that lease, so the copy expires when no mirror runs.\n"
+    "  - With --once, only the keys of locks, elections and the other recipes keep a lease.\n"
+    "  - If two mirrors write to the same prefix, the older one exits.\n"
+    "  - A mirror is refused if it would copy keys in a circle.\n"
+    "\n"
+    "The destination is a directory if --to contains a / or names an existing directory. Each "
+    "key then becomes a file, and each / in a key begins a subdirectory. Files are replaced "
+    "atomically. The mirror keeps its records in %state and %names. Keys that are too long for "
+    "a file name are stored in %long/.";
 
 constexpr VerbRow kMirrorRows[] = {
     {{.name = "mirror",

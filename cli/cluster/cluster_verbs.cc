@@ -30,77 +30,91 @@ constexpr Flag kHashFlags[] = {
     {.name = "cluster", .help = "ask every member of the cluster, not only --endpoints"},
     {.name = "rev",
      .kind = FlagKind::number,
-     .help = "as of this revision (without it: the newest that all of them have)"}};
+     .help = "compare at this revision (default: the newest that all members have)"}};
 constexpr Flag kPeerUrlFlags[] = {
     {.name = "peer-urls",
      .kind = FlagKind::text,
-     .help = "addresses at which the other members reach it, separated by commas",
+     .help = "addresses at which the other members reach this one, separated by commas",
      .is_list = true,
      .input = InputKind::addresses}};
 constexpr Flag kMemberAddFlags[] = {
     {.name = "peer-urls",
      .kind = FlagKind::text,
-     .help = "addresses at which the other members reach it, separated by commas",
+     .help = "addresses at which the other members reach this one, separated by commas",
      .is_list = true,
      .input = InputKind::addresses},
-    {.name = "learner", .help = "it has no vote until conclave member promote"}};
+    {.name = "learner", .help = "add a learner, which has no vote until conclave member promote"}};
 constexpr Flag kMemberListFlags[] = {
     {.name = "consistency",
      .kind = FlagKind::text,
      .fallback = "l",
-     .help = "l: needs a quorum; s: as the asked member knows them, even without a quorum",
+     .help = "l needs a majority of the members; s asks one member for what it knows",
      .input = InputKind::word}};
 
 constexpr std::string_view kAlarmDetails =
-    "NOSPACE: the store is as large as its quota. It takes reads, deletes and compactions, but no\n"
-    "puts and no new leases. conclaved clears this alarm once a tenth of the quota is free; etcd\n"
-    "does not. CORRUPT: a member found its data damaged. The store takes no writes.";
+    "There are two alarms:\n"
+    "  NOSPACE  The store has reached its quota. Reads, deletes and compactions work, but puts "
+    "and new leases are refused. conclaved clears this alarm when a tenth of the quota is free "
+    "again. On etcd, you have to clear it.\n"
+    "  CORRUPT  A member's data is damaged. All writes are refused.";
 
 constexpr std::string_view kHashDetails =
-    "Asks every endpoint for its hash at the same revision: --rev or, without it, the newest that\n"
-    "all of them have. Members with the same data have the same hash. If two differ, a line on\n"
-    "stderr names them, and the exit status is 1.";
+    "Asks every endpoint for a hash of its data at the same revision. Members that have the "
+    "same data have the same hash. If two hashes differ, the command names those members on "
+    "stderr and exits with status 1.";
 constexpr std::string_view kHealthDetails =
-    "A member is healthy if it answers a linearizable read, which needs a quorum of the cluster,\n"
-    "and no alarm is raised. If any endpoint is not healthy, the exit status is not 0.";
+    "A member is healthy if no alarm is raised and it answers a linearizable read. Such a read "
+    "needs a majority of the members. The command fails if any endpoint is unhealthy.";
 constexpr std::string_view kMemberAddDetails =
-    "Announces a member before it is started. From then on it counts for the quorum, unless it is\n"
-    "a learner. NAME is the --name that it will be started with. Prints the settings to start it\n"
-    "with: as etcd's variables on standard output, and as conclaved's flags on stderr.";
-constexpr std::string_view kMemberRemoveDetails =
-    "ID is one of those that conclave member list prints. A removed member cannot come back: to\n"
-    "use its machine again, delete the data directory and add a new member.";
-constexpr std::string_view kMoveLeaderDetails =
-    "Asks the leader, which must be among the endpoints, to hand over the leadership to the\n"
-    "member ID. That takes some milliseconds, in which writes wait or are refused.";
-constexpr std::string_view kRestoreDetails =
-    "Takes the files that snapshot status does. Run it once for each member of the new cluster,\n"
-    "with the same file and with the flags that conclaved is then started with. Members of the\n"
-    "old cluster cannot join the new one. Keys, leases, users and roles are those of the file.\n"
+    "Run this before you start the new member. NAME is the --name that you will start it with. "
+    "From now on the new member counts towards the majority, unless you give --learner.\n"
     "\n"
-    "Revisions, and with them the fences of locks, begin far above those of the old cluster,\n"
-    "and all older ones are compacted: so a resource that refuses lower fences accepts the next\n"
-    "holder, and watchers learn that they have missed events. --keep-revisions keeps revisions\n"
-    "and history; use it only if the old cluster took no write after the snapshot, or if none\n"
-    "of its clients will use the new one.";
+    "The command prints the new member's settings twice: as etcd's variables on standard "
+    "output, and as conclaved's flags on stderr.";
+constexpr std::string_view kMemberRemoveDetails =
+    "conclave member list shows each member's ID. A removed member cannot come back. To use its "
+    "machine again, delete its data directory and add it as a new member.";
+constexpr std::string_view kMoveLeaderDetails =
+    "Makes the member ID the Raft leader. The current Raft leader must be among the endpoints; "
+    "--cluster ensures that. The change takes a few milliseconds, during which writes wait or "
+    "are refused.";
+constexpr std::string_view kRestoreDetails =
+    "Creates the data directory of one member of a new cluster. FILE is a snapshot of conclaved "
+    "or of etcd 3.4 to 3.7, or the file member/snap/db of a stopped etcd.\n"
+    "\n"
+    "Run this once for each member, with the same file. Give it the name and the peer URLs that "
+    "you will start that member with. The new cluster has the file's keys, leases, users and "
+    "roles. Members of the old cluster cannot join it.\n"
+    "\n"
+    "The new cluster's revisions begin far above those of the old cluster, and it has no "
+    "history. So new holders get higher fences than any old holder had, and watchers learn that "
+    "they have missed changes.\n"
+    "\n"
+    "--keep-revisions keeps the revisions and the history. Use it only if the old cluster "
+    "accepted no write after the snapshot, or if none of its clients will use the new cluster.";
 constexpr std::string_view kSnapshotStatusDetails =
-    "FILE is a snapshot of conclaved or of etcd 3.4 to 3.7, or member/snap/db of a stopped etcd.\n"
-    "FILE - is standard input; a file of etcd's is then copied to $TMPDIR.\n"
-    "-w json and -w fields have the fields of etcdutl 3.7.";
+    "FILE is a snapshot of conclaved or of etcd 3.4 to 3.7, or the file member/snap/db of a "
+    "stopped etcd. If FILE is -, the snapshot is read from standard input. A snapshot of etcd "
+    "is then copied to $TMPDIR first.\n"
+    "\n"
+    "With -w json or -w fields, the output has the same fields as in etcdutl 3.7.";
 constexpr std::string_view kSnapshotExportDetails =
-    "etcdutl restores OUT for etcd 3.4 to 3.7, with the same revisions, hashkv, users and roles.\n"
-    "Leases begin their TTL anew. OUT is written completely or not at all, and must not exist.\n"
-    "FILE - is standard input, which is copied to $TMPDIR; OUT - is standard output. The summary\n"
-    "is that of FILE.";
+    "Converts a snapshot of conclaved into a file that etcdutl can restore for etcd 3.4 to 3.7. "
+    "The revisions, the hash of the data, the users and the roles stay the same. Leases start "
+    "again with their full TTL.\n"
+    "\n"
+    "The output file must not exist yet, and appears only when it is complete. Use --to-etcd - "
+    "to write to standard output. If FILE is -, the snapshot is read from standard input and "
+    "copied to $TMPDIR first. The summary that is printed describes FILE.";
 constexpr Flag kSkipHashFlag{
     "skip-hash-check", 0, FlagKind::boolean, "",
-    "ignore the SHA-256 at the end of FILE; a db has none, and needs no flag"};
+    "do not check the SHA-256 at the end of FILE; not needed for etcd's member/snap/db"};
 constexpr Flag kFileLockFlag{"timeout", 0, FlagKind::duration, "2s",
                              "how long to wait for an etcd that has FILE open"};
 constexpr Flag kSnapshotStatusFlags[] = {kSkipHashFlag, kFileLockFlag};
 constexpr Flag kSnapshotExportFlags[] = {{.name = "to-etcd",
                                           .kind = FlagKind::text,
-                                          .help = "OUT, the file to write",
+                                          .help = "the file to write",
                                           .input = InputKind::path},
                                          kSkipHashFlag,
                                          kFileLockFlag};
@@ -112,12 +126,12 @@ constexpr Flag kRestoreFlags[] = {
      .input = InputKind::line},
     {.name = "data-dir",
      .kind = FlagKind::text,
-     .help = "data directory to create (without it: NAME.conclave)",
+     .help = "data directory to create (default: NAME.conclave)",
      .input = InputKind::path},
     {"initial-cluster", 0, FlagKind::text, "",
-     "NAME=URL,... of all members (without it: only this one)"},
+     "NAME=URL,... of all members (default: only this one)"},
     {"initial-cluster-token", 0, FlagKind::text, "conclave-cluster",
-     "choose another one for each cluster: the cluster's id is made from it"},
+     "text from which the cluster's id is made; use a different one for each cluster"},
     {.name = "initial-advertise-peer-urls",
      .kind = FlagKind::text,
      .fallback = "http://localhost:2380",
@@ -126,24 +140,28 @@ constexpr Flag kRestoreFlags[] = {
     {"bump-revision", 0, FlagKind::number, "1000000000000",
      "how far above the saved revision the new cluster begins; the same for all members"},
     {"mark-compacted", 0, FlagKind::boolean, "",
-     "accepted from scripts for etcdutl; earlier revisions are always compacted"},
-    {"keep-revisions", 0, FlagKind::boolean, "", "as --bump-revision 0"},
+     "has no effect; accepted so that scripts for etcdutl work"},
+    {"keep-revisions", 0, FlagKind::boolean, "", "the same as --bump-revision 0"},
     {.name = "wal-dir",
      .kind = FlagKind::text,
-     .help = "directory for the log (without it: the data directory)",
+     .help = "directory for the log (default: the data directory)",
      .input = InputKind::path},
     {"initial-memory-map-size", 0, FlagKind::number, "",
-     "accepted from scripts for etcdutl; the map grows by itself"},
+     "has no effect; accepted so that scripts for etcdutl work"},
     kSkipHashFlag,
     kFileLockFlag,
 };
 
 constexpr std::string_view kSnapshotDetails =
-    "Saves the state of one member, in its server's own format. A single endpoint is saved even\n"
-    "if it has no quorum; of several, the first that has one, so that no acknowledged write is\n"
-    "missing. FILE appears once it is complete and on disk; until then it is FILE.part. If FILE\n"
-    "is a link, the file that it leads to is replaced. A FIFO or a device is written to directly.\n"
-    "FILE - is standard output; the summary then goes to stderr.";
+    "Saves one member's copy of the store, in the format of that member's server. If you give "
+    "several endpoints, the first one that is in contact with a majority is used, so that no "
+    "acknowledged write is missing. If you give one endpoint, that member is saved even if the "
+    "cluster has no majority.\n"
+    "\n"
+    "The snapshot is written to FILE.part, and renamed to FILE when it is complete and on disk. "
+    "If FILE is a symbolic link, its target is replaced. A FIFO or a device is written to "
+    "directly. If FILE is -, the snapshot goes to standard output, and the summary goes to "
+    "stderr.";
 
 constexpr VerbRow kClusterRows[] = {
     {{.name = "endpoint status",
@@ -208,7 +226,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands_max = 1,
       .operand_inputs = {InputKind::word},
       .summary = "give a learner its vote",
-      .details = "Refused until the learner has nearly caught up with the leader.",
+      .details = "This fails until the learner has nearly caught up with the Raft leader.",
       .example = "  conclave member promote 8211f1d0f64f3269"},
      run_member_promote},
     {{.name = "move-leader",
@@ -216,7 +234,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands_min = 1,
       .operands_max = 1,
       .operand_inputs = {InputKind::word},
-      .summary = "hand the leadership to a member",
+      .summary = "make another member the Raft leader",
       .details = kMoveLeaderDetails,
       .example = "  conclave move-leader --cluster 8211f1d0f64f3269",
       .flags = kEndpointFlags},
