@@ -1,4 +1,4 @@
-// Election::stand() and the hand-over: blocking calls on the machines in standing/.
+// Election::stand(), the hand-over and the pause: blocking calls on the machines in standing/.
 
 #include <utility>
 #include <variant>
@@ -7,6 +7,7 @@
 #include "conclave/election/election.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/election/standing/hand_over.h"
+#include "conclave/election/standing/pause.h"
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"
@@ -19,9 +20,22 @@ namespace {
 
 constexpr Duration kOwnRequestTimeout = std::chrono::seconds(5);
 
-Result<HandOver> run_hand_over(Store& store, HandOverConfig config, const std::stop_token& stop) {
-  return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)), stop,
-                                std::nullopt, [](const HandOverMachine::Fact&) {});
+Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
+                               const HandOverOptions& options) {
+  config.force = options.force;
+  config.deadline = options.deadline.value_or(Instant::max());
+  const auto warn = [&](const HandOverMachine::Fact& fact) {
+    if (options.on_warning) options.on_warning(std::get<HandOverMachine::Warning>(fact).text);
+  };
+  return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)),
+                                options.stop, std::nullopt, warn);
+}
+
+Result<PauseChange> run_pause(Store& store, PauseConfig config, const PauseOptions& options) {
+  config.force = options.force;
+  config.deadline = options.deadline.value_or(Instant::max());
+  return machine::run_operation(store, std::make_shared<PauseMachine>(std::move(config)),
+                                options.stop, std::nullopt, [](const PauseMachine::Fact&) {});
 }
 
 }  // namespace
@@ -131,9 +145,9 @@ Result<bool> Campaign::end(Duration timeout) {
 Result<void> Campaign::ask_for(const std::string& own_key, const std::string& successor) {
   Executor& executor = core_->executor();
   const Instant deadline = executor.now() + kOwnRequestTimeout;
-  const Result<HandOver> asked = run_hand_over(
-      core_->store(),
-      {.name = name_, .successor = successor, .deadline = deadline, .own_key = own_key}, {});
+  const Result<HandOver> asked =
+      run_hand_over(core_->store(), {.name = name_, .successor = successor, .own_key = own_key},
+                    {.deadline = deadline});
   if (!asked) return asked.error();
   if (asked->leader.value == successor) {
     return Error{Errc::invalid_argument, "the successor has the leader's own value"};
@@ -173,9 +187,27 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
 Result<HandOver> Election::hand_over(Store& store, const std::string& name,
                                      const std::string& successor, const std::stop_token& stop,
                                      std::optional<Instant> deadline) {
-  return election::run_hand_over(
-      store, {.name = name, .successor = successor, .deadline = deadline.value_or(Instant::max())},
-      stop);
+  return hand_over({.stop = stop, .deadline = deadline}, store, name, successor);
+}
+
+Result<HandOver> Election::hand_over(const HandOverOptions& options, Store& store,
+                                     const std::string& name, const std::string& successor) {
+  return election::run_hand_over(store, {.name = name, .successor = successor}, options);
+}
+
+Result<HandOver> Election::step_down(Store& store, const std::string& name,
+                                     const HandOverOptions& options) {
+  return election::run_hand_over(store, {.name = name, .steps_down = true}, options);
+}
+
+Result<PauseChange> Election::pause(Store& store, const std::string& name,
+                                    const PauseOptions& options) {
+  return election::run_pause(store, {.name = name}, options);
+}
+
+Result<PauseChange> Election::resume(Store& store, const std::string& name,
+                                     const PauseOptions& options) {
+  return election::run_pause(store, {.name = name, .resumes = true}, options);
 }
 
 Result<void> Leadership::resign(Timeout timeout) {

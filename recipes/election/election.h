@@ -87,6 +87,49 @@ struct HandOver {
   Leader leader{};  // the same as `former` if the successor led already
 };
 
+// How an operator hands over; see Election::hand_over() and Election::step_down().
+struct HandOverOptions {
+  // Overrides a maximum lag (candidate.h). The successor leads although it is out of sync or
+  // behind, so the data that it lacks is lost. Its position becomes the new mark.
+  bool force = false;
+  std::stop_token stop{};
+  std::optional<Instant> deadline{};
+  // Called on the waiting thread if the successor is out of sync or behind, and no maximum lag
+  // protects the hand-over. May be empty.
+  std::function<void(const std::string&)> on_warning{};
+};
+
+// How an operator pauses or resumes an election.
+struct PauseOptions {
+  // For resume(): go on although the paused leader has no process that could demote its service.
+  bool force = false;
+  std::stop_token stop{};
+  std::optional<Instant> deadline{};
+};
+
+struct PauseChange {
+  bool changed = false;            // false: the election was already in that state
+  std::optional<Leader> leader{};  // who was kept as leader, or has been promoted again
+};
+
+// One term, as the cluster remembers it. Times are milliseconds since 1970 on the clock of the
+// candidate that noted them, so use them only for display.
+struct TermRecord {
+  std::string leader{};  // the first 200 bytes of its value
+  std::string host{};    // empty for a client such as etcdctl
+  Fence fence{};
+  std::int64_t began_ms = 0;
+  std::int64_t ended_ms = 0;  // 0: the term goes on
+  // Why the term ended; empty while it goes on. One of "hand-over", "preempted", "quit",
+  // "unhealthy", "promotion-failed", "cut-off", "lost", "withdrawn" (before the promotion began)
+  // and "unknown". "lost" means that the key disappeared, as after a crash. "unknown" is for a
+  // leader that does not record its terms.
+  std::string reason{};
+  bool promoted = false;                   // the promotion succeeded
+  bool demoted = false;                    // the demotion is known to have finished
+  std::optional<std::int64_t> position{};  // the leader's last known one
+};
+
 struct CandidateStatus {
   // `info` and `age` are set if it takes part. The age is that of its term, or else of its
   // candidacy. One that does not stand has position 0, no key, and 200 bytes of its value at most.
@@ -96,6 +139,29 @@ struct CandidateStatus {
   std::optional<std::int64_t> priority{};
   bool preempts = false;
   std::string hindrance{};  // why it does not stand, in words
+
+  // Whether the cluster remembers this candidate. The fields below are set only if it does.
+  bool remembered = false;
+  std::optional<std::int64_t> position{};  // the last one that it has reported
+  // How far `position` is below ElectionStatus::mark; never negative.
+  std::optional<std::int64_t> lag{};
+  std::optional<std::int64_t> max_lag{};
+  bool in_sync = true;
+  bool follow_runs = false;   // it has been told to follow, and has not succeeded yet
+  bool follow_fails = false;  // its last attempt to follow has failed
+  bool never_leads = false;
+  bool is_last_leader = false;  // it leads, or was the last one to be promoted
+  // It is ready to lead, but waits for a better candidate. `hindrance` names that candidate.
+  bool waits_for_better = false;
+  // It is healthy, but its maximum lag keeps it from leading.
+  bool held_by_max_lag = false;
+};
+
+struct PauseStatus {
+  std::int64_t since_ms = 0;
+  std::optional<std::string> leader{};  // the value of the leader that the pause keeps
+  bool leader_runs = false;             // that leader has a process, so resume() needs no force
+  bool resuming = false;                // resume() was called, and the leader has yet to act
 };
 
 // An election at one revision.
@@ -107,6 +173,12 @@ struct ElectionStatus {
   bool leader_acts = false;                   // its promotion has succeeded, or it takes no part
   std::optional<std::string> successor{};     // the value of the one that a hand-over is to
   std::vector<std::string> strays{};          // see QueueState
+
+  std::vector<CandidateStatus> absent{};  // remembered candidates that have no process now
+  std::vector<TermRecord> history{};      // the last 20 terms, the oldest first
+  std::optional<std::int64_t> mark{};     // the position of the present or the last leader
+  std::optional<std::int64_t> max_lag{};  // the smallest one among the running candidates
+  std::optional<PauseStatus> pause{};
 };
 
 // The leader, if any, from `revision` on.
@@ -203,7 +275,8 @@ class Election {
   static Result<ElectionStatus> status(Store& store, const std::string& name);
 
   // All elections in which a candidate of this library stands or waits, by name, each at a revision
-  // of its own. It walks the names of all keys; for a user who may not, those below "+elect/".
+  // of its own, and all that are paused. It walks the names of all keys; for a user who may not,
+  // those below "+elect/".
   static Result<std::vector<ElectionStatus>> list_all(Store& store);
 
   // Asks the leader to stop and to give the turn to the candidate whose value is `successor`.
@@ -214,6 +287,41 @@ class Election {
   static Result<HandOver> hand_over(Store& store, const std::string& name,
                                     const std::string& successor, const std::stop_token& stop = {},
                                     std::optional<Instant> deadline = {});
+  // The same with options, which come first so that a `{}` in the call above stays unambiguous.
+  //
+  // Under a maximum lag, a successor that could not lead is refused with not_found. After its
+  // demotion the leader waits for one TTL until the successor has reached its final position. If
+  // the successor does not, the leader is promoted again, and the error is `refused`. While the
+  // election is paused, the error is would_block.
+  static Result<HandOver> hand_over(const HandOverOptions& options, Store& store,
+                                    const std::string& name, const std::string& successor);
+  // Hands over to the best other candidate. Errors: those of hand_over(); not_found: nobody leads,
+  // or no other candidate could.
+  static Result<HandOver> step_down(Store& store, const std::string& name,
+                                    const HandOverOptions& options = {});
+
+  // Pauses the election for maintenance. Nobody is promoted or demoted until resume(), and the
+  // leader keeps its key although its process or the store is restarted. Blocks until the leader
+  // has confirmed. Errors after which nothing has changed: not_found: there is no such election;
+  // mismatch: the leader or a candidate cannot be paused, and the message says why; would_block: a
+  // hand-over is under way; unavailable; the store's refusals. After timed_out, cancelled and
+  // unknown_outcome the pause may stand.
+  static Result<PauseChange> pause(Store& store, const std::string& name,
+                                   const PauseOptions& options = {});
+  // Ends the pause, and blocks until the leader has been promoted again or has lost its term.
+  // Errors: refused: the leader has no process and `force` is not set, so the pause stands; the
+  // others as for pause().
+  static Result<PauseChange> resume(Store& store, const std::string& name,
+                                    const PauseOptions& options = {});
+
+  // The last 20 terms, the oldest first. Only candidates with hooks, callbacks or a position record
+  // terms. Errors: those of a read.
+  static Result<std::vector<TermRecord>> history(Store& store, const std::string& name);
+
+  // Makes the cluster forget the absent candidates with this value, so that nobody waits for them.
+  // The mark stays. Returns their number. Errors: not_found: none is remembered; would_block: the
+  // candidate is running; those of a transaction.
+  static Result<int> forget(Store& store, const std::string& name, const std::string& value);
 
   // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with
   // the current leader. The observer's next() reports any error.

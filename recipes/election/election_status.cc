@@ -1,4 +1,4 @@
-// Election::status() and list_all().
+// Election::status(), list_all(), history() and forget().
 
 #include <algorithm>
 #include <set>
@@ -7,6 +7,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
 #include "conclave/election/standing/entries.h"
+#include "conclave/election/standing/succession.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
@@ -18,17 +19,95 @@ namespace {
 constexpr std::int64_t kNamesPerPage = 5000;
 
 CandidateStatus candidate_status(Contender contender, const election::Entry& entry,
-                                 std::int64_t since_ms) {
+                                 const election::Memory& memory, std::int64_t since_ms) {
   contender.ours = true;
   contender.info = entry.process;
   contender.info->label.clear();
   const std::int64_t now_ms = session::wall_clock_ms();
   contender.age = std::chrono::milliseconds(now_ms - std::clamp<std::int64_t>(since_ms, 0, now_ms));
-  return {.contender = std::move(contender),
-          .takes_part = true,
-          .priority = entry.rank,
-          .preempts = entry.preempts,
-          .hindrance = entry.hindrance};
+  CandidateStatus status{.contender = std::move(contender),
+                         .takes_part = true,
+                         .priority = entry.rank,
+                         .preempts = entry.preempts,
+                         .hindrance = entry.hindrance};
+  if (entry.candidate.empty()) return status;
+  const election::Term* last = memory.last_promoted();
+  const election::Rank mark = memory.mark();
+  status.remembered = true;
+  if (entry.changing) status.position = entry.position;
+  if (status.position && mark) status.lag = election::lag_of(*status.position, *mark);
+  status.max_lag = entry.max_lag;
+  status.in_sync = election::is_in_sync(memory, entry);
+  status.follow_runs = entry.follow_runs;
+  status.follow_fails = entry.follow_fails;
+  status.never_leads = entry.never_leads;
+  status.is_last_leader = last != nullptr && last->candidate == entry.candidate;
+  status.waits_for_better = entry.waits_for_better();
+  status.held_by_max_lag = entry.is_held_by_max_lag();
+  return status;
+}
+
+CandidateStatus status_outside_queue(const election::Entry& entry, const election::Memory& memory) {
+  Contender contender;
+  contender.position = 0;
+  contender.value = entry.process.label;
+  return candidate_status(std::move(contender), entry, memory, entry.process.since_ms);
+}
+
+std::vector<TermRecord> history_of(const election::Memory& memory) {
+  const auto shown =
+      static_cast<std::ptrdiff_t>(std::min(memory.terms.size(), election::Memory::kTermsMax));
+  std::vector<TermRecord> history(memory.terms.end() - shown, memory.terms.end());
+  for (TermRecord& term : history) {
+    // A leader notes its reason when its demotion begins.
+    if (term.ended_ms == 0) term.reason.clear();
+  }
+  return history;
+}
+
+void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
+                const election::Memory& memory) {
+  status.history = history_of(memory);
+  status.mark = memory.mark();
+  for (const auto* running : {&status.candidates, &status.aside}) {
+    for (const CandidateStatus& candidate : *running) {
+      if (candidate.max_lag && (!status.max_lag || candidate.max_lag < status.max_lag)) {
+        status.max_lag = candidate.max_lag;
+      }
+    }
+  }
+  for (auto [candidate, record] : snapshot.records) {
+    if (snapshot.entry_of(candidate) != nullptr) continue;
+    record.hindrance = "it is not running";
+    record.follow_runs = record.follow_fails = false;
+    status.absent.push_back(status_outside_queue(record, memory));
+  }
+  if (!memory.pause) return;
+  PauseStatus pause{.since_ms = memory.pause->since_ms, .resuming = memory.pause->resuming};
+  if (const election::Term* term = memory.paused_term(); term != nullptr && !term->demoted) {
+    pause.leader = term->leader;
+    pause.leader_runs = snapshot.holder_of(memory.pause->key) != nullptr;
+  }
+  status.pause = std::move(pause);
+}
+
+struct ElectionRead {
+  GetResult queue;
+  election::Snapshot snapshot;
+};
+
+// With `may_lack_right`, a user who may read only the queue gets a snapshot without the other keys.
+Result<ElectionRead> read_election(Store& store, const std::string& name, bool may_lack_right) {
+  const election::Keys keys(name);
+  const auto queue = session::read(store, session::read_queue(name, SortOrder::ascending, 0));
+  if (!queue) return queue.error();
+  auto own = session::read(
+      store, {.key = keys.root, .range_end = prefix_end(keys.root), .revision = queue->revision});
+  if (!own && own.error().code == Errc::compacted)
+    return read_election(store, name, may_lack_right);
+  if (!own && own.error().code == Errc::permission_denied && may_lack_right) own = GetResult{};
+  if (!own) return own.error();
+  return ElectionRead{*queue, election::Snapshot::of(keys, queue->revision, queue->kvs, own->kvs)};
 }
 
 Result<std::set<std::string>> elections_among(Store& store, Get get) {
@@ -49,18 +128,13 @@ Result<std::set<std::string>> elections_among(Store& store, Get get) {
 }  // namespace
 
 Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
-  const election::Keys keys(name);
-  const auto queue = session::read(store, session::read_queue(name, SortOrder::ascending, 0));
-  if (!queue) return queue.error();
-  auto own = session::read(
-      store, {.key = keys.root, .range_end = prefix_end(keys.root), .revision = queue->revision});
-  if (!own && own.error().code == Errc::compacted) return status(store, name);
-  if (!own && own.error().code == Errc::permission_denied) own = GetResult{};
-  if (!own) return own.error();
-  const auto snapshot = election::Snapshot::of(keys, queue->revision, queue->kvs, own->kvs);
-  QueueState state = session::queue_state(name, *queue);
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/true);
+  if (!read) return read.error();
+  const election::Snapshot& snapshot = read->snapshot;
+  const election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
+  QueueState state = session::queue_state(name, read->queue);
 
-  ElectionStatus status{.name = name, .revision = queue->revision};
+  ElectionStatus status{.name = name, .revision = snapshot.revision};
   status.strays = std::move(state.strays);
   status.leader_acts = snapshot.acting_leader() != nullptr;
   if (const election::Mark* request = snapshot.pending_request()) {
@@ -76,16 +150,56 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
     }
     const std::int64_t since_ms =
         i == 0 && snapshot.ready ? snapshot.ready->since_ms : entry->process.since_ms;
-    status.candidates.push_back(candidate_status(std::move(state.contenders[i]), *entry, since_ms));
+    status.candidates.push_back(
+        candidate_status(std::move(state.contenders[i]), *entry, memory, since_ms));
   }
   status.aside.reserve(snapshot.ineligible.size());
   for (const election::Entry& entry : snapshot.ineligible) {
-    Contender contender;
-    contender.position = 0;
-    contender.value = entry.process.label;
-    status.aside.push_back(candidate_status(std::move(contender), entry, entry.process.since_ms));
+    status.aside.push_back(status_outside_queue(entry, memory));
   }
+  // In an election that remembers nothing, the present term alone would be no history.
+  if (snapshot.memory_revision != 0 || !snapshot.records.empty())
+    add_memory(status, snapshot, memory);
   return status;
+}
+
+Result<std::vector<TermRecord>> Election::history(Store& store, const std::string& name) {
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
+  if (!read) return read.error();
+  const election::Snapshot& snapshot = read->snapshot;
+  if (snapshot.memory_revision == 0 && snapshot.records.empty()) return std::vector<TermRecord>();
+  return history_of(snapshot.observe(snapshot.memory, session::wall_clock_ms()));
+}
+
+Result<int> Election::forget(Store& store, const std::string& name, const std::string& value) {
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
+  if (!read) return read.error();
+  const election::Snapshot& snapshot = read->snapshot;
+  const election::Keys keys(name);
+  Txn txn;
+  bool is_running = false;
+  for (const auto& [candidate, record] : snapshot.records) {
+    if (record.process.label != value.substr(0, election::kLabelBytesMax)) continue;
+    if (snapshot.entry_of(candidate) != nullptr) {
+      is_running = true;
+      continue;
+    }
+    txn.compares.push_back(modified_at(record.key, record.revision));
+    txn.success.emplace_back(Delete{.key = record.key});
+  }
+  const auto count = static_cast<int>(txn.success.size());
+  if (count == 0 && is_running) {
+    return Error{Errc::would_block,
+                 value + " is running, or its lease has not expired yet; stop it first"};
+  }
+  if (count == 0) return Error{Errc::not_found, name + " remembers no candidate " + value};
+  // The record may have the only copy of the last leader's position.
+  txn.compares.push_back(modified_at(keys.memory, snapshot.memory_revision));
+  txn.success.emplace_back(
+      snapshot.observe(snapshot.memory, session::wall_clock_ms()).put(keys.memory));
+  const Result<TxnResult> done = session::commit(store, std::move(txn));
+  if (!done) return done.error();
+  return done->succeeded ? count : forget(store, name, value);
 }
 
 Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
@@ -103,7 +217,8 @@ Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
     Result<ElectionStatus> one = status(store, name);
     if (!one && is_limited && one.error().code == Errc::permission_denied) continue;
     if (!one) return one.error();
-    if (!one->candidates.empty() || !one->aside.empty()) all.push_back(*std::move(one));
+    if (!one->candidates.empty() || !one->aside.empty() || one->pause)
+      all.push_back(*std::move(one));
   }
   return all;
 }

@@ -38,6 +38,30 @@ struct PlantedBugs {
   bool revokes_undemoted = false;
   // A candidate that has lost its session campaigns again without a delay.
   bool requeues_at_once = false;
+  // No candidate is ever out of sync.
+  bool everybody_is_in_sync = false;
+  // An attempt to follow counts although it has failed.
+  bool failed_follower_is_in_sync = false;
+  // A candidate that has not followed the leader preempts it.
+  bool preempts_out_of_sync = false;
+  // The first candidate to come back leads, although the cluster remembers a better one.
+  bool waits_for_nobody = false;
+  // A candidate leads however far it is behind.
+  bool ignores_max_lag = false;
+  // Under a maximum lag, positions from before the end of the term decide.
+  bool chooses_by_old_positions = false;
+  // Under a maximum lag, a hand-over does not wait for the successor.
+  bool hands_over_at_once = false;
+  // A candidate that is only to follow campaigns.
+  bool never_lead_leads = false;
+  // Nothing is written back to a store that was wiped or restored.
+  bool trusts_wiped_store = false;
+  // A new process overlooks that its predecessor's term has no finished demotion.
+  bool forgets_predecessors_term = false;
+  // A candidate is promoted during a pause.
+  bool promotes_in_pause = false;
+  // A pause ends without force although its leader has no process.
+  bool resumes_without_leader = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -149,6 +149,8 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
       follow_due_ = order;
       break;
     case Order::Kind::wait:
+    case Order::Kind::clean_up:
+    case Order::Kind::let_go:
       break;
   }
   executor_.post([this, order] { candidacy_ ? candidacy_->on_order(order) : work(); });

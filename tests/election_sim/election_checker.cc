@@ -1,6 +1,7 @@
 #include "tests/election_sim/election_checker.h"
 
 #include <algorithm>
+#include <iostream>
 #include <utility>
 
 namespace conclave::sim {
@@ -19,15 +20,25 @@ ServiceState& ElectionChecker::add(election::CandidateConfig config) {
   return services_.emplace_back(ServiceState{.config = std::move(config)});
 }
 
-Snapshot ElectionChecker::snapshot_of(const ModelStore& store) const {
+Snapshot snapshot_of(const election::Keys& keys, const ModelStore& store) {
   std::vector<KeyValue> queue;
   std::vector<KeyValue> own;
   for (const auto& [key, kv] : store.keys()) {
-    if (key.starts_with(keys_.queue)) queue.push_back(kv);
-    if (key.starts_with(keys_.root)) own.push_back(kv);
+    if (key.starts_with(keys.queue)) queue.push_back(kv);
+    if (key.starts_with(keys.root)) own.push_back(kv);
   }
   std::ranges::sort(queue, {}, &KeyValue::create_revision);
-  return Snapshot::of(keys_, store.revision(), queue, own);
+  return Snapshot::of(keys, store.revision(), queue, own);
+}
+
+void print_events(const World& world, const std::vector<Event>& events) {
+  for (const Event& event : events) {
+    std::string value = event.kv.value;
+    std::ranges::replace(value, '\n', ' ');
+    std::cout << (world.now().time_since_epoch() - 1h) / 1ms << " ms, r" << event.kv.mod_revision
+              << (event.type == Event::Type::put ? " put " : " delete ") << event.kv.key << ' '
+              << value << '\n';
+  }
 }
 
 const ServiceState* ElectionChecker::in_term(const std::string& key) const {
@@ -119,7 +130,7 @@ void ElectionChecker::on_hand_over(const std::string& successor, const Result<Ha
 // Nobody can warn a leader whose turn the backup does not have, so another may lead beside it: but
 // no longer than its lease would have lasted.
 void ElectionChecker::on_restore(const ModelStore& backup) {
-  const Snapshot before = std::exchange(snapshot_, snapshot_of(backup));
+  const Snapshot before = std::exchange(snapshot_, snapshot_of(keys_, backup));
   note_request(backup);
   rivals_.clear();
   was_restored_ = true;
@@ -169,7 +180,7 @@ void ElectionChecker::check() {
 }
 
 void ElectionChecker::on_revision() {
-  const Snapshot before = std::exchange(snapshot_, snapshot_of(server_.store()));
+  const Snapshot before = std::exchange(snapshot_, snapshot_of(keys_, server_.store()));
   for (const Place& place : snapshot_.queue) {
     if (place.kv.value.starts_with("foreign")) {
       foreigners_.insert(place.kv.key);

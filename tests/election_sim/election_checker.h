@@ -20,6 +20,10 @@ inline constexpr const char* kElectionName = "db";
 inline constexpr const char* kMaster = "services/db/leader";
 inline constexpr const char* kReplicas = "services/db-replica/";
 
+election::Snapshot snapshot_of(const election::Keys& keys, const ModelStore& store);
+// For the trace of a single run.
+void print_events(const World& world, const std::vector<Event>& events);
+
 // How the services of a run behave. Chances are in hundredths.
 struct ServiceFaults {
   std::uint64_t promotion_fails = 0;
@@ -87,7 +91,6 @@ class ElectionChecker {
   void check_registry();
   void check_preemptors(const ServiceState& leader);
   void check_stopped(const std::string& key);
-  election::Snapshot snapshot_of(const ModelStore& store) const;
   void note_request(const ModelStore& store);
   const ServiceState* in_term(const std::string& key) const;
   bool is_announced(const election::Announcement& announcement) const;

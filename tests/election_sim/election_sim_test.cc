@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <iostream>
 #include <memory>
 #include <utility>
 
@@ -57,7 +56,8 @@ class ElectionSimulation final : public Simulation {
  public:
   ElectionSimulation(std::uint64_t seed, bool trace)
       : Simulation(seed), smooth_(world.chance(1, 3)), checker_(*this, smooth_) {
-    if (trace) server.on_change = [this](const std::vector<Event>& events) { print(events); };
+    if (trace)
+      server.on_change = [this](const std::vector<Event>& events) { print_events(world, events); };
     if (!smooth_) weather_ = draw_weather(world);
     // A pass of the turn is one transaction among hundreds, and must often come late, too.
     if (!smooth_ && world.chance(1, 4)) weather_.stray = 300;
@@ -109,16 +109,6 @@ class ElectionSimulation final : public Simulation {
 
  private:
   void check() override { checker_.check(); }
-
-  void print(const std::vector<Event>& events) {
-    for (const Event& event : events) {
-      std::string value = event.kv.value;
-      std::ranges::replace(value, '\n', ' ');
-      std::cout << (world.now().time_since_epoch() - 1h) / 1ms << " ms, r" << event.kv.mod_revision
-                << (event.type == Event::Type::put ? " put " : " delete ") << event.kv.key << ' '
-                << value << '\n';
-    }
-  }
 
   election::Rank draw_rank() { return static_cast<std::int64_t>(below(5)); }
 

@@ -45,6 +45,19 @@ struct CandidateConfig {
   Instant deadline = Instant::max();
   Announcement as_leader{};
   Announcement as_follower{};
+
+  // The cluster remembers this candidate and the terms (memory.h). The rest needs this.
+  bool remembers = false;
+  bool has_follow_hook = false;  // otherwise it is always in sync
+  bool cleans_up = false;        // the service takes Order::Kind::clean_up
+  // No other process of this candidate runs, so a term that it finds in the store is a dead one's.
+  bool is_only_process = false;
+  bool may_pause = false;  // the service takes Order::Kind::let_go
+  bool never_leads = false;
+  // With this the rank is a position that only grows, and the service must answer ReadPosition.
+  std::optional<std::int64_t> max_lag{};
+  // The session's TTL. It bounds each wait for another candidate.
+  Duration ttl = std::chrono::seconds(10);
 };
 
 // What the machine asks of its host, each with the function that takes the result.
@@ -56,6 +69,15 @@ struct Enter {  // on_waiting(), on_turn(), and later on_turn_lost()
   session::TurnConfig turn;
 };
 struct Leave {};  // on_left(); nothing else of that turn is told any more
+// The service is to read its position now. It passes the result, also a failure, to set_rank(),
+// together with the serial of the latest request that had come when that reading began.
+struct ReadPosition {
+  std::uint64_t serial = 0;
+};
+// Something that an operator would like to read in the log, such as why the candidate waits.
+struct Remark {
+  std::string text;
+};
 // A fault that the candidate waits out.
 struct Trouble {
   Error error;
@@ -67,9 +89,10 @@ struct Finished {
   bool demotion_due = false;
   std::string entry_key{};  // for the host to remove
 };
-using CandidateAction = std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch,
-                                     machine::StopWatch, machine::SendRevoke, OpenSession,
-                                     CloseSession, Enter, Leave, Order, Trouble, Finished>;
+using CandidateAction =
+    std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch, machine::StopWatch,
+                 machine::SendGrant, machine::SendRevoke, OpenSession, CloseSession, Enter, Leave,
+                 Order, ReadPosition, Remark, Trouble, Finished>;
 
 // The pauses between two attempts at a session or a place in the queue.
 inline constexpr Duration kPauseAfterLoss = std::chrono::milliseconds(100);
@@ -78,7 +101,10 @@ inline constexpr Duration kPauseAfterRefusal = std::chrono::seconds(1);
 // What the parts of a CandidateMachine share: its settings, what it has read, and its output.
 struct CandidateContext {
   explicit CandidateContext(CandidateConfig settings)
-      : config(std::move(settings)), keys(config.name), reader(config.name) {}
+      : config(std::move(settings)),
+        keys(config.name),
+        candidate(candidate_id(config.value, config.process.host)),
+        reader(config.name) {}
 
   // Whether `when` has come; if not, the machine wakes then.
   bool is_due(Instant now, Instant when) {
@@ -90,6 +116,10 @@ struct CandidateContext {
     actions.emplace_back(
         machine::SendTxn{++last_request, std::move(txn), now + machine::kRequestTimeout});
     return last_request;
+  }
+  // Nobody repeats a revocation that fails.
+  void revoke(Instant now, LeaseId lease) {
+    actions.emplace_back(machine::SendRevoke{lease, now + machine::kRequestTimeout});
   }
   void warn(const Error& trouble) {
     if (std::exchange(last_warning, trouble.message) == trouble.message) return;
@@ -108,6 +138,7 @@ struct CandidateContext {
 
   const CandidateConfig config;
   const Keys keys;
+  const std::string candidate;
   SnapshotReader reader;
   std::vector<CandidateAction> actions;
   Instant wake_at = Instant::max();  // the earliest time for which is_due() has said no

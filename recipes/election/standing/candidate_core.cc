@@ -67,13 +67,13 @@ void CandidateCore::set_healthy(bool healthy) {
   run();
 }
 
-void CandidateCore::set_rank(Rank rank) {
-  machine_.set_rank(present(), rank);
+void CandidateCore::set_rank(Rank rank, std::uint64_t serial) {
+  machine_.set_rank(present(), rank, serial);
   run();
 }
 
-void CandidateCore::on_report(Report report) {
-  machine_.on_report(present(), report);
+void CandidateCore::on_report(Report report, Fence followed) {
+  machine_.on_report(present(), report, followed);
   run();
 }
 
@@ -164,6 +164,14 @@ void CandidateCore::report(Leave) {
 
 void CandidateCore::report(const Order& order) {
   listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
+}
+
+void CandidateCore::report(ReadPosition read) {
+  if (listener_.read_position) listener_.read_position(read.serial);
+}
+
+void CandidateCore::report(const Remark& remark) {
+  if (listener_.remark) listener_.remark(remark.text);
 }
 
 void CandidateCore::report(const Trouble& trouble) {

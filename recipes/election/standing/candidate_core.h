@@ -21,7 +21,9 @@ struct CandidateListener {
   std::function<void(const Order&, const std::shared_ptr<session::Claim>& turn)> order{};
   std::function<void(const std::string& key)> waiting{};  // another is ahead of this key
   std::function<void(const Error&)> trouble{};
-  std::function<void(const Finished&)> finished{};  // the last call
+  std::function<void(const Finished&)> finished{};            // the last call
+  std::function<void(std::uint64_t serial)> read_position{};  // see ReadPosition
+  std::function<void(const std::string& text)> remark{};
 };
 
 // Runs a CandidateMachine with its sessions and turns. No call blocks.
@@ -38,8 +40,11 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
 
   void start(CandidateListener listener);
   void set_healthy(bool healthy);
-  void set_rank(Rank rank);
-  void on_report(Report report);
+  // `serial`: see ReadPosition.
+  void set_rank(Rank rank, std::uint64_t serial = 0);
+  // A report on following names the fence of its order, because it may cross a newer order. Without
+  // a fence it is about the latest order.
+  void on_report(Report report, Fence followed = {});
   void quit();
 
  private:
@@ -54,6 +59,8 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   void report(Enter enter);
   void report(Leave);
   void report(const Order& order);
+  void report(ReadPosition read);
+  void report(const Remark& remark);
   void report(const Trouble& trouble);
   void report(const Finished& finished);
 

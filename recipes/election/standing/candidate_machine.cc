@@ -1,12 +1,41 @@
 #include "conclave/election/standing/candidate_machine.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
 
 namespace conclave::election {
+
+namespace {
+
+// How long a candidate that ends waits until the store has noted its demotion, and under a maximum
+// lag also its final position.
+constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
+constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
+
+// See TermRecord::reason.
+const char* recorded_reason(StopReason reason, bool is_preempted) {
+  switch (reason) {
+    case StopReason::hand_over:
+      return is_preempted ? "preempted" : "hand-over";
+    case StopReason::quit:
+      return "quit";
+    case StopReason::ill:
+      return "unhealthy";
+    case StopReason::promotion_failed:
+      return "promotion-failed";
+    case StopReason::out_of_time:
+      return "cut-off";
+    case StopReason::lost:
+      break;
+  }
+  return "lost";
+}
+
+}  // namespace
 
 using PlaceState = CandidatePlace::State;
 using RoleState = CandidateRole::State;
@@ -24,30 +53,90 @@ void CandidateMachine::advance(Moment moment) {
   role_.lift_penalty_if_due(now);
   end_at_deadline(now);
   if (!context_.ending) session_.open_if_due(now);
+  take_stock(moment);
+  // A leader that a pause keeps already lets go, whatever else has happened to it meanwhile.
+  pause_.advance(moment, goes_on());
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
+  note_stop();
   if (role_.has_stopped() || CONCLAVE_PLANTED(revokes_undemoted)) session_.end_former_sessions(now);
 
   context_.reader.want(now, interest());
-  if (place_.advance(moment, goes_on() && role_.may_lead())) {
-    role_.promote(place_.key(), place_.fence());
-  }
+  if (place_.advance(moment, is_eligible())) role_.promote(place_.key(), place_.fence());
+  take_stock(moment);
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot != nullptr && goes_on()) role_.follow(*snapshot, place_.key());
+  if (snapshot != nullptr && goes_on()) role_.follow(*snapshot, memory_.view(), place_.key());
 
   const bool is_out = place_.state() == PlaceState::out;
-  session_.publish(now, role_.entry(), published_role(), is_out ? std::string() : place_.key());
+  session_.publish(now, entry(), context_.config.remembers && memory_.has_read(), published_role(),
+                   is_out ? std::string() : place_.key());
+  memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
   place_.preempt(now, role_.preemption());
   context_.reader.move_actions(context_.actions);
 
-  if (!context_.ending || !is_out || !role_.has_stopped()) return;
+  if (!context_.ending || !is_out || !role_.has_stopped() || !may_finish(moment)) return;
   finished_ = true;
   context_.actions.emplace_back(
       Finished{.error = context_.error,
                .last_term = place_.last_term(),
                .demotion_due = role_.state() == RoleState::demotion_failed,
                .entry_key = session_.entry_key()});
+}
+
+void CandidateMachine::take_stock(Moment moment) {
+  memory_.update(moment);
+  if (const Snapshot* snapshot = context_.reader.snapshot()) {
+    is_vacant_ = snapshot->acting_leader() == nullptr;
+  }
+  const PlaceState state = place_.state();
+  merit_.advance(moment.now, {.entry_key = session_.entry_key(),
+                              .queue_key = state == PlaceState::out ? "" : place_.key(),
+                              .catches_up = state == PlaceState::catching_up,
+                              .may_enter_at = place_.may_enter_at(),
+                              .deadline = place_.deadline()});
+}
+
+bool CandidateMachine::is_eligible() const {
+  if (!goes_on() || !role_.may_lead()) return false;
+  if (place_.resumes()) return true;
+  if (context_.config.remembers && !memory_.is_current()) return false;
+  return merit_.hindrance().empty() && pause_.kept_key().empty();
+}
+
+Entry CandidateMachine::entry() const {
+  Entry entry = merit_.entry();
+  const PlaceState state = place_.state();
+  entry.holds = pause_.kept_key();
+  entry.has_let_go = !entry.holds.empty() && role_.has_stopped() && !role_.is_letting_go();
+  if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
+    entry.holds = place_.key();
+  }
+  const bool has_term = state == PlaceState::holding || place_.resumes() || !entry.holds.empty();
+  if (entry.hindrance.empty() && !has_term) entry.hindrance = merit_.hindrance();
+  return entry;
+}
+
+void CandidateMachine::note_stop() {
+  if (role_.state() < RoleState::withdrawing || role_.is_cleaning_up()) return;
+  const Snapshot* snapshot = context_.reader.snapshot();
+  const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  memory_.on_stopping(
+      recorded_reason(role_.stop_reason(), request != nullptr && !request->by_operator));
+}
+
+// A demotion that the store does not know of would be repeated by the candidate's next process.
+bool CandidateMachine::may_finish(Moment moment) {
+  const CandidateConfig& config = context_.config;
+  if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
+  const bool owes_position = config.max_lag &&
+                             memory_.view().vacant_after() == memory_.own_term() &&
+                             (!merit_.is_fresh() || !session_.is_written());
+  if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
+  const Instant since = finishing_since_.value_or(moment.now);
+  finishing_since_ = since;
+  return context_.is_due(moment.now,
+                         since + (owes_position ? kFinalReadingTimeout : kRecordingTimeout));
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
@@ -82,8 +171,9 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   const CandidateConfig& config = context_.config;
   // Following needs no session, and a store that is slow or full grants none.
   if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
-  if (config.preempts) return Interest::entries;
-  if (config.follows) return Interest::queue;
+  if (config.preempts || config.max_lag) return Interest::entries;
+  if (config.remembers && config.changing && is_vacant_) return Interest::entries;
+  if (config.follows || config.remembers) return Interest::queue;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
 }
 
@@ -94,7 +184,16 @@ PublishedRole CandidateMachine::published_role() const {
   if (leads && place_.state() == PlaceState::holding) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
   }
-  const bool serves = role_.is_following() && role_.may_lead() && goes_on();
+  // The registry names a paused leader without a gap until it has been promoted again.
+  if (place_.takes_back() && role_.state() <= RoleState::promoting) {
+    return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
+  }
+  // No hook runs in a pause, so a follower that was restarted serves on the word of its record.
+  const Memory& view = memory_.view();
+  const bool has_followed_before = context_.config.remembers && view.paused_term() != nullptr &&
+                                   pause_.kept_key().empty() && has_followed(view, merit_.entry());
+  const bool serves =
+      (role_.is_following() || has_followed_before) && role_.may_lead() && goes_on();
   if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};
   return {};
 }
@@ -104,16 +203,26 @@ void CandidateMachine::set_healthy(Moment moment, bool healthy) {
   advance(moment);
 }
 
-void CandidateMachine::set_rank(Moment moment, Rank rank) {
+void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial) {
   role_.set_rank(rank);
+  merit_.on_position(rank, serial);
   advance(moment);
 }
 
-void CandidateMachine::on_report(Moment moment, Report report) {
+void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   if (report == Report::work_ended) return quit(moment);
+  if (report == Report::followed || report == Report::following_failed) {
+    const std::optional<Order>& order = role_.follow_order();
+    if (order && followed != Fence{} && followed != order->fence) return;
+    if (order) merit_.on_following(term_id(order->key, order->fence), report == Report::followed);
+  }
   const RoleState before = role_.state();
+  const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
   role_.on_report(moment.now, report);
-  if (before != RoleState::idle) {
+  if (report == Report::promoted && is_of_term) memory_.on_promoted();
+  if (report == Report::promoted) place_.on_promoted();
+  if (report == Report::demoted) memory_.on_demoted();
+  if (is_of_term) {
     if (report == Report::demotion_failed) place_.on_demotion_failed();
     if (report == Report::demoted) {
       place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);
@@ -134,13 +243,18 @@ void CandidateMachine::quit(Moment moment) {
 
 void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
   session_.on_opened(moment.now, link);
-  if (link) place_.on_session_opened(moment.now);
+  if (link) {
+    place_.on_session_opened(moment.now);
+    memory_.on_session_changed();
+    merit_.on_session_opened();
+  }
   advance(moment);
 }
 
 void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
   session_.on_lost(moment.now, reason);
   place_.on_session_lost();
+  memory_.on_session_changed();
   advance(moment);
 }
 
@@ -173,6 +287,13 @@ void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
                               const Result<TxnResult>& answer) {
   session_.on_txn(moment.now, request, answer);
   place_.on_txn(moment.now, request, answer);
+  memory_.on_txn(moment.now, request, answer);
+  pause_.on_txn(moment.now, request, answer);
+  advance(moment);
+}
+
+void CandidateMachine::on_grant(Moment moment, const Result<Grant>& answer) {
+  pause_.on_grant(moment.now, answer);
   advance(moment);
 }
 

@@ -5,15 +5,19 @@
 #include <vector>
 
 #include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/candidate_memory.h"
+#include "conclave/election/standing/candidate_merit.h"
+#include "conclave/election/standing/candidate_pause.h"
 #include "conclave/election/standing/candidate_place.h"
 #include "conclave/election/standing/candidate_role.h"
 #include "conclave/election/standing/candidate_session.h"
 
 namespace conclave::election {
 
-// The machine of a candidate. It joins three parts: the session, the place in the queue and the
-// role of the service. Each input goes to the part that it concerns, and advance() then lets all
-// parts do whatever has become due.
+// The machine of a candidate. It joins six parts: the session, the role of the service, the
+// memory of past terms, the merit of the service's data, the place in the queue, and the pause.
+// Each input goes to the part that it concerns, and advance() then lets all parts do whatever has
+// become due.
 class CandidateMachine {
  public:
   using Moment = session::Moment;
@@ -24,8 +28,8 @@ class CandidateMachine {
   CandidateMachine& operator=(const CandidateMachine&) = delete;
 
   void set_healthy(Moment moment, bool healthy);
-  void set_rank(Moment moment, Rank rank);
-  void on_report(Moment moment, Report report);
+  void set_rank(Moment moment, Rank rank, std::uint64_t serial = 0);
+  void on_report(Moment moment, Report report, Fence followed = {});
   void quit(Moment moment);
 
   void on_opened(Moment moment, const Result<Link>& link);
@@ -38,6 +42,7 @@ class CandidateMachine {
   void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& answer);
   void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
   void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
+  void on_grant(Moment moment, const Result<Grant>& answer);
   // A lease that was not revoked expires.
   void on_revoke(Moment, const Result<void>&) {}
   // Also starts it.
@@ -48,6 +53,11 @@ class CandidateMachine {
 
  private:
   void advance(Moment moment);
+  void take_stock(Moment moment);
+  bool is_eligible() const;
+  Entry entry() const;
+  void note_stop();
+  bool may_finish(Moment moment);
   void end_at_deadline(Instant now);
   std::optional<StopReason> reason_to_stop(Moment moment);
   SnapshotReader::Interest interest() const;
@@ -58,7 +68,12 @@ class CandidateMachine {
   CandidateContext context_;
   CandidateSession session_{context_};
   CandidateRole role_{context_};
-  CandidatePlace place_{context_, session_, role_};
+  CandidateMemory memory_{context_};
+  CandidateMerit merit_{context_, memory_, role_};
+  CandidatePlace place_{context_, session_, memory_, merit_, role_};
+  CandidatePause pause_{context_, session_, memory_, role_, place_};
+  bool is_vacant_ = true;  // nobody acted as leader in the latest snapshot
+  std::optional<Instant> finishing_since_;
   bool finished_ = false;  // Finished was the last action
 };
 

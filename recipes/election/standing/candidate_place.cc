@@ -1,6 +1,7 @@
 #include "conclave/election/standing/candidate_place.h"
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <utility>
 
@@ -13,6 +14,14 @@ namespace {
 
 // How long a candidate that stops for its own reasons tries to give the turn to a successor.
 constexpr Duration kGivingTimeout = std::chrono::seconds(1);
+// How long the head waits for a better candidate that is about to enter, without a maximum lag.
+constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
+
+std::uint64_t hex_number_at(std::string_view text, std::size_t at) {
+  std::uint64_t number = 0;
+  std::from_chars(text.data() + at, text.data() + text.size(), number, 16);
+  return number;
+}
 
 }  // namespace
 
@@ -25,12 +34,23 @@ bool CandidatePlace::is_asked() const {
   const Snapshot* snapshot = snapshot_as_head();
   const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   return request != nullptr && snapshot->request_revision != cancelled_request_ &&
-         request->to != key_ && snapshot->find(request->to) != nullptr &&
+         !memory_.view().pause && request->to != key_ && snapshot->find(request->to) != nullptr &&
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
 bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
   const bool demotion_fails = role_.state() == CandidateRole::State::demotion_failed;
+  if (ends_unless_resumed_ && state_ != State::catching_up && state_ != State::resuming) {
+    context_.end(std::nullopt);
+    is_eligible = false;
+  }
+  if (is_recording_ && state_ != State::deciding) {
+    is_recording_ = false;
+    memory_.on_stopping("withdrawn");
+    memory_.on_demoted();
+  }
+  // While a service that was left promoted is being demoted, its key keeps the others back.
+  const bool must_leave = !is_eligible && role_.has_stopped();
   switch (state_) {
     case State::out:
       if (is_eligible && role_.has_stopped() &&
@@ -40,12 +60,15 @@ bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
       }
       break;
     case State::waiting:
-      if (!is_eligible) leave();
+      if (must_leave) leave();
       break;
     case State::deciding:
     case State::resuming:
       if (is_eligible) return decide(moment);
-      leave();
+      if (must_leave) leave();
+      break;
+    case State::catching_up:
+      catch_up(moment.now);
       break;
     case State::holding:
       // After a hand-over that failed it keeps the turn, since its service may still be the master.
@@ -90,6 +113,32 @@ void CandidatePlace::enter() {
   // The last key may have gone by a restore; a write finds that out.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
+  takes_back_ = false;
+  context_.actions.emplace_back(Enter{std::move(turn)});
+}
+
+void CandidatePlace::let_go() {
+  state_ = State::out;
+  last_term_ = StopReason::quit;
+}
+
+void CandidatePlace::take_back(const std::string& key, Fence fence) {
+  session::TurnConfig turn;
+  turn.name = context_.config.name;
+  turn.kind = "elect";
+  turn.value = context_.config.value;
+  // These two only spell the key. A turn that needs its own key to exist adopts it and creates
+  // none.
+  turn.lease = static_cast<LeaseId>(hex_number_at(key, context_.keys.queue.size()));
+  turn.nonce = hex_number_at(key, key.rfind('-') + 1);
+  turn.enters_with = key;
+  key_ = key;
+  fence_ = fence;
+  if (ready_.key != key) ready_ = {.key = key};
+  state_ = State::waiting;
+  takes_back_ = true;
+  // The registry's key is on the session's lease now, so the writer answers for it again.
+  session_.invalidate();
   context_.actions.emplace_back(Enter{std::move(turn)});
 }
 
@@ -103,7 +152,8 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   if (turn) {
     on_waiting();
     fence_ = *turn;
-    state_ = State::deciding;
+    state_ = takes_back_ ? State::resuming : State::deciding;
+    has_turn_since_ = now;
     if (!session_.is_foreign()) context_.reader.refresh(now);
     return;
   }
@@ -130,8 +180,12 @@ bool CandidatePlace::decide(session::Moment moment) {
       if (context_.reader.snapshot() != nullptr) leave();
       return false;
     }
-    const bool keeps = resumes || (snapshot->given && !CONCLAVE_PLANTED(passes_given_turn));
-    if (is_asked() || (!keeps && better_than(*snapshot, role_.rank()) != nullptr)) {
+    const bool chooses = !resumes && !is_recording_;
+    if (!resumes && memory_.view().pause && !CONCLAVE_PLANTED(promotes_in_pause)) return false;
+    if (chooses && waits_for_others(moment.now, *snapshot)) return false;
+    // A service that a pause has left promoted has to be demoted in a term before it hands over.
+    const bool is_guarded = takes_back_ || (resumes && is_lag_guarded());
+    if ((is_asked() && !is_guarded) || (chooses && better_waiter(*snapshot) != nullptr)) {
       state_ = State::passing;
       give_by_ = Instant::max();
       give(moment.now);
@@ -145,11 +199,77 @@ bool CandidatePlace::decide(session::Moment moment) {
     context_.is_due(moment.now, moment.now + kPauseAfterLoss);
     return false;
   }
+  memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? merit_.position() : Rank());
+  // Under a maximum lag the next choice depends on this term, so it is stored before it begins.
+  is_recording_ = !resumes && context_.config.max_lag && !memory_.is_stored();
+  if (is_recording_) return false;
+  if (std::exchange(ends_unless_resumed_, false) || resumes) last_term_.reset();
   if (!resumes) ready_ = {.key = key_, .by_operator = given.by_operator, .round = given.round};
   ready_.since_ms = moment.wall_clock_ms;
   state_ = State::holding;
   has_led_ = true;
   return true;
+}
+
+bool CandidatePlace::waits_for_others(Instant now, const Snapshot& snapshot) {
+  const CandidateConfig& config = context_.config;
+  if (!config.remembers || (snapshot.given && snapshot.given->force)) return false;
+  if (!merit_.is_fresh()) return true;
+  if (snapshot.given && snapshot.given->by_operator) return false;
+  if (snapshot.given && !config.max_lag) return false;
+  return is_choice_open(snapshot, memory_.view(), merit_.entry()) &&
+         !context_.is_due(now, has_turn_since_ + (config.max_lag ? config.ttl : kEnteringTimeout));
+}
+
+// A turn that was given is kept, so that changing ranks cannot pass it round for ever. But an older
+// release gives it by rank alone, so it still goes on to a candidate that is in sync.
+const Place* CandidatePlace::better_waiter(const Snapshot& snapshot) const {
+  const Memory& view = memory_.view();
+  const Standing own = Standing::of(view, merit_.entry());
+  const Place* better = better_than(snapshot, view, own);
+  if (better == nullptr || !snapshot.given || CONCLAVE_PLANTED(passes_given_turn)) return better;
+  const bool yields =
+      !snapshot.given->by_operator && !own.in_sync && is_in_sync(view, better->entry.value());
+  return yields ? better : nullptr;
+}
+
+// Whether the pending hand-over has to wait until the successor has caught up.
+bool CandidatePlace::is_lag_guarded() const {
+  const Snapshot* snapshot = snapshot_as_head();
+  const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  return context_.config.max_lag && (request == nullptr || !request->force) &&
+         !CONCLAVE_PLANTED(hands_over_at_once);
+}
+
+void CandidatePlace::catch_up(Instant now) {
+  const bool is_late = context_.is_due(now, give_by_);
+  if (context_.reader.snapshot() == nullptr) {
+    if (is_late && context_.ending) leave();
+    return;
+  }
+  const Snapshot* snapshot = snapshot_as_head();
+  if (snapshot == nullptr) return leave();
+  if (is_asked()) {
+    const std::optional<Entry>& successor = snapshot->find(snapshot->pending_request()->to)->entry;
+    const Rank reached = !successor                     ? Rank()
+                         : successor->candidate.empty() ? successor->rank
+                                                        : successor->position;
+    const Rank needed = merit_.final_position();
+    if (!is_lag_guarded() ||
+        (needed && reached >= needed && has_followed(memory_.view(), successor.value()))) {
+      state_ = State::handing_over;
+      caught_up_request_ = snapshot->request_revision;
+      give_by_ = context_.ending ? now + kGivingTimeout : Instant::max();
+      return give(now);
+    }
+    if (!is_late) return;
+  }
+  cancelled_request_ = snapshot->request_revision;
+  cancelled_as_ = kRequestBehind;
+  state_ = State::resuming;
+  context_.actions.emplace_back(
+      Remark{"the hand-over is cancelled: the successor has not caught up"});
+  context_.reader.refresh(now);
 }
 
 // Once a transaction that gives the turn away may be under way, the candidate never leads on this
@@ -161,9 +281,11 @@ void CandidatePlace::give(Instant now) {
   if (snapshot == nullptr) return leave();
   const Mark* request = is_asked() ? snapshot->pending_request() : nullptr;
   const Place* successor = request != nullptr         ? snapshot->find(request->to)
-                           : state_ == State::passing ? better_than(*snapshot, role_.rank())
+                           : state_ == State::passing ? better_waiter(*snapshot)
                                                       : nullptr;
-  if (successor == nullptr) return leave();
+  const bool is_unchecked = state_ == State::handing_over && is_lag_guarded() &&
+                            snapshot->request_revision != caught_up_request_;
+  if (successor == nullptr || is_unchecked) return leave();
   std::optional<Mark> mark;
   if (!is_store_full_) mark = request != nullptr ? *request : Mark{};
   request_ = context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(mark)));
@@ -205,9 +327,15 @@ void CandidatePlace::on_demoted(Instant now, bool had_failed) {
     return;
   }
   last_term_ = reason;
+  if (state_ == State::holding && reason == StopReason::hand_over && is_lag_guarded()) {
+    state_ = State::catching_up;
+    give_by_ = now + (context_.ending ? kGivingTimeout : context_.config.ttl);
+    ends_unless_resumed_ = !context_.config.stays;
+    return;
+  }
   if (!context_.config.stays) context_.end(std::nullopt);
   if (state_ != State::holding) return;
-  if (reason != StopReason::hand_over && !is_asked()) return leave();
+  if (reason != StopReason::hand_over && (!is_asked() || is_lag_guarded())) return leave();
   if (reason == StopReason::quit) last_term_ = StopReason::hand_over;
   state_ = State::handing_over;
   give_by_ = reason == StopReason::hand_over ? Instant::max() : now + kGivingTimeout;
@@ -225,9 +353,15 @@ void CandidatePlace::answer_request(Instant now) {
   const Mark* request = snapshot->pending_request();
   if (request != nullptr && role_.state() == CandidateRole::State::demotion_failed) {
     cancelled_request_ = snapshot->request_revision;
+    cancelled_as_ = kRequestCancelled;
   }
+  const bool is_entering =
+      request != nullptr && std::ranges::any_of(snapshot->ineligible, [&](const Entry& entry) {
+        return entry.key == request->entry && entry.is_fit();
+      });
   const bool is_cancelled = snapshot->request_revision == cancelled_request_;
-  const bool is_refused = role_.state() == CandidateRole::State::leading && !is_asked();
+  const bool is_refused =
+      role_.state() == CandidateRole::State::leading && !is_asked() && !is_entering;
   const bool is_due = !snapshot->request || (request != nullptr && (is_cancelled || is_refused));
   if (!is_due || !may_send(now)) return;
   const std::string& key = context_.keys.request;
@@ -237,7 +371,7 @@ void CandidatePlace::answer_request(Instant now) {
     txn.success.emplace_back(Delete{.key = key});
   } else {
     Mark answer = *request;
-    answer.outcome = is_cancelled ? kRequestCancelled : kRequestRefused;
+    answer.outcome = is_cancelled ? cancelled_as_ : kRequestRefused;
     txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
   }
   request_ = context_.send(now, std::move(txn));
@@ -246,8 +380,12 @@ void CandidatePlace::answer_request(Instant now) {
 void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
+  const Memory& view = memory_.view();
+  const bool may_ask =
+      state_ == State::waiting && !view.pause &&
+      (has_followed(view, merit_.entry()) || CONCLAVE_PLANTED(preempts_out_of_sync));
   const std::optional<Mark> request =
-      preemption.consider(now, *snapshot, state_ == State::waiting ? key_ : std::string());
+      preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
   context_.is_due(now, preemption.timer());
   if (!request || !may_send(now)) return;
   request_ =

@@ -3,9 +3,12 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "conclave/base/backoff.h"
 #include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/candidate_memory.h"
+#include "conclave/election/standing/candidate_merit.h"
 #include "conclave/election/standing/candidate_role.h"
 #include "conclave/election/standing/candidate_session.h"
 #include "conclave/session/turn/claim_machine.h"
@@ -20,23 +23,30 @@ class CandidatePlace {
   enum class State : std::uint8_t {
     out,
     waiting,
-    // In the next five states its key is the head of the queue, as far as it knows.
+    // In the next six states its key is the head of the queue, as far as it knows.
     deciding,      // it reads whether to keep the turn
-    resuming,      // as `deciding`, but after a cancelled hand-over, so no rank counts
+    resuming,      // as `deciding`, but after a cancelled hand-over or a pause, so no rank counts
     holding,       // from the order to lead until the demotion has succeeded or is given up
     passing,       // it has not led, and gives the turn to a better candidate or on request
+    catching_up,   // it has been demoted, and waits until the successor has all its data
     handing_over,  // it has been demoted, and gives the turn to whoever has asked
     leaving,
   };
 
-  CandidatePlace(CandidateContext& context, CandidateSession& session, const CandidateRole& role)
-      : context_(context), session_(session), role_(role) {}
+  CandidatePlace(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
+                 const CandidateMerit& merit, const CandidateRole& role)
+      : context_(context), session_(session), memory_(memory), merit_(merit), role_(role) {}
 
   // Takes the step that is due. Returns true if the service is to be promoted now.
   bool advance(session::Moment moment, bool is_eligible);
   void answer_request(Instant now);
   // Asks the leader for the turn if `preemption` says so.
   void preempt(Instant now, Preemption& preemption);
+
+  // Forgets its key without deleting it, for a pause. Only while holding.
+  void let_go();
+  // Resumes the term on a key that is on the session's lease again. Only while out.
+  void take_back(const std::string& key, Fence fence);
 
   void on_session_opened(Instant now);
   void on_session_lost();
@@ -54,6 +64,16 @@ class CandidatePlace {
 
   State state() const { return state_; }
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
+  // Whether its term goes on after a pause or a cancelled hand-over, whatever its merit is.
+  bool resumes() const {
+    return state_ == State::resuming || (state_ == State::waiting && takes_back_);
+  }
+  // Whether its latest key is one that a pause has kept, and the promotion has not succeeded yet.
+  bool takes_back() const {
+    return takes_back_ && state_ != State::out && state_ != State::leaving;
+  }
+  void on_promoted() { takes_back_ = false; }
+  Instant may_enter_at() const { return enter_at_; }
   // Whether a request for a hand-over is pending that can be met.
   bool is_asked() const;
   const std::string& key() const { return key_; }
@@ -68,11 +88,17 @@ class CandidatePlace {
   bool may_send(Instant now) { return request_ == 0 && context_.is_due(now, send_at_); }
   void enter();
   bool decide(session::Moment moment);
+  bool waits_for_others(Instant now, const Snapshot& snapshot);
+  const Place* better_waiter(const Snapshot& snapshot) const;
+  bool is_lag_guarded() const;
+  void catch_up(Instant now);
   void give(Instant now);
   void leave();
 
   CandidateContext& context_;
   CandidateSession& session_;
+  CandidateMemory& memory_;
+  const CandidateMerit& merit_;
   const CandidateRole& role_;
 
   State state_ = State::out;
@@ -86,6 +112,12 @@ class CandidatePlace {
   Duration requeue_delay_{};             // 0 until a session has been lost
   Instant give_by_ = Instant::max();     // while is_giving(), it just leaves at this time
   std::int64_t cancelled_request_ = 0;   // the revision of a request that is not to be met
+  std::string_view cancelled_as_;        // the outcome of that request
+  std::int64_t caught_up_request_ = 0;   // the revision of a request whose successor has all data
+  Instant has_turn_since_{};
+  bool takes_back_ = false;
+  bool is_recording_ = false;         // it has chosen itself, and waits until its term is stored
+  bool ends_unless_resumed_ = false;  // it does not stay, and its hand-over may be cancelled
 
   // One transaction at a time gives the turn away, or makes or answers a request.
   std::uint64_t request_ = 0;   // the unanswered one; 0: none

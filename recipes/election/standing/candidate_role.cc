@@ -1,6 +1,5 @@
 #include "conclave/election/standing/candidate_role.h"
 
-#include <cstddef>
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
@@ -10,8 +9,6 @@ namespace {
 
 // How long a demotion waits for the store to take the leader out of the registry.
 constexpr Duration kWithdrawalTimeout = std::chrono::milliseconds(500);
-// Enough of a value to tell who a candidate is that is not in the queue.
-constexpr std::size_t kLabelBytesMax = 200;
 
 }  // namespace
 
@@ -45,7 +42,7 @@ void CandidateRole::lift_penalty_if_due(Instant now) {
 
 bool CandidateRole::may_lead() const {
   const bool inherits = inherits_demotion_ && !CONCLAVE_PLANTED(ignores_inherited_demotion);
-  return is_healthy() && !awaits_rank_ && !inherits;
+  return is_healthy() && !awaits_rank_ && !inherits && !is_cleaning_up_;
 }
 
 Entry CandidateRole::entry() const {
@@ -53,19 +50,40 @@ Entry CandidateRole::entry() const {
   entry.rank = rank();
   if (state_ == State::demotion_failed || inherits_demotion_) {
     entry.hindrance = "its demotion fails";
+  } else if (is_cleaning_up_) {
+    entry.hindrance = "it finishes an earlier demotion";
   } else if (!is_healthy()) {
     entry.hindrance = "not healthy";
   } else if (awaits_rank_) {
     entry.hindrance = "its priority is not known yet";
+  } else if (context_.ending && context_.config.remembers) {
+    entry.hindrance = "it is ending";
   }
   return entry;
 }
 
 void CandidateRole::promote(const std::string& key, Fence fence) {
   state_ = State::promoting;
+  is_busy_following_ = false;
   forget_leader();
   context_.actions.emplace_back(
       Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
+}
+
+void CandidateRole::clean_up() {
+  // The service is at that demotion already.
+  if (inherits_demotion_) return;
+  state_ = State::demoting;
+  stop_reason_ = StopReason::lost;
+  is_cleaning_up_ = true;
+  forget_leader();
+  context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up, .reason = stop_reason_});
+}
+
+void CandidateRole::let_go() {
+  state_ = State::idle;
+  is_letting_go_ = true;
+  context_.actions.emplace_back(Order{.kind = Order::Kind::let_go});
 }
 
 void CandidateRole::demote(Instant now, StopReason reason) {
@@ -100,6 +118,13 @@ void CandidateRole::order_stop() {
 
 void CandidateRole::on_report(Instant now, Report report) {
   const bool acts = state_ == State::promoting || state_ == State::leading;
+  if (is_letting_go_ && (report == Report::out_of_time || report == Report::demotion_failed)) {
+    // The order has come too late, and the service is demoting itself.
+    state_ = State::demoting;
+    stop_reason_ = StopReason::lost;
+    is_cleaning_up_ = true;
+    is_letting_go_ = false;
+  }
   switch (report) {
     case Report::promoted:
       if (state_ != State::promoting) return;
@@ -118,13 +143,17 @@ void CandidateRole::on_report(Instant now, Report report) {
       if (state_ != State::idle) state_ = State::demotion_failed;
       return;
     case Report::demoted:
-      inherits_demotion_ = false;
+      inherits_demotion_ = is_cleaning_up_ = is_letting_go_ = false;
       if (std::exchange(state_, State::idle) == State::idle) return;
       if (stop_reason_ == StopReason::promotion_failed) rests_until_ = now + rests_.next();
       return;
     case Report::followed:
     case Report::following_failed:
       has_followed_ = report == Report::followed && state_ == State::idle;
+      is_busy_following_ = report != Report::followed;
+      return;
+    case Report::let_go:
+      is_letting_go_ = false;
       return;
     case Report::work_ended:
       return;
@@ -136,10 +165,15 @@ void CandidateRole::forget_leader() {
   has_followed_ = false;
 }
 
-void CandidateRole::follow(const Snapshot& snapshot, const std::string& own_key) {
+void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
+                           const std::string& own_key) {
   const CandidateConfig& config = context_.config;
   if (!config.follows || state_ != State::idle) return;
   const Place* leader = snapshot.acting_leader();
+  // A backup may bring back the key of a leader whose term is long over.
+  const Term* term = leader != nullptr ? memory.find(leader->term()) : nullptr;
+  if (config.remembers && (memory.pause || (term != nullptr && term->has_ended())))
+    leader = nullptr;
   // The key of its own last session, or of the process that ran here before it, is no leader.
   const bool is_self = leader != nullptr && leader->kv.value == config.value &&
                        (leader->kv.key == own_key ||
@@ -157,6 +191,7 @@ void CandidateRole::follow(const Snapshot& snapshot, const std::string& own_key)
       follow_order_->fence.revision == kv.create_revision) {
     return;
   }
+  is_busy_following_ = true;
   context_.actions.emplace_back(follow_order_.emplace(Order{.kind = Order::Kind::follow,
                                                             .key = kv.key,
                                                             .value = kv.value,

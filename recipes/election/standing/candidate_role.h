@@ -37,17 +37,31 @@ class CandidateRole {
   void demote(Instant now, StopReason reason);
   // `is_withdrawn`: the store no longer announces the service as leader.
   void finish_withdrawal(Instant now, bool is_withdrawn);
+  // Demotes a service that has no order to lead. Only while idle.
+  void clean_up();
+  // Leaves the service promoted, for a pause. Only while leading.
+  void let_go();
   // `own_key`: the latest key of this candidate in the queue.
-  void follow(const Snapshot& snapshot, const std::string& own_key);
+  void follow(const Snapshot& snapshot, const Memory& memory, const std::string& own_key);
 
   State state() const { return state_; }
   // Whether the service is idle, or has at least tried to demote.
   bool has_stopped() const { return state_ == State::idle || state_ == State::demotion_failed; }
   StopReason stop_reason() const { return stop_reason_; }
   bool is_healthy() const { return health_ == Health::passing; }
+  bool is_ill() const { return health_ == Health::failing; }
+  // Whether the service has yet to confirm let_go().
+  bool is_letting_go() const { return is_letting_go_; }
+  bool is_cleaning_up() const { return is_cleaning_up_; }
+  // The order that the service is to follow now, if any.
+  const std::optional<Order>& follow_order() const { return follow_order_; }
+  // Whether it was told to follow and has not succeeded since. That outlasts the leader's term,
+  // because a hook needs time to end.
+  bool is_busy_following() const { return is_busy_following_; }
   // Whether the service serves as a follower.
   bool is_following() const { return state_ == State::idle && has_followed_; }
-  // Every rule that keeps a candidate from leading belongs here, with its text in entry().
+  // Every state of the service that keeps it from leading belongs here, with its text in entry().
+  // The rules about its data are in candidate_merit.h.
   bool may_lead() const;
   // A service whose promotion has failed does not campaign before this time.
   Instant rests_until() const { return rests_until_; }
@@ -75,6 +89,9 @@ class CandidateRole {
   Preemption preemption_;
   std::optional<Order> follow_order_;  // the last one, for as long as that leader acts
   bool has_followed_ = false;          // the service's last attempt to follow has succeeded
+  bool is_busy_following_ = false;
+  bool is_letting_go_ = false;
+  bool is_cleaning_up_ = false;  // the demotion is not that of a term
 };
 
 }  // namespace conclave::election

@@ -45,7 +45,7 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
 
 void CandidateSession::end_former_sessions(Instant now) {
   if (const std::optional<LeaseId> lease = std::exchange(lost_lease_, std::nullopt)) {
-    context_.actions.emplace_back(machine::SendRevoke{*lease, now + machine::kRequestTimeout});
+    context_.revoke(now, *lease);
   }
   if (is_rolled_back()) {
     context_.actions.emplace_back(
@@ -75,8 +75,8 @@ void CandidateSession::invalidate() {
   if (writer_) writer_->invalidate();
 }
 
-void CandidateSession::publish(Instant now, const Entry& entry, const PublishedRole& role,
-                               const std::string& queue_key) {
+void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded,
+                               const PublishedRole& role, const std::string& queue_key) {
   using Kind = PublishedRole::Kind;
   std::string announced;
   if (writer_ && role.kind == Kind::leader) announced = context_.config.as_leader.key;
@@ -88,10 +88,11 @@ void CandidateSession::publish(Instant now, const Entry& entry, const PublishedR
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot != nullptr && writer.is_published() && snapshot->revision >= writer.revision()) {
     const Place* own = snapshot->find(queue_key);
-    const bool lacks_ready = role.kind == Kind::leader && !snapshot->ready;
+    const bool lacks_ready = !role.ready.empty() && !snapshot->ready;
     if (own != nullptr && (!own->entry || lacks_ready)) invalidate();
   }
-  if (std::optional<Txn> write = writer.keep(now, entry.encode(), role)) {
+  const std::string record_key = is_recorded ? context_.keys.records + entry.candidate : "";
+  if (std::optional<Txn> write = writer.keep(now, entry.encode(), record_key, role)) {
     request_ = context_.send(now, std::move(*write));
   }
   if (announced != watched_key_ && writer.is_published()) {

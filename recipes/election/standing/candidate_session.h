@@ -24,8 +24,9 @@ class CandidateSession {
   // Call this only while the service is not being demoted. Until then the store may have the key of
   // the term, which keeps the other candidates back.
   void end_former_sessions(Instant now);
-  // `queue_key`: the candidate's key in the queue; empty: it has none.
-  void publish(Instant now, const Entry& entry, const PublishedRole& role,
+  // `queue_key`: the candidate's key in the queue; empty: it has none. `is_recorded`: the entry
+  // also replaces the candidate's record.
+  void publish(Instant now, const Entry& entry, bool is_recorded, const PublishedRole& role,
                const std::string& queue_key);
   // Somebody may have deleted one of the keys, so they are written again.
   void invalidate();
@@ -51,6 +52,7 @@ class CandidateSession {
   bool is_foreign() const { return is_foreign_; }
   // Whether the store has no announcement left of an earlier role.
   bool is_withdrawn() const { return !writer_ || writer_->is_withdrawn(); }
+  bool is_written() const { return writer_ && writer_->is_written(); }
   std::string entry_key() const { return writer_ ? writer_->entry_key() : ""; }
   Instant timer() const { return writer_ ? writer_->timer() : Instant::max(); }
 

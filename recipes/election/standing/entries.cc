@@ -23,6 +23,69 @@ std::optional<Mark> mark_about(const Snapshot& snapshot, const KeyValue& kv) {
   return std::nullopt;
 }
 
+// The flags and the term ids of an entry, by their names. Only those that are set are written.
+constexpr std::pair<const char*, bool Entry::*> kEntryFlags[] = {
+    {"changing", &Entry::changing},         {"preempts", &Entry::preempts},
+    {"knows_pauses", &Entry::knows_pauses}, {"must_follow", &Entry::must_follow},
+    {"may_pause", &Entry::may_pause},       {"never_leads", &Entry::never_leads},
+    {"unread", &Entry::is_unread},          {"new", &Entry::is_new},
+    {"has_let_go", &Entry::has_let_go},     {"follow_runs", &Entry::follow_runs},
+    {"follow_fails", &Entry::follow_fails}};
+constexpr std::pair<const char*, TermId Entry::*> kEntryTerms[] = {
+    {"seen", &Entry::seen},
+    {"synced", &Entry::synced},
+    {"failed", &Entry::failed},
+    {"read_after", &Entry::read_after},
+    {"mark_term", &Entry::mark_term}};
+constexpr std::pair<const char*, Rank Entry::*> kEntryNumbers[] = {{"priority", &Entry::rank},
+                                                                   {"position", &Entry::position},
+                                                                   {"mark", &Entry::mark},
+                                                                   {"max_lag", &Entry::max_lag}};
+constexpr std::pair<const char*, std::string Entry::*> kEntryTexts[] = {
+    {"hindrance", &Entry::hindrance}, {"candidate", &Entry::candidate}, {"holds", &Entry::holds}};
+
+// Returns the entry that belongs to a key of the queue. After a pause that may be the entry of a
+// later session, while the entry of a killed process has not expired yet.
+const Entry* entry_for(const Keys& keys, const KeyValue& kv,
+                       const std::map<std::string, Entry>& entries) {
+  const std::string of_its_lease = keys.entries + hex(static_cast<std::uint64_t>(kv.lease)) + "-";
+  const auto named = entries.find(keys.entry_of(kv.key));
+  const Entry* found = named != entries.end() ? &named->second : nullptr;
+  for (const auto& [key, entry] : entries) {
+    if (found != nullptr && found->key.starts_with(of_its_lease)) break;
+    if (entry.holds != kv.key) continue;
+    if (found == nullptr || entry.revision > found->revision || key.starts_with(of_its_lease)) {
+      found = &entry;
+    }
+  }
+  return found;
+}
+
+void take_request(Snapshot& snapshot, const KeyValue& kv) {
+  snapshot.request_revision = kv.mod_revision;
+  std::optional<Mark> request = Mark::decode(kv.value);
+  if (!request) return;
+  for (const Place& place : snapshot.queue) {
+    if (place.entry && place.entry->key == request->entry) request->to = place.kv.key;
+  }
+  if (snapshot.is_head(request->key)) snapshot.request = request;
+  if (!request->outcome.empty()) return;
+  if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
+    snapshot.invitation = request;
+  }
+  // The former leader has died over the request, or the store was too full for the mark.
+  if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
+}
+
+template <class Wanted>
+const Entry* find_entry(const Snapshot& snapshot, Wanted is_wanted) {
+  for (const Place& place : snapshot.queue) {
+    if (place.entry && is_wanted(*place.entry)) return &*place.entry;
+  }
+  const auto found = std::ranges::find_if(snapshot.ineligible, is_wanted);
+  return found == snapshot.ineligible.end() ? nullptr : &*found;
+}
+
 }  // namespace
 
 Keys::Keys(std::string_view name)
@@ -32,7 +95,9 @@ Keys::Keys(std::string_view name)
       signals(root + "s/"),
       ready(signals + "ready"),
       request(signals + "request"),
-      given(signals + "given") {}
+      given(signals + "given"),
+      memory(signals + "memory"),
+      records(root + "m/") {}
 
 std::string Keys::entry(LeaseId lease, std::uint32_t id) const {
   return entries + hex(static_cast<std::uint64_t>(lease)) + "-" + hex(id);
@@ -55,7 +120,8 @@ std::optional<std::string> election_of(std::string_view key) {
     const std::string_view rest = key.substr(kElectionsRoot.size());
     const std::size_t end = rest.find('/');
     if (end == 0 || end == std::string_view::npos) return std::nullopt;
-    if (!rest.substr(end).starts_with("/c/")) return std::nullopt;
+    if (!rest.substr(end).starts_with("/c/") && rest.substr(end) != "/s/memory")
+      return std::nullopt;
     return session::decode_part(rest.substr(0, end));
   }
   if (key.find(kCandidateTag, last) == std::string_view::npos) return std::nullopt;
@@ -65,10 +131,18 @@ std::optional<std::string> election_of(std::string_view key) {
 
 std::string Entry::encode() const {
   session::Fields fields;
-  if (rank) fields.set("priority", *rank);
-  if (changing) fields.set("changing", 1);
-  if (preempts) fields.set("preempts", 1);
-  if (!hindrance.empty()) fields.set("hindrance", hindrance);
+  for (const auto& [name, flag] : kEntryFlags) {
+    if (this->*flag) fields.set(name, 1);
+  }
+  for (const auto& [name, term] : kEntryTerms) {
+    if (this->*term != 0) fields.set(name, this->*term);
+  }
+  for (const auto& [name, member] : kEntryNumbers) {
+    if (const Rank& number = this->*member) fields.set(name, *number);
+  }
+  for (const auto& [name, text] : kEntryTexts) {
+    if (!(this->*text).empty()) fields.set(name, this->*text);
+  }
   return process.encode() + fields.encode();
 }
 
@@ -76,11 +150,26 @@ std::optional<Entry> Entry::decode(std::string_view value) {
   const std::optional<session::Fields> fields = session::Fields::decode(value);
   std::optional<HolderInfo> process = HolderInfo::decode(value);
   if (!fields || !process) return std::nullopt;
-  return Entry{.process = std::move(*process),
-               .rank = fields->has("priority") ? fields->number("priority") : std::nullopt,
-               .changing = fields->has("changing"),
-               .preempts = fields->has("preempts"),
-               .hindrance = fields->text("hindrance")};
+  Entry entry{.process = std::move(*process)};
+  for (const auto& [name, flag] : kEntryFlags) entry.*flag = fields->has(name);
+  for (const auto& [name, term] : kEntryTerms) entry.*term = fields->number(name).value_or(0);
+  for (const auto& [name, number] : kEntryNumbers) {
+    entry.*number = fields->has(name) ? fields->number(name) : std::nullopt;
+  }
+  for (const auto& [name, text] : kEntryTexts) entry.*text = fields->text(name);
+  return entry;
+}
+
+bool Entry::waits_for_better() const {
+  return hindrance.starts_with(kWaitingFor);
+}
+
+bool Entry::is_held_by_max_lag() const {
+  return hindrance == kOutOfSync || hindrance == kBehind || hindrance == kNoPosition;
+}
+
+Mark Mark::given() const {
+  return {.key = to, .by_operator = by_operator, .round = round, .entry = entry, .force = force};
 }
 
 std::string Mark::encode() const {
@@ -91,6 +180,8 @@ std::string Mark::encode() const {
   if (round != 0) fields.set("round", round);
   if (!outcome.empty()) fields.set("outcome", outcome);
   if (since_ms != 0) fields.set("since_ms", since_ms);
+  if (!entry.empty()) fields.set("entry", entry);
+  if (force) fields.set("force", 1);
   return fields.encode();
 }
 
@@ -102,26 +193,35 @@ std::optional<Mark> Mark::decode(std::string_view value) {
               .by_operator = fields->text("by") == "operator",
               .round = std::clamp<std::int64_t>(fields->number("round").value_or(0), 0, 1000),
               .outcome = fields->text("outcome"),
-              .since_ms = fields->number("since_ms").value_or(0)};
+              .since_ms = fields->number("since_ms").value_or(0),
+              .entry = fields->text("entry"),
+              .force = fields->has("force")};
 }
 
 Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
                       const std::vector<KeyValue>& queue_kvs,
                       const std::vector<KeyValue>& own_kvs) {
   std::map<std::string, Entry> entries;
-  for (const KeyValue& kv : own_kvs) {
-    if (!kv.key.starts_with(keys.entries)) continue;
-    if (std::optional<Entry> entry = Entry::decode(kv.value)) entries[kv.key] = std::move(*entry);
-  }
   Snapshot snapshot;
+  for (const KeyValue& kv : own_kvs) {
+    const bool is_record = kv.key.starts_with(keys.records);
+    if (!is_record && !kv.key.starts_with(keys.entries)) continue;
+    std::optional<Entry> entry = Entry::decode(kv.value);
+    if (!entry) continue;
+    entry->key = kv.key;
+    entry->revision = kv.mod_revision;
+    Entry& slot = is_record ? snapshot.records[entry->candidate] : entries[kv.key];
+    slot = std::move(*entry);
+  }
+  snapshot.records.erase("");
   snapshot.revision = revision;
   std::set<std::string> standing;
   for (const KeyValue& kv : queue_kvs) {
     if (!session::is_contender(keys.queue, kv.key, kv.lease)) continue;
     Place& place = snapshot.queue.emplace_back(Place{.kv = kv});
-    if (const auto entry = entries.find(keys.entry_of(kv.key)); entry != entries.end()) {
-      place.entry = entry->second;
-      standing.insert(entry->first);
+    if (const Entry* entry = entry_for(keys, kv, entries)) {
+      place.entry = *entry;
+      standing.insert(entry->key);
     }
   }
   for (auto& [key, entry] : entries) {
@@ -130,13 +230,11 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
   for (const KeyValue& kv : own_kvs) {
     if (kv.key == keys.ready) snapshot.ready = mark_about(snapshot, kv);
     if (kv.key == keys.given) snapshot.given = mark_about(snapshot, kv);
-    if (kv.key != keys.request) continue;
-    snapshot.request = mark_about(snapshot, kv);
-    snapshot.request_revision = kv.mod_revision;
-    // The former leader has died over the request, or the store was too full for the mark.
-    const std::optional<Mark> met = Mark::decode(kv.value);
-    if (!snapshot.given && met && met->outcome.empty() && snapshot.is_head(met->to)) {
-      snapshot.given = Mark{.key = met->to, .by_operator = met->by_operator, .round = met->round};
+    // The keys are sorted, so the request comes after the two above.
+    if (kv.key == keys.request) take_request(snapshot, kv);
+    if (kv.key == keys.memory) {
+      snapshot.memory = Memory::decode(kv.value);
+      snapshot.memory_revision = kv.mod_revision;
     }
   }
   return snapshot;
@@ -156,6 +254,61 @@ const Place* Snapshot::acting_leader() const {
   if (queue.empty()) return nullptr;
   const bool acts = ready || !queue.front().entry || CONCLAVE_PLANTED(follows_unpromoted);
   return acts ? &queue.front() : nullptr;
+}
+
+const Entry* Snapshot::entry_of(std::string_view candidate) const {
+  return find_entry(*this, [&](const Entry& entry) { return entry.candidate == candidate; });
+}
+
+const Entry* Snapshot::holder_of(std::string_view queue_key) const {
+  if (const Place* place = find(queue_key)) return place->entry ? &*place->entry : nullptr;
+  return find_entry(*this, [&](const Entry& entry) { return entry.holds == queue_key; });
+}
+
+const Mark* Snapshot::invitation_for(std::string_view entry_key) const {
+  if (entry_key.empty()) return nullptr;
+  if (given && given->entry == entry_key) return &*given;
+  return invitation && invitation->entry == entry_key ? &*invitation : nullptr;
+}
+
+Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
+  const TermId head = queue.empty() ? 0 : queue.front().term();
+  const Place* leader = acting_leader();
+  if (leader != nullptr && known.find(head) == nullptr) {
+    Term& term = known.terms.emplace_back();
+    term.id = head;
+    term.leader = leader->kv.value.substr(0, kLabelBytesMax);
+    term.began_ms = ready && ready->since_ms != 0 ? ready->since_ms : now_ms;
+    if (leader->entry) term.host = leader->entry->process.host;
+    if (leader->entry) term.candidate = leader->entry->candidate;
+  }
+  // A paused leader makes its key again after the store has lost it.
+  const Term* awaited = known.pause && known.pause->lease == 0 ? known.paused_term() : nullptr;
+  for (Term& term : known.terms) {
+    // A backup may bring back the key of an earlier term, which is over all the same.
+    const bool runs = &term == awaited || (term.id == head && &term == &known.terms.back());
+    if (runs && term.has_ended()) {
+      term.ended_ms = 0;
+      term.reason.clear();
+      term.demoted = false;
+    } else if (!runs && !term.has_ended()) {
+      term.ended_ms = std::max<std::int64_t>(now_ms, 1);
+      if (term.reason.empty()) term.reason = term.candidate.empty() ? kTermUnknown : kTermLost;
+    }
+    if (runs && leader != nullptr && term.id == head) {
+      term.promoted = true;
+      term.fence = {leader->kv.create_revision};
+      const std::optional<Entry>& entry = leader->entry;
+      if (term.candidate.empty() && entry && entry->changing && entry->rank) {
+        term.position = entry->rank;
+      }
+    }
+    const auto record = records.find(term.candidate);
+    if (record == records.end() || record->second.mark_term != term.id) continue;
+    const Entry& own = record->second;
+    term.position = runs && !own.max_lag ? own.mark : std::max(term.position, own.mark);
+  }
+  return known;
 }
 
 }  // namespace conclave::election

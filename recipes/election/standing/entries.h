@@ -1,11 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "conclave/election/standing/memory.h"
 #include "conclave/session/queue.h"
 #include "conclave/store/types.h"
 
@@ -18,9 +20,12 @@ namespace conclave::election {
 //   +elect/<name>/s/ready          the leader's promotion has succeeded, on its lease: a Mark
 //   +elect/<name>/s/request        somebody asks the leader to hand over: a Mark
 //   +elect/<name>/s/given          the turn was passed or handed over: a Mark
+//   +elect/<name>/s/memory         the last terms and a pause, without a lease: a Memory
+//   +elect/<name>/m/<candidate>    a candidate's *record*: its last Entry, without a lease
 //
-// The last two have no lease, because a put on another's lease needs the rights to all its keys.
-// Each names the key of one term, so it means nothing afterwards; the next leader deletes it.
+// A request and a given turn have no lease, because a put on another's lease needs the rights to
+// all its keys. Each names the key of one term, so it means nothing afterwards; the next leader
+// deletes it.
 //
 // <id> is the upper half of the nonce in each queue key of that candidate. So the entry exists
 // before the first of these keys and after the last, and none of them is taken for a foreign one.
@@ -43,9 +48,12 @@ struct Keys {
   std::string ready;
   std::string request;
   std::string given;
+  std::string memory;
+  std::string records;
 };
 
-// The election that a key belongs to, if it is an entry or the queue key of a candidate of ours.
+// The election that a key belongs to, if it is an entry, a memory or the queue key of a candidate
+// of ours.
 std::optional<std::string> election_of(std::string_view key);
 
 // A priority. nullopt, which is below every number: not known, or the last promotion has failed.
@@ -56,11 +64,50 @@ struct Entry {
   Rank rank = 0;
   bool changing = false;  // the rank is not fixed
   bool preempts = false;
-  std::string hindrance{};  // why it may not lead; empty: it may
+  std::string hindrance{};   // why it may not lead; empty: it may
+  bool knows_pauses = true;  // false for release 0.2.0
+
+  // The rest is set only by a candidate that the cluster remembers.
+  std::string candidate{};   // see candidate_id()
+  bool must_follow = false;  // it has a follow hook, and so can be out of sync
+  bool may_pause = false;
+  bool never_leads = false;
+  std::optional<std::int64_t> max_lag{};
+  Rank position{};          // the last one that it has read, whatever its rank is
+  bool is_unread = false;   // the latest reading has failed, or there has been none
+  bool is_new = false;      // it is in its first TTL, and may wait for a better candidate
+  bool has_let_go = false;  // a pause keeps its key, and nothing will demote its service
+  bool follow_runs = false;
+  bool follow_fails = false;
+  TermId seen = 0;        // the latest promoted term that it knows
+  TermId synced = 0;      // the latest term that it has followed
+  TermId failed = 0;      // the latest term that it could not begin to follow
+  TermId read_after = 0;  // `position` was read after this term had ended
+  TermId mark_term = 0;   // its own latest term
+  Rank mark{};            // its position as the leader of that term
+  std::string holds{};    // its key in the queue, if a pause has kept that from an earlier session
+
+  // Of the key from which it was read.
+  std::string key{};
+  std::int64_t revision = 0;
+
+  bool waits_for_better() const;
+  bool is_held_by_max_lag() const;
+  // Whether only the rules that an operator can override keep it out of the queue.
+  bool is_fit() const { return hindrance.empty() || waits_for_better() || is_held_by_max_lag(); }
 
   std::string encode() const;
   static std::optional<Entry> decode(std::string_view value);
 };
+
+// The hindrances that others tell apart. They have no numbers, which would cause a write each time
+// the leader's position moves.
+inline constexpr std::string_view kOutOfSync = "it is not in sync with the last leader";
+inline constexpr std::string_view kBehind = "it lags too far behind the last leader";
+inline constexpr std::string_view kNoPosition = "its position cannot be read";
+inline constexpr std::string_view kWaitingFor = "it waits for a better candidate: ";
+inline constexpr std::string_view kNeverLeads = "it never leads";
+inline constexpr std::string_view kPaused = "the election is paused";
 
 // What a request, a given turn and a ready leader say.
 struct Mark {
@@ -70,7 +117,12 @@ struct Mark {
   std::int64_t round = 0;  // preemptions in a row in which a changing rank took part
   std::string outcome{};   // of a request; empty: it is pending
   std::int64_t since_ms = 0;
+  // The key of the successor's entry. It invites a successor that keeps out of the queue.
+  std::string entry{};
+  bool force = false;  // no maximum lag applies to that successor
 
+  // Of a request: what its successor is told with the turn.
+  Mark given() const;
   std::string encode() const;
   static std::optional<Mark> decode(std::string_view value);
 };
@@ -78,10 +130,21 @@ struct Mark {
 inline constexpr std::string_view kRequestRefused = "refused";
 // The leader's demotion has failed.
 inline constexpr std::string_view kRequestCancelled = "cancelled";
+// The successor has not reached the leader's final position in time.
+inline constexpr std::string_view kRequestBehind = "behind";
 
 struct Place {
   KeyValue kv{};
   std::optional<Entry> entry{};  // nullopt: a foreign candidate
+
+  Leader leader() const {
+    return {kv.key, kv.value, {kv.create_revision}, kv.lease, kv.mod_revision};
+  }
+  TermId term() const { return term_id(kv.key, {kv.create_revision}); }
+  // Who it is, for a message.
+  std::string label() const {
+    return kv.value.empty() ? kv.key : kv.value.substr(0, kLabelBytesMax);
+  }
 };
 
 // An election at one revision.
@@ -94,6 +157,11 @@ struct Snapshot {
   std::optional<Mark> given{};
   std::optional<Mark> request{};
   std::int64_t request_revision = 0;  // of the request's key, whatever it says; 0: there is none
+  // A pending request that names an entry. It is also set while nobody leads.
+  std::optional<Mark> invitation{};
+  Memory memory{};                         // as it is stored; see observe()
+  std::int64_t memory_revision = 0;        // 0: there is none
+  std::map<std::string, Entry> records{};  // by Entry::candidate
 
   // `queue_kvs`: the keys below "<name>/" by create revision. `own_kvs`: those below Keys::root.
   static Snapshot of(const Keys& keys, std::int64_t revision,
@@ -105,6 +173,15 @@ struct Snapshot {
   const Mark* pending_request() const;
   // The head, if others may act on it: its promotion has succeeded, or it is foreign.
   const Place* acting_leader() const;
+  // The entry of a running process of that candidate; of several, one in the queue.
+  const Entry* entry_of(std::string_view candidate) const;
+  // The entry of a running process for which a pause keeps that key.
+  const Entry* holder_of(std::string_view queue_key) const;
+  // The request or the given turn with which an operator has invited that entry's candidate.
+  const Mark* invitation_for(std::string_view entry_key) const;
+  // Adds to `known` what this snapshot shows, and nobody may have recorded yet: that a term has
+  // ended, that a leader acts, and the leader's position.
+  Memory observe(Memory known, std::int64_t now_ms) const;
 };
 
 }  // namespace conclave::election

@@ -12,7 +12,8 @@ EntryWriter::EntryWriter(Keys keys, std::string entry_key, LeaseId lease, Announ
       as_leader_(std::move(as_leader)),
       as_follower_(std::move(as_follower)) {}
 
-std::optional<Txn> EntryWriter::keep(Instant now, std::string entry, const PublishedRole& role) {
+std::optional<Txn> EntryWriter::keep(Instant now, const std::string& entry,
+                                     const std::string& record_key, const PublishedRole& role) {
   if (role != wanted_) {
     wanted_ = role;
     ++wanted_serial_;
@@ -20,7 +21,7 @@ std::optional<Txn> EntryWriter::keep(Instant now, std::string entry, const Publi
   }
   if (now >= retry_at_) retry_at_ = Instant::max();
   if (pending_ || retry_at_ != Instant::max()) return std::nullopt;
-  if (is_published() && entry == stored_entry_) return std::nullopt;
+  if (is_published() && entry + record_key == stored_entry_) return std::nullopt;
   Txn txn;
   only_removes_ = is_full_ && !is_withdrawn();
   // The first write has all removals, too, so a missing right shows before the campaign.
@@ -28,6 +29,7 @@ std::optional<Txn> EntryWriter::keep(Instant now, std::string entry, const Publi
   if (!only_removes_) {
     txn.compares.push_back(modified_at(entry_key_, entry_revision_));
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
+    if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     txn.failure.emplace_back(Get{.key = entry_key_});
     // etcd 3.4 does not look into nested transactions for missing rights. These keys never exist.
     for (const Announcement* what : {&as_leader_, &as_follower_}) {
@@ -35,7 +37,7 @@ std::optional<Txn> EntryWriter::keep(Instant now, std::string entry, const Publi
     }
     if (!is_published()) add_announcements(txn);
   }
-  sent_entry_ = std::move(entry);
+  sent_entry_ = entry + record_key;
   sent_serial_ = wanted_serial_;
   pending_ = true;
   return txn;
@@ -66,7 +68,7 @@ void EntryWriter::add_announcements(Txn& txn) const {
   if (wanted_.kind != PublishedRole::Kind::leader) return;
   Txn guarded;
   guarded.compares.push_back(created_at(wanted_.key, wanted_.fence.revision));
-  announce(guarded, {keys_.ready, wanted_.ready});
+  if (!wanted_.ready.empty()) announce(guarded, {keys_.ready, wanted_.ready});
   announce(guarded, as_leader_);
   guarded.success.emplace_back(Delete{.key = keys_.given});
   txn.success.emplace_back(std::move(guarded));

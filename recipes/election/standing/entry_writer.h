@@ -25,7 +25,8 @@ struct Announcement {
 struct PublishedRole {
   enum class Kind : std::uint8_t { none, leader, follower };
   Kind kind = Kind::none;
-  // Of a leader: its key in the queue, and the value of Keys::ready.
+  // Of a leader: its key in the queue, and the value of Keys::ready. That is empty while a
+  // leader is promoted again after a pause.
   std::string key{};
   Fence fence{};
   std::string ready{};
@@ -42,7 +43,9 @@ class EntryWriter {
               Announcement as_follower);
 
   // Returns the transaction to send, if the store has something else and none is under way.
-  std::optional<Txn> keep(Instant now, std::string entry, const PublishedRole& role);
+  // `record_key`: where a copy of the entry is kept without a lease; empty: nowhere.
+  std::optional<Txn> keep(Instant now, const std::string& entry, const std::string& record_key,
+                          const PublishedRole& role);
   // Somebody may have deleted one of the keys, so the next write has them all.
   void invalidate() { ++wanted_serial_; }
   // Errors: the store has refused; the writer tries again all the same.
@@ -55,6 +58,8 @@ class EntryWriter {
   bool is_published() const { return published_serial_ == wanted_serial_; }
   // Whether it has no other role at least; a full store takes only that half.
   bool is_withdrawn() const { return withdrawn_serial_ == wanted_serial_; }
+  // Whether the store has everything that was last given to keep().
+  bool is_written() const { return is_published() && !pending_ && !stored_entry_.empty(); }
   std::int64_t revision() const { return entry_revision_; }
   Instant timer() const { return retry_at_; }
 

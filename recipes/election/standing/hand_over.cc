@@ -8,19 +8,6 @@
 namespace conclave::election {
 namespace {
 
-constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
-constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
-
-Leader leader_at(const Place& place) {
-  const KeyValue& kv = place.kv;
-  return {kv.key, kv.value, {kv.create_revision}, kv.lease, kv.mod_revision};
-}
-
-std::string who_is(const Place& place) {
-  constexpr std::size_t kBytesMax = 200;
-  return place.kv.value.empty() ? place.kv.key : place.kv.value.substr(0, kBytesMax);
-}
-
 // Of several keys with that value the newest: the others may be of a process that was killed, and
 // the turn would rest with them until their leases end.
 const Place* successor_in(const Snapshot& snapshot, const std::string& value) {
@@ -34,9 +21,18 @@ const Place* successor_in(const Snapshot& snapshot, const std::string& value) {
   return newest;
 }
 
-std::string why_absent(const Snapshot& snapshot, const std::string& value) {
+// ", by 300 (700 against 1000)", or nothing if it is not behind.
+std::string lag_text(const Rank& position, const Rank& mark) {
+  if (!position || !mark || *position >= *mark) return {};
+  return ", by " + std::to_string(lag_of(*position, *mark)) + " (" + std::to_string(*position) +
+         " against " + std::to_string(*mark) + ")";
+}
+
+std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std::string& value) {
   for (const Entry& entry : snapshot.ineligible) {
-    if (entry.process.label == value && !entry.hindrance.empty()) return ": " + entry.hindrance;
+    if (entry.process.label != value || entry.hindrance.empty()) continue;
+    return ": " + entry.hindrance +
+           (entry.hindrance == kBehind ? lag_text(entry.position, memory.mark()) : "");
   }
   return {};
 }
@@ -49,16 +45,18 @@ HandOverMachine::HandOverMachine(HandOverConfig config)
 void HandOverMachine::start(Clocks clocks) {
   if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
   answer_by_ = clocks.now + kFirstAnswerTimeout;
-  reader_.want(clocks.now, SnapshotReader::Interest::queue);
-  advance(clocks.now);
+  reader_.want(clocks.now, SnapshotReader::Interest::entries);
+  advance(clocks);
 }
 
-void HandOverMachine::advance(Instant now) {
+void HandOverMachine::advance(Clocks clocks) {
+  const Instant now = clocks.now;
   if (ended_) return;
   if (now >= send_at_) send_at_ = Instant::max();
   const Snapshot* snapshot = reader_.snapshot();
   if (snapshot != nullptr && !sending_) {
     answer_by_ = Instant::max();
+    memory_ = snapshot->observe(snapshot->memory, clocks.wall_ms);
     may_be_stored_ ? judge(now, *snapshot) : ask(now, *snapshot);
   }
   if (now >= std::min(answer_by_, config_.deadline)) {
@@ -77,69 +75,172 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   if (!config_.own_key.empty() && !snapshot.is_head(config_.own_key)) {
     return fail(Errc::not_held, config_.own_key + " does not lead any more");
   }
-  const Place* successor = successor_in(snapshot, config_.successor);
-  if (successor == nullptr) {
-    return fail(Errc::not_found, config_.successor + " is not standing for " + config_.name +
-                                     why_absent(snapshot, config_.successor));
+  if (memory_.pause) return fail(Errc::would_block, config_.name + " is paused");
+  if (config_.steps_down && (former_ ? !snapshot.is_head(former_->key) : snapshot.queue.empty())) {
+    return fail(Errc::not_found,
+                former_ ? "the leader's term has ended meanwhile" : "nobody leads " + config_.name);
   }
+  const Place* successor = choose(snapshot);
+  if (successor == nullptr) return invite(now, snapshot);
+  invited_.clear();
   const Place& head = snapshot.queue.front();
   const Mark* pending = snapshot.pending_request();
   if (pending != nullptr && pending->to != successor->kv.key &&
       (pending->by_operator || successor == &head)) {
     const Place* other = snapshot.find(pending->to);
     return fail(Errc::would_block, "another hand-over is under way" +
-                                       (other != nullptr ? ", to " + who_is(*other) : ""));
+                                       (other != nullptr ? ", to " + other->label() : ""));
   }
   if (successor != &head && config_.own_key.empty() && snapshot.given &&
       snapshot.given->by_operator && snapshot.acting_leader() == nullptr) {
-    return fail(Errc::would_block, "another hand-over is under way, to " + who_is(head));
+    return fail(Errc::would_block, "another hand-over is under way, to " + head.label());
   }
   successor_key_ = successor->kv.key;
   if (successor == &head) {
     if (snapshot.acting_leader() != nullptr || !config_.own_key.empty()) {
-      end(HandOver{.former = leader_at(head), .leader = leader_at(head)});
+      end(HandOver{.former = head.leader(), .leader = head.leader()});
     }
     return;
   }
   if (const Place* obstacle = obstacle_before(snapshot, successor_key_)) {
-    const std::string who = obstacle == &head ? "the leader " + who_is(head)
-                                              : who_is(*obstacle) + ", which stands ahead,";
+    const std::string who = obstacle == &head ? "the leader " + head.label()
+                                              : obstacle->label() + ", which stands ahead,";
     return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
                                     "an older release, or has no right to " + keys_.root);
   }
-  if (send_at_ != Instant::max()) return;
-  former_ = leader_at(head);
-  earlier_request_ = snapshot.request_revision;
-  if (pending != nullptr && pending->by_operator) {
+  if (send_at_ != Instant::max() || !check_lag(snapshot, successor->entry)) return;
+  if (pending != nullptr && pending->by_operator && (pending->force || !config_.force)) {
+    former_ = head.leader();
     may_be_stored_ = is_stored_ = true;
     return judge(now, snapshot);
   }
+  Mark request{.by_operator = true, .force = config_.force};
+  if (config_.force && successor->entry) request.entry = successor->entry->key;
+  send(now, snapshot, request_txn(keys_, snapshot, *successor, std::move(request)));
+}
+
+// Null: no successor is in the queue.
+const Place* HandOverMachine::choose(const Snapshot& snapshot) {
+  if (!config_.steps_down) return successor_in(snapshot, config_.successor);
+  const Place* best = better_than(snapshot, memory_, kAnyStanding);
+  if (best == nullptr && snapshot.queue.size() > 1) best = &snapshot.queue[1];
+  if (best != nullptr) config_.successor = best->kv.value;
+  return best;
+}
+
+// Asks for a successor that keeps out of the queue by a rule which the operator may override.
+void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
+  const Entry* best = nullptr;
+  for (const Entry& entry : snapshot.ineligible) {
+    if (!config_.steps_down && entry.process.label != config_.successor.substr(0, kLabelBytesMax))
+      continue;
+    if (!entry.waits_for_better() && !(config_.force && entry.is_held_by_max_lag())) continue;
+    if (best == nullptr || Standing::of(memory_, entry) > Standing::of(memory_, *best))
+      best = &entry;
+  }
+  if (best == nullptr && config_.steps_down) {
+    std::string why = "no other candidate could lead " + config_.name;
+    for (const Entry& entry : snapshot.ineligible) {
+      why += "; " + entry.process.label + why_absent(snapshot, memory_, entry.process.label);
+    }
+    return fail(Errc::not_found, why);
+  }
+  if (best == nullptr) {
+    return fail(Errc::not_found, config_.successor + " is not standing for " + config_.name +
+                                     why_absent(snapshot, memory_, config_.successor));
+  }
+  for (const Place& place : snapshot.queue) {
+    if (place.entry && (place.entry->knows_pauses || !snapshot.is_head(place.kv.key))) continue;
+    return fail(Errc::mismatch, place.label() + " cannot let " + best->process.label +
+                                    " pass: it is another client or an older release");
+  }
+  const Mark* pending = snapshot.pending_request();
+  if (pending != nullptr && pending->by_operator && pending->entry != best->key) {
+    return fail(Errc::would_block, "another hand-over is under way");
+  }
+  if (send_at_ != Instant::max()) return;
+  if (config_.steps_down) config_.successor = best->process.label;
+  invited_ = best->key;
+  successor_key_.clear();
+  Mark request{.by_operator = true, .entry = invited_, .force = config_.force};
+  Txn txn;
+  txn.compares = {exists(invited_), modified_at(keys_.request, snapshot.request_revision)};
+  if (!snapshot.queue.empty()) {
+    request.key = snapshot.queue.front().kv.key;
+    txn.compares.push_back(created_at(request.key, snapshot.queue.front().kv.create_revision));
+  }
+  txn.success.emplace_back(Put{.key = keys_.request, .value = request.encode()});
+  send(now, snapshot, std::move(txn));
+}
+
+// Returns whether the hand-over may go ahead.
+bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<Entry>& successor) {
+  if (config_.force) return true;
+  const std::optional<Entry>& leader = snapshot.queue.front().entry;
+  const bool is_guarded = leader && leader->max_lag;
+  const Rank position = successor && successor->changing ? successor->rank : Rank();
+  std::string doubt;
+  if (successor && !has_followed(memory_, *successor)) {
+    doubt = " is not in sync with the leader";
+  } else if (is_guarded && !(successor && (successor->max_lag || position))) {
+    doubt = " reports no position";
+  } else if (const std::string lag = lag_text(position, memory_.mark());
+             !is_guarded && !lag.empty()) {
+    doubt = " was behind the leader at the last reading" + lag;
+  }
+  if (doubt.empty()) return true;
+  if (is_guarded) {
+    fail(Errc::not_found, config_.successor + doubt);
+  } else if (!std::exchange(has_warned_, true)) {
+    actions_.emplace_back(Warning{config_.successor + doubt + "; it may lack the newest data"});
+  }
+  return !is_guarded;
+}
+
+void HandOverMachine::send(Instant now, const Snapshot& snapshot, Txn txn) {
+  former_ = snapshot.queue.empty() ? Leader{} : snapshot.queue.front().leader();
+  earlier_request_ = snapshot.request_revision;
   sending_ = true;
-  actions_.emplace_back(
-      machine::SendTxn{0, request_txn(keys_, snapshot, *successor, {.by_operator = true}),
-                       now + machine::kRequestTimeout});
+  // A pause that has come meanwhile would leave the request unanswered.
+  txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
+  actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
 }
 
 void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
   const Leader former = former_.value();
+  const Place* invited = nullptr;
+  for (const Place& place : snapshot.queue) {
+    if (place.entry && place.entry->key == invited_) invited = &place;
+  }
+  if (invited != nullptr && !successor_had_turn_) successor_key_ = invited->kv.key;
   if (snapshot.is_head(successor_key_)) {
     is_stored_ = successor_had_turn_ = true;
     if (const Place* leader = snapshot.acting_leader()) {
-      end(HandOver{.former = former, .leader = leader_at(*leader)});
+      end(HandOver{.former = former, .leader = leader->leader()});
     }
     return;
   }
   if (!snapshot.is_head(former.key)) {
+    if (!invited_.empty() && !successor_had_turn_ && snapshot.acting_leader() == nullptr) {
+      const bool is_entering = invited != nullptr ||
+                               std::ranges::any_of(snapshot.ineligible, [this](const Entry& entry) {
+                                 return entry.key == invited_ && entry.is_fit();
+                               });
+      if (is_entering && snapshot.invitation_for(invited_) != nullptr) return;
+      if (!is_stored_) return ask(now, snapshot);
+    }
     const std::string what =
         successor_had_turn_ ? " was given the turn and has not kept it: its promotion has failed"
                               ", or its term has ended at once"
                             : " does not lead: it or the leader has left the queue meanwhile";
     const std::string next =
-        snapshot.queue.empty() ? "nobody leads" : "the turn is with " + who_is(snapshot.queue[0]);
+        snapshot.queue.empty() ? "nobody leads" : "the turn is with " + snapshot.queue[0].label();
     return end(Error{Errc::refused, config_.successor + what + "; " + next});
   }
   const std::optional<Mark>& request = snapshot.request;
-  const bool is_ours = request && request->by_operator && request->to == successor_key_;
+  const bool is_ours =
+      request && request->by_operator &&
+      (invited_.empty() ? request->to == successor_key_ : request->entry == invited_);
   if (is_ours && request->outcome.empty()) {
     is_stored_ = true;
     if (!config_.own_key.empty()) end(HandOver{.former = former, .leader = former});
@@ -150,11 +251,17 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
     if (snapshot.request_revision != earlier_request_) may_be_stored_ = false;
     return ask(now, snapshot);
   }
+  if (is_ours && request->outcome == kRequestBehind) {
+    return end(Error{Errc::refused, "the hand-over is cancelled: " + config_.successor +
+                                        " has not reached the final position of " +
+                                        snapshot.queue.front().label() +
+                                        " in time, which is promoted again"});
+  }
   const bool was_refused = is_ours && request->outcome == kRequestRefused;
   end(Error{Errc::refused,
             "the hand-over is cancelled: " +
                 (was_refused ? config_.successor + " has left the queue; the leader stays"
-                             : "the demotion of " + who_is(snapshot.queue.front()) +
+                             : "the demotion of " + snapshot.queue.front().label() +
                                    " has failed; it keeps the turn, and repeats the demotion")});
 }
 
@@ -169,25 +276,25 @@ void HandOverMachine::on_txn(Clocks clocks, std::uint64_t, const Result<TxnResul
     return end(answer.error());
   }
   reader_.refresh(clocks.now);
-  advance(clocks.now);
+  advance(clocks);
 }
 
 void HandOverMachine::on_get(Clocks clocks, std::uint64_t request,
                              const Result<GetResult>& answer) {
   const Result<void> read = reader_.on_get(clocks.now, request, answer);
   if (!read) end(read.error());
-  advance(clocks.now);
+  advance(clocks);
 }
 
 void HandOverMachine::on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
   const Result<void> heard = reader_.on_watch(clocks.now, watch, notice);
   if (!heard) end(heard.error());
-  advance(clocks.now);
+  advance(clocks);
 }
 
 void HandOverMachine::on_timer(Clocks clocks) {
   reader_.on_timer(clocks.now);
-  advance(clocks.now);
+  advance(clocks);
 }
 
 void HandOverMachine::give_up(Clocks, bool) {

@@ -17,6 +17,8 @@ namespace conclave::election {
 struct HandOverConfig {
   std::string name{};
   std::string successor{};  // its value
+  bool steps_down = false;  // the best other candidate is the successor
+  bool force = false;
   Instant deadline = Instant::max();
   // For a leader that asks itself: its key. The machine then ends once the request is stored.
   std::string own_key{};
@@ -30,9 +32,12 @@ class HandOverMachine {
   using Clocks = machine::Clocks;
   using Value = HandOver;
   using Ended = machine::Ended<HandOver>;
-  using Fact = std::variant<Ended>;
+  struct Warning {
+    std::string text;
+  };
+  using Fact = std::variant<Warning, Ended>;
   using Action = std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch,
-                              machine::StopWatch, Ended>;
+                              machine::StopWatch, Warning, Ended>;
 
   explicit HandOverMachine(HandOverConfig config);
 
@@ -48,8 +53,12 @@ class HandOverMachine {
   Instant timer() const;
 
  private:
-  void advance(Instant now);
+  void advance(Clocks clocks);
   void ask(Instant now, const Snapshot& snapshot);
+  const Place* choose(const Snapshot& snapshot);
+  void invite(Instant now, const Snapshot& snapshot);
+  bool check_lag(const Snapshot& snapshot, const std::optional<Entry>& successor);
+  void send(Instant now, const Snapshot& snapshot, Txn txn);
   void judge(Instant now, const Snapshot& snapshot);
   void fail(Errc code, const std::string& why);
   void end(Result<HandOver> result);
@@ -65,7 +74,10 @@ class HandOverMachine {
   bool is_stored_ = false;
   std::int64_t earlier_request_ = 0;  // the revision of the request's key before ours
   std::optional<Leader> former_;
+  Memory memory_;  // of the latest snapshot
   std::string successor_key_;
+  std::string invited_;  // the entry of a successor that was not in the queue
+  bool has_warned_ = false;
   bool successor_had_turn_ = false;
   bool ended_ = false;
 };

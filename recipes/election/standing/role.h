@@ -21,10 +21,16 @@ enum class StopReason : std::uint8_t {
 
 struct Order {
   enum class Kind : std::uint8_t {
-    lead,    // promote; it comes again only after Report::demoted
+    lead,    // promote; it comes again only after Report::demoted or `let_go`
     stop,    // demote; it comes again if the reason becomes more urgent
     follow,  // it replaces an earlier one that is still due
-    wait,    // nobody leads, so an earlier `follow` is due no more
+    wait,    // nobody leads, or the election is paused; an attempt to follow is terminated
+    // Demote although no `lead` came before, because an earlier process or a pause has left the
+    // service promoted. It ends with Report::demoted, and a failure is reported as after `stop`.
+    clean_up,
+    // The election is paused. The term is over for the service's guardian, but the service is not
+    // demoted. The next order is `lead` or `clean_up`.
+    let_go,
   };
   Kind kind = Kind::wait;
   StopReason reason = StopReason::quit;
@@ -43,9 +49,11 @@ enum class Report : std::uint8_t {
   out_of_time,
   work_ended,       // what it does as leader is over, and so is the candidacy
   demotion_failed,  // the service repeats it
-  demoted,          // comes once for each Order::Kind::lead
+  demoted,          // comes once for each `clean_up`, and for each `lead` without a `let_go`
   followed,
   following_failed,  // the service repeats it
+  // Answers Order::Kind::let_go, unless the demotion had begun by itself; then `demoted` comes.
+  let_go,
 };
 
 }  // namespace conclave::election

@@ -37,15 +37,85 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   return nullptr;
 }
 
-const Place* better_than(const Snapshot& snapshot, const Rank& rank) {
+bool has_followed(const Memory& memory, const Entry& entry) {
+  const Term* last = memory.last_promoted();
+  return !entry.must_follow || last == nullptr || entry.synced == last->id ||
+         last->candidate == entry.candidate;
+}
+
+bool is_in_sync(const Memory& memory, const Entry& entry) {
+  if (has_followed(memory, entry) || CONCLAVE_PLANTED(everybody_is_in_sync)) return true;
+  const Term* last = memory.last_promoted();
+  if (last->has_ended() || entry.failed == last->id) return false;
+  const Term* before = memory.last_promoted(1);
+  return entry.synced == (before != nullptr ? before->id : kBeforeAnyTerm) &&
+         (before == nullptr || before->candidate != entry.candidate);
+}
+
+Standing Standing::of(const Memory& memory, const Entry& entry) {
+  return {is_in_sync(memory, entry), entry.rank, !entry.follow_runs};
+}
+
+const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
+                             const std::map<std::string, Entry>& records, const Entry& own,
+                             bool positions_move) {
+  if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
+  const Term* last = memory.last_promoted();
+  const Entry* best = nullptr;
+  Standing highest{is_in_sync(memory, own), own.rank};
+  for (const auto& [candidate, record] : records) {
+    if (candidate == own.candidate || record.never_leads) continue;
+    const Entry* running = snapshot.entry_of(candidate);
+    Standing standing{is_in_sync(memory, record), record.position};
+    if (running != nullptr && running->is_fit() && !running->is_unread) {
+      const bool is_queued = std::ranges::any_of(snapshot.queue, [&](const Place& place) {
+        return place.entry && place.entry->key == running->key;
+      });
+      if (is_queued || running->is_held_by_max_lag()) continue;
+      standing.rank = running->rank;
+    } else if (positions_move && last != nullptr && last->candidate == candidate &&
+               !last->demoted) {
+      return &record;
+    }
+    if (standing <= highest) continue;
+    best = &record;
+    highest = standing;
+  }
+  return best;
+}
+
+bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+  const TermId ended = memory.vacant_after();
+  const Term* last = memory.last_promoted();
+  const auto is_unheard = [&](const Entry& entry) {
+    if (!own.max_lag || !entry.max_lag || ended == 0 || entry.read_after == ended) return false;
+    // The last leader's final position raises the mark, even if that leader is not coming back.
+    const bool has_led = last != nullptr && last->candidate == entry.candidate;
+    return (has_led || (entry.is_fit() && is_in_sync(memory, entry))) &&
+           !CONCLAVE_PLANTED(chooses_by_old_positions);
+  };
+  const auto is_coming = [&](const Entry& entry) {
+    return (entry.is_new || (own.max_lag && entry.max_lag)) &&
+           (entry.hindrance.empty() || entry.waits_for_better()) &&
+           Standing::of(memory, entry) > Standing::of(memory, own);
+  };
+  for (std::size_t i = 1; i < snapshot.queue.size(); ++i) {
+    const std::optional<Entry>& entry = snapshot.queue[i].entry;
+    if (entry && is_unheard(*entry)) return true;
+  }
+  return std::ranges::any_of(snapshot.ineligible, is_unheard) ||
+         std::ranges::any_of(snapshot.ineligible, is_coming);
+}
+
+const Place* better_than(const Snapshot& snapshot, const Memory& memory,
+                         std::optional<Standing> standing) {
   if (CONCLAVE_PLANTED(ignores_priority)) return nullptr;
   const Place* best = nullptr;
-  Rank highest = rank;
   for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
     const std::optional<Entry>& entry = snapshot.queue[i].entry;
-    if (!entry || !entry->hindrance.empty() || entry->rank <= highest) continue;
+    if (!entry || !entry->hindrance.empty() || Standing::of(memory, *entry) <= standing) continue;
     best = &snapshot.queue[i];
-    highest = entry->rank;
+    standing = Standing::of(memory, *entry);
   }
   return best;
 }
@@ -69,9 +139,8 @@ Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successo
   txn.success.emplace_back(Delete{.key = snapshot.queue.front().kv.key});
   if (mark) {
     txn.success.emplace_back(Delete{.key = keys.request});
-    const Mark given{
-        .key = successor.kv.key, .by_operator = mark->by_operator, .round = mark->round};
-    txn.success.emplace_back(Put{.key = keys.given, .value = given.encode()});
+    mark->to = successor.kv.key;
+    txn.success.emplace_back(Put{.key = keys.given, .value = mark->given().encode()});
   }
   return txn;
 }

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <chrono>
+#include <compare>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,9 +20,38 @@ namespace conclave::election {
 // there is none, so the turn can be given to `key`.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
-// The waiter with the highest rank above `rank` that can be given the turn; of equals the first.
-// Null: none.
-const Place* better_than(const Snapshot& snapshot, const Rank& rank);
+// Whether the candidate has led or followed in the last term that was promoted, or has no need to.
+bool has_followed(const Memory& memory, const Entry& entry);
+// As has_followed(), but a candidate that followed the term before stays in sync while the last
+// term runs, until its follow hook fails.
+bool is_in_sync(const Memory& memory, const Entry& entry);
+
+// The order of candidates. The greater one leads.
+struct Standing {
+  bool in_sync = true;
+  Rank rank{};
+  bool is_idle = true;  // its follow hook is not running
+
+  static Standing of(const Memory& memory, const Entry& entry);
+  friend auto operator<=>(const Standing&, const Standing&) = default;
+};
+// Below the standing of every candidate.
+inline constexpr std::optional<Standing> kAnyStanding;
+
+// The best waiter above `standing` that can be given the turn; of equals the first. Null: none.
+const Place* better_than(const Snapshot& snapshot, const Memory& memory,
+                         std::optional<Standing> standing);
+
+// A remembered candidate that is better than `own`, but is absent, unhealthy or without a position.
+// Null: none. With `positions_move`, a last leader counts as better if its term had no orderly end,
+// because it may have gone on writing after the store last heard of it.
+const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
+                             const std::map<std::string, Entry>& records, const Entry& own,
+                             bool positions_move);
+
+// Whether the head, whose entry is `own`, should give others a moment before it chooses: one that
+// has yet to read its position after the last term, or a better one that is about to enter.
+bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 
 // Asks the head to hand over, if it still leads, the successor is still queued, and no other
 // request has come since the snapshot.

@@ -1,0 +1,82 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "conclave/base/backoff.h"
+#include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/memory.h"
+#include "conclave/session/turn/claim_machine.h"
+
+namespace conclave::election {
+
+// What a candidate knows of the election's past. It adds the candidate's own terms and whatever it
+// sees of others, and writes whenever the store says less. A store that was wiped or restored is
+// only a special case of that.
+//
+// For a candidate without CandidateConfig::remembers it only reads.
+class CandidateMemory {
+ public:
+  explicit CandidateMemory(CandidateContext& context) : context_(context) {}
+
+  // Takes the newest snapshot into account. Returns whether view() may have changed.
+  bool update(session::Moment moment);
+  void write_if_due(Instant now);
+  // Ignores the answers to requests of others.
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  // The next session may be with another store.
+  void on_session_changed() { revision_.reset(); }
+
+  // The candidate's own term. It begins again after a pause or a cancelled hand-over.
+  void begin_term(session::Moment moment, const std::string& key, Fence fence, Rank position);
+  void on_promoted();
+  // The first reason counts.
+  void on_stopping(std::string reason);
+  void on_demoted();
+  void on_let_go() { owes_demotion_ = true; }
+
+  const Memory& view() const { return view_; }
+  // What the cluster remembers of each candidate, by its id.
+  const std::map<std::string, Entry>& records() const { return records_; }
+  bool has_read() const { return has_read_; }
+  // Whether view() includes a snapshot of the present session.
+  bool is_current() const { return revision_.has_value(); }
+  // Whether the store has all of view(), as of the newest snapshot.
+  bool is_stored() const { return is_current() && is_stored_ && !has_changed_; }
+  // The latest term that this process answers for: its own, or one that it has inherited. 0: none.
+  TermId own_term() const { return own_term_; }
+  // Whether the service may be promoted although it has no order to lead.
+  bool owes_demotion() const { return owes_demotion_; }
+  // Whether this process has finished a demotion that the store does not know of.
+  bool has_unrecorded_demotion() const;
+
+ private:
+  void inherit_term();
+  void add_repairs(Instant now, const Snapshot& snapshot, Txn& txn);
+  void add_pruning(const Snapshot& snapshot, Txn& txn) const;
+
+  CandidateContext& context_;
+  Memory view_;
+  std::map<std::string, Entry> records_;
+  bool has_read_ = false;                 // never reset
+  std::optional<std::int64_t> revision_;  // of the snapshot in `view_`
+  bool has_changed_ = false;              // the own term has, since update()
+  bool is_stored_ = true;
+  bool went_back_ = false;
+
+  TermId own_term_ = 0;
+  bool is_inherited_ = false;
+  std::string reason_;
+  bool is_demoted_ = false;
+  bool owes_demotion_ = false;
+
+  std::uint64_t request_ = 0;       // the unanswered write; 0: none
+  std::int64_t written_over_ = -1;  // the revision that the last write has compared
+  Instant retry_at_{};              // it writes over the same revision no earlier
+  std::optional<Instant> differs_since_;
+  Backoff backoff_ = machine::kRetryBackoff;
+};
+
+}  // namespace conclave::election

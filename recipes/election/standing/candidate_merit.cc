@@ -1,0 +1,195 @@
+#include "conclave/election/standing/candidate_merit.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/standing/succession.h"
+
+namespace conclave::election {
+namespace {
+
+// While a hand-over waits for a position, it is read this often.
+constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
+// A candidate with a deadline stops waiting this long before it, to have time for its campaign.
+constexpr Duration kCampaignTime = std::chrono::seconds(1);
+
+}  // namespace
+
+CandidateMerit::CandidateMerit(CandidateContext& context, const CandidateMemory& memory,
+                               const CandidateRole& role)
+    : context_(context),
+      memory_(memory),
+      role_(role),
+      is_unread_(context.config.awaits_rank || !context.config.rank) {
+  if (!is_unread_) facts_.position = context.config.rank;
+}
+
+void CandidateMerit::on_position(Rank position, std::uint64_t serial) {
+  if (position && !is_unread_ && position != facts_.position) has_moved_ = true;
+  is_unread_ = !position;
+  if (position) facts_.position = position;
+  is_judged_ = false;
+  answered_serial_ = std::max(answered_serial_, serial);
+  if (serial >= needed_serial_) facts_.read_after = to_read_after_;
+}
+
+void CandidateMerit::on_following(TermId term, bool succeeded) {
+  facts_.follow_fails = !succeeded;
+  if (succeeded || CONCLAVE_PLANTED(failed_follower_is_in_sync)) {
+    facts_.synced = term;
+  } else if (facts_.synced != term) {
+    facts_.failed = term;
+  }
+}
+
+Entry CandidateMerit::entry() const {
+  const CandidateConfig& config = context_.config;
+  Entry entry = role_.entry();
+  if (!config.remembers) return entry;
+  entry.candidate = context_.candidate;
+  entry.must_follow = config.has_follow_hook;
+  entry.may_pause = config.may_pause;
+  entry.never_leads = config.never_leads;
+  entry.max_lag = config.max_lag;
+  entry.position = facts_.position;
+  entry.is_unread = is_unread_;
+  entry.is_new = facts_.is_new;
+  entry.seen = facts_.seen;
+  entry.synced = facts_.synced;
+  entry.failed = facts_.failed;
+  entry.follow_runs = config.has_follow_hook && role_.is_busy_following();
+  entry.follow_fails = entry.follow_runs && facts_.follow_fails;
+  entry.mark = facts_.mark;
+  entry.mark_term = facts_.mark_term;
+  entry.read_after = facts_.read_after;
+  return entry;
+}
+
+void CandidateMerit::advance(Instant now, const Situation& situation) {
+  const CandidateConfig& config = context_.config;
+  if (config.never_leads) hindrance_ = kNeverLeads;
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!config.remembers || !memory_.is_current() || snapshot == nullptr) return;
+  note_terms();
+  const Mark* request = snapshot->pending_request();
+  const bool is_successor = request != nullptr && !situation.queue_key.empty() &&
+                            request->to == situation.queue_key &&
+                            memory_.view().vacant_after() == 0;
+  if (config.max_lag) {
+    ask_for_position(now, situation, is_successor && !snapshot->ready);
+    // A running leader's position moves on between two readings, so only a new reading can show
+    // that this candidate has fallen behind. A successor stays, because the leader waits for it.
+    const bool is_final = memory_.view().vacant_after() != 0 && is_fresh();
+    if (is_final || is_behind_ || (!is_judged_ && !is_successor)) is_behind_ = is_behind();
+    is_judged_ = true;
+  }
+  const std::string before = std::exchange(hindrance_, find_hindrance(now, *snapshot, situation));
+  if (hindrance_ != before && !hindrance_.empty() && hindrance_ != kPaused && role_.may_lead() &&
+      role_.state() == CandidateRole::State::idle && snapshot->acting_leader() == nullptr) {
+    context_.actions.emplace_back(Remark{"not campaigning: " + hindrance_});
+  }
+}
+
+void CandidateMerit::note_terms() {
+  const Memory& view = memory_.view();
+  const auto record = memory_.records().find(context_.candidate);
+  if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) {
+    const Entry& earlier = record->second;
+    facts_.synced = earlier.synced;
+    facts_.failed = earlier.failed;
+    facts_.mark = earlier.mark;
+    facts_.mark_term = earlier.mark_term;
+    if (!facts_.position) facts_.position = earlier.position;
+  }
+  const Term* last = view.last_promoted();
+  if (last == nullptr) facts_.synced = kBeforeAnyTerm;
+  if (last != nullptr) facts_.seen = last->id;
+
+  // The mark is kept apart from the position, which falls if the service loses its data.
+  const bool is_monotonic = context_.config.max_lag.has_value();
+  const Term* own = view.find(memory_.own_term());
+  if (own == nullptr || own->has_ended()) {
+    own = is_monotonic && last != nullptr && last->candidate == context_.candidate ? last : nullptr;
+  }
+  if (own == nullptr) return;
+  if (std::exchange(facts_.mark_term, own->id) != own->id) facts_.mark.reset();
+  if (is_unread_ || !role_.entry().changing) return;
+  facts_.mark = is_monotonic ? std::max(facts_.mark, facts_.position) : facts_.position;
+}
+
+void CandidateMerit::ask_for_position(Instant now, const Situation& situation, bool is_successor) {
+  TermId ended = situation.catches_up ? memory_.own_term() : memory_.view().vacant_after();
+  // A leader's position is final only after its demotion.
+  if (!role_.has_stopped()) ended = 0;
+  const bool is_new = std::exchange(to_read_after_, ended) != ended;
+  if (is_new) facts_.read_after = 0;
+  const bool is_awaited = is_successor || (situation.catches_up && is_unread_);
+  if (is_new && ended != 0) {
+    needed_serial_ = asked_serial_ + 1;
+  } else if (!is_awaited || answered_serial_ < asked_serial_ ||
+             !context_.is_due(now, ask_again_at_)) {
+    return;
+  }
+  ask_again_at_ = now + kCatchUpInterval;
+  context_.actions.emplace_back(ReadPosition{++asked_serial_});
+}
+
+bool CandidateMerit::is_fresh() const {
+  if (!context_.config.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
+  const TermId ended = memory_.view().vacant_after();
+  return ended == 0 || facts_.read_after == ended;
+}
+
+Rank CandidateMerit::final_position() const {
+  const bool is_read = facts_.read_after == memory_.own_term() && !is_unread_;
+  return is_read ? facts_.mark : std::nullopt;
+}
+
+bool CandidateMerit::is_behind() const {
+  const Rank mark = memory_.view().mark();
+  if (!mark || !facts_.position || CONCLAVE_PLANTED(ignores_max_lag)) return false;
+  return lag_of(*facts_.position, *mark) > context_.config.max_lag;
+}
+
+std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot,
+                                           const Situation& situation) {
+  const CandidateConfig& config = context_.config;
+  const Memory& view = memory_.view();
+  if (config.never_leads && !CONCLAVE_PLANTED(never_lead_leads)) return std::string(kNeverLeads);
+  const bool is_vacant = snapshot.acting_leader() == nullptr;
+  if (view.pause && (is_vacant || snapshot.is_head(situation.queue_key)) &&
+      !CONCLAVE_PLANTED(promotes_in_pause)) {
+    return std::string(kPaused);
+  }
+  if (!first_ttl_ends_ && role_.may_lead()) {
+    const Duration left = std::max(situation.deadline, now) - now;
+    first_ttl_ends_ = std::min(std::max(now, situation.may_enter_at) + config.ttl,
+                               situation.deadline - std::min(kCampaignTime, left / 2));
+  }
+  facts_.is_new = config.changing && !config.only_if_free &&
+                  !(first_ttl_ends_ && context_.is_due(now, *first_ttl_ends_));
+
+  const Mark* invitation = snapshot.invitation_for(situation.entry_key);
+  if (config.max_lag && (invitation == nullptr || !invitation->force)) {
+    if (!is_in_sync(view, entry())) return std::string(kOutOfSync);
+    if (is_unread_) return std::string(kNoPosition);
+    if (is_behind_) return std::string(kBehind);
+  }
+  if (!facts_.is_new || !is_vacant || invitation != nullptr) return {};
+  if (snapshot.is_head(situation.queue_key)) {
+    const Term* own = view.find(memory_.own_term());
+    if (snapshot.given || (own != nullptr && !own->has_ended())) return {};
+  } else if (std::ranges::any_of(snapshot.queue, [&](const Place& place) {
+               return place.kv.key != situation.queue_key && !(place.entry && place.entry->is_new);
+             })) {
+    // Somebody is going to lead without waiting, and this candidate may be better than that one.
+    return {};
+  }
+  const Entry* better =
+      better_absentee(snapshot, view, memory_.records(), entry(), config.max_lag || has_moved_);
+  return better == nullptr ? "" : std::string(kWaitingFor) + better->process.label;
+}
+
+}  // namespace conclave::election

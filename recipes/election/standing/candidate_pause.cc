@@ -1,0 +1,199 @@
+#include "conclave/election/standing/candidate_pause.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/base/digest.h"
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+constexpr Duration kPauseTtl = std::chrono::hours(24 * 365 * 10);
+// An operator may resume a moment before the check has noticed that the service is back.
+constexpr Duration kRecoveryTime = std::chrono::seconds(5);
+
+}  // namespace
+
+std::string CandidatePause::kept_key() const {
+  const Memory& view = memory_.view();
+  const Term* term = view.paused_term();
+  return view.pause && term != nullptr && term->id == memory_.own_term() ? view.pause->key : "";
+}
+
+void CandidatePause::advance(session::Moment moment, bool goes_on) {
+  const Instant now = moment.now;
+  if (!context_.config.remembers) return;
+  // Once the key may be on the session's lease, the service needs a deadline again.
+  if (taken_to_ != 0 && memory_.owes_demotion()) {
+    const bool is_in_time = session_.link().lease == taken_to_ && moment.session_valid() &&
+                            !context_.is_due(now, moment.valid_until - context_.config.stop_margin);
+    if (!is_in_time || !goes_on || !role_.may_lead()) clean_up();
+  }
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot == nullptr || !memory_.is_current()) return;
+  const std::optional<Pause> pause = memory_.view().pause;
+  if (std::exchange(was_paused_, pause.has_value()) != pause.has_value()) {
+    context_.actions.emplace_back(
+        Remark{pause ? "the election is paused" : "the election is resumed"});
+  }
+  if (!pause || !pause->resuming) resuming_since_.reset();
+  const bool is_taken_back = take_back(*snapshot);
+  if (!pause) return is_taken_back ? revoke_long_lease(now) : after_pause(now, *snapshot);
+  if (!is_taken_back && snapshot->memory_revision != taken_over_) taken_to_ = 0;
+
+  const bool leads = role_.state() == CandidateRole::State::leading &&
+                     place_.state() == CandidatePlace::State::holding;
+  if (leads && context_.config.may_pause && snapshot->is_head(place_.key())) {
+    if (pause->key == place_.key() && snapshot->queue.front().kv.lease == pause->lease) {
+      role_.let_go();
+      place_.let_go();
+      memory_.on_let_go();
+      taken_to_ = 0;
+    } else if (!pause->resuming && (pause->key.empty() || pause->key == place_.key()) &&
+               session_.is_written()) {
+      Pause own = *pause;
+      own.key = place_.key();
+      keep(now, *snapshot, own);
+    }
+  }
+  if (kept_key().empty() || !role_.has_stopped() || role_.is_letting_go()) return;
+  if (!goes_on || !session_.is_connected()) return;
+  // Without the key, the registry must not name this leader either.
+  if (memory_.view().paused_term()->has_ended()) revoke_long_lease(now);
+  // The store has lost the key or the leader's other keys, and nobody has taken its place.
+  const bool is_lost = snapshot->is_head(pause->key)
+                           ? pause->lease == 0 || (!snapshot->ready && !pause->resuming)
+                           : pause->lease == 0 && snapshot->queue.empty();
+  if (is_lost) return keep(now, *snapshot, *pause);
+  if (pause->resuming) resume(now, *snapshot, *pause);
+}
+
+// Puts the leader's keys on the long lease.
+void CandidatePause::keep(Instant now, const Snapshot& snapshot, const Pause& pause) {
+  if (!may_send(now)) return;
+  // Each pause has a lease of its own, so that a late revocation cannot hit the next pause.
+  const std::uint64_t digest = digest_of(pause.key + std::to_string(pause.since_ms));
+  const auto lease = static_cast<LeaseId>(digest >> 1 | 1);
+  if (std::exchange(long_lease_, lease) != lease) is_granted_ = false;
+  if (!std::exchange(is_granted_, false)) {
+    is_granting_ = true;
+    context_.actions.emplace_back(
+        machine::SendGrant{lease, kPauseTtl, now + machine::kRequestTimeout});
+    return;
+  }
+  Pause kept = pause;
+  kept.lease = lease;
+  Txn txn = replacing(snapshot, kept);
+  const Place* own = snapshot.find(pause.key);
+  txn.compares.push_back(created_at(pause.key, own != nullptr ? own->kv.create_revision : 0));
+  add_leaders_keys(txn, pause.key, lease);
+  const Mark ready = snapshot.ready.value_or(Mark{.key = pause.key, .since_ms = pause.since_ms});
+  txn.success.emplace_back(
+      Put{.key = context_.keys.ready, .value = ready.encode(), .lease = lease});
+  request_ = context_.send(now, std::move(txn));
+}
+
+void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& pause) {
+  const CandidateConfig& config = context_.config;
+  const Instant since = resuming_since_.value_or(now);
+  resuming_since_ = since;
+  if (pause.lease != 0) long_lease_ = pause.lease;
+  const bool has_key = snapshot.is_head(pause.key);
+  const bool may_recover = has_key && !config.never_leads;
+  const bool takes_back = may_recover && role_.may_lead();
+  if (!takes_back) {
+    const Duration patience = role_.is_ill() ? std::min(kRecoveryTime, config.ttl) : config.ttl;
+    if (may_recover && !context_.is_due(now, since + patience)) return;
+    clean_up();
+    if (!role_.has_stopped()) return;
+  }
+  if (!may_send(now)) return;
+  Txn txn = replacing(snapshot, std::nullopt);
+  if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
+  if (takes_back) {
+    taken_to_ = session_.link().lease;
+    taken_over_ = snapshot.memory_revision;
+    has_entered_ = false;
+    txn.compares.push_back(created_at(pause.key, snapshot.queue.front().kv.create_revision));
+    add_leaders_keys(txn, pause.key, taken_to_);
+  } else {
+    txn.success.emplace_back(Delete{.key = pause.key});
+  }
+  request_ = context_.send(now, std::move(txn));
+}
+
+// Returns whether the term is being resumed on a key that is on the session's lease again.
+bool CandidatePause::take_back(const Snapshot& snapshot) {
+  if (taken_to_ == 0 || snapshot.queue.empty()) return false;
+  const Place& head = snapshot.queue.front();
+  if (head.term() != memory_.own_term() || head.kv.lease != taken_to_ ||
+      taken_to_ != session_.link().lease || !session_.may_enqueue()) {
+    return false;
+  }
+  if (place_.state() != CandidatePlace::State::out) return true;
+  if (std::exchange(has_entered_, true)) return false;
+  place_.take_back(head.kv.key, {head.kv.create_revision});
+  return true;
+}
+
+void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
+  revoke_long_lease(now);
+  // The term may be that of another process, which was started with the same value.
+  const bool runs = !snapshot.queue.empty() && snapshot.queue.front().term() == memory_.own_term();
+  if (!runs || context_.config.is_only_process) clean_up();
+}
+
+void CandidatePause::revoke_long_lease(Instant now) {
+  if (long_lease_ != 0 && !is_granting_) context_.revoke(now, std::exchange(long_lease_, 0));
+}
+
+void CandidatePause::clean_up() {
+  if (!memory_.owes_demotion() || role_.state() != CandidateRole::State::idle) return;
+  if (context_.config.cleans_up) role_.clean_up();
+}
+
+Txn CandidatePause::replacing(const Snapshot& snapshot, std::optional<Pause> pause) const {
+  Memory memory = memory_.view();
+  memory.pause = std::move(pause);
+  Txn txn;
+  txn.compares = {modified_at(context_.keys.memory, snapshot.memory_revision)};
+  txn.success.emplace_back(memory.put(context_.keys.memory));
+  return txn;
+}
+
+void CandidatePause::add_leaders_keys(Txn& txn, const std::string& key, LeaseId lease) const {
+  const CandidateConfig& config = context_.config;
+  txn.success.emplace_back(Put{.key = key, .value = config.value, .lease = lease});
+  if (config.as_leader.key.empty()) return;
+  txn.success.emplace_back(
+      Put{.key = config.as_leader.key, .value = config.as_leader.value, .lease = lease});
+}
+
+bool CandidatePause::may_send(Instant now) {
+  return request_ == 0 && !is_granting_ && memory_.is_stored() && context_.is_due(now, send_at_);
+}
+
+void CandidatePause::on_grant(Instant now, const Result<Grant>& answer) {
+  is_granting_ = false;
+  is_granted_ = answer || machine::is_lease_taken(answer.error());
+  if (is_granted_) return;
+  send_at_ = now + backoff_.next();
+  if (!machine::is_transient(answer.error().code)) context_.warn(answer.error());
+}
+
+// Whatever has come of the transaction, the next step follows from a new snapshot.
+void CandidatePause::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (request != request_) return;
+  request_ = 0;
+  if (answer) {
+    backoff_.reset();
+  } else {
+    send_at_ = now + backoff_.next();
+    if (!machine::is_transient(answer.error().code)) context_.warn(answer.error());
+  }
+  context_.reader.refresh(now);
+}
+
+}  // namespace conclave::election

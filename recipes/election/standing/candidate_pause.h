@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "conclave/base/backoff.h"
+#include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/candidate_memory.h"
+#include "conclave/election/standing/candidate_place.h"
+#include "conclave/election/standing/candidate_role.h"
+#include "conclave/election/standing/candidate_session.h"
+
+namespace conclave::election {
+
+// Looks after a service that is promoted while its candidate holds no turn. That happens in a
+// pause, and after the candidate's process was killed.
+//
+// At a pause the leader moves its key to a long lease, and then lets go of its term. From then on
+// it is in the same state as a new process of that candidate. At the end of the pause, whichever
+// process runs moves the key to its session, and has the service promoted again. In every other
+// case the service is demoted.
+class CandidatePause {
+ public:
+  CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
+                 CandidateRole& role, CandidatePlace& place)
+      : context_(context), session_(session), memory_(memory), role_(role), place_(place) {}
+
+  // `goes_on`: the candidate neither ends nor has to close its session.
+  void advance(session::Moment moment, bool goes_on);
+  // Both ignore the answers to requests of others.
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_grant(Instant now, const Result<Grant>& answer);
+
+  // The key that a pause keeps for this candidate; empty: none.
+  std::string kept_key() const;
+
+ private:
+  void keep(Instant now, const Snapshot& snapshot, const Pause& pause);
+  void resume(Instant now, const Snapshot& snapshot, const Pause& pause);
+  bool take_back(const Snapshot& snapshot);
+  void after_pause(Instant now, const Snapshot& snapshot);
+  void revoke_long_lease(Instant now);
+  void clean_up();
+  // Returns a transaction that replaces the pause, if nothing has changed since the snapshot.
+  Txn replacing(const Snapshot& snapshot, std::optional<Pause> pause) const;
+  void add_leaders_keys(Txn& txn, const std::string& key, LeaseId lease) const;
+  bool may_send(Instant now);
+
+  CandidateContext& context_;
+  CandidateSession& session_;
+  CandidateMemory& memory_;
+  CandidateRole& role_;
+  CandidatePlace& place_;
+
+  bool was_paused_ = false;
+  LeaseId long_lease_ = 0;  // to be revoked after the pause; 0: none
+  bool is_granted_ = false;
+  bool is_granting_ = false;
+  LeaseId taken_to_ = 0;         // the session to which the key may have been moved back
+  std::int64_t taken_over_ = 0;  // the revision of the memory that this move has compared
+  bool has_entered_ = false;
+  std::optional<Instant> resuming_since_;
+
+  std::uint64_t request_ = 0;  // the unanswered one; 0: none
+  Instant send_at_{};
+  Backoff backoff_ = machine::kRetryBackoff;
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,203 @@
+#include "conclave/election/standing/memory.h"
+
+#include <algorithm>
+#include <limits>
+#include <tuple>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/digest.h"
+#include "conclave/election/planted_bugs.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::election {
+namespace {
+
+std::string term_prefix(std::size_t index) {
+  return (index < 10 ? "term.0" : "term.") + std::to_string(index) + ".";
+}
+
+// Everything that a term adds here only moves one way, so candidates that know different things
+// come to agree.
+void add_knowledge(Term& term, const Term& known) {
+  term.promoted = term.promoted || known.promoted;
+  term.demoted = term.demoted || known.demoted;
+  term.position = std::max(term.position, known.position);
+  if (!known.has_ended()) return;
+  if (!term.has_ended()) term.ended_ms = known.ended_ms;
+  if (term.reason.empty() || term.reason == kTermLost) term.reason = known.reason;
+}
+
+}  // namespace
+
+TermId term_id(std::string_view key, Fence fence) {
+  const bool is_unique = session::has_our_tag(key.substr(0, key.rfind('/') + 1), key);
+  const std::string text = std::string(key) + (is_unique ? "" : std::to_string(fence.revision));
+  return static_cast<TermId>(digest_of(text) >> 1 | 2);
+}
+
+std::string candidate_id(std::string_view value, std::string_view host) {
+  return hex(digest_of(std::string(host) + '\n' + std::string(value)));
+}
+
+std::int64_t lag_of(std::int64_t position, std::int64_t mark) {
+  if (position >= mark) return 0;
+  const std::uint64_t lag = static_cast<std::uint64_t>(mark) - static_cast<std::uint64_t>(position);
+  return static_cast<std::int64_t>(
+      std::min<std::uint64_t>(lag, std::numeric_limits<std::int64_t>::max()));
+}
+
+Put Memory::put(const std::string& key) const {
+  session::Fields fields;
+  fields.set("serial", serial + 1);
+  if (pause) {
+    fields.set("pause.since_ms", pause->since_ms);
+    if (!pause->key.empty()) fields.set("pause.key", pause->key);
+    if (pause->lease != 0) fields.set("pause.lease", pause->lease);
+    if (pause->resuming) fields.set("pause.resuming", 1);
+  }
+  for (std::size_t i = 0; i < terms.size(); ++i) {
+    const Term& term = terms[i];
+    const std::string prefix = term_prefix(i);
+    fields.set(prefix + "id", term.id);
+    fields.set(prefix + "leader", term.leader);
+    fields.set(prefix + "fence", term.fence.revision);
+    fields.set(prefix + "began_ms", term.began_ms);
+    if (!term.host.empty()) fields.set(prefix + "host", term.host);
+    if (!term.candidate.empty()) fields.set(prefix + "candidate", term.candidate);
+    if (term.has_ended()) fields.set(prefix + "ended_ms", term.ended_ms);
+    if (!term.reason.empty()) fields.set(prefix + "reason", term.reason);
+    if (term.promoted) fields.set(prefix + "promoted", 1);
+    if (term.demoted) fields.set(prefix + "demoted", 1);
+    if (term.position) fields.set(prefix + "position", *term.position);
+  }
+  return {.key = key, .value = fields.encode()};
+}
+
+Memory Memory::decode(std::string_view value) {
+  Memory memory;
+  const session::Fields fields = session::Fields::decode(value).value_or(session::Fields());
+  const auto number = [&](const std::string& name) { return fields.number(name).value_or(0); };
+  memory.serial =
+      std::clamp<std::int64_t>(number("serial"), 0, std::numeric_limits<std::int64_t>::max() / 2);
+  if (fields.has("pause.since_ms")) {
+    memory.pause = Pause{.since_ms = number("pause.since_ms"),
+                         .key = fields.text("pause.key"),
+                         .lease = number("pause.lease"),
+                         .resuming = fields.has("pause.resuming")};
+  }
+  for (std::string prefix = term_prefix(0); fields.has(prefix + "id");
+       prefix = term_prefix(memory.terms.size())) {
+    Term& term = memory.terms.emplace_back();
+    term.id = number(prefix + "id");
+    term.leader = fields.text(prefix + "leader");
+    term.fence = {number(prefix + "fence")};
+    term.began_ms = number(prefix + "began_ms");
+    term.host = fields.text(prefix + "host");
+    term.candidate = fields.text(prefix + "candidate");
+    term.ended_ms = number(prefix + "ended_ms");
+    term.reason = fields.text(prefix + "reason");
+    term.promoted = fields.has(prefix + "promoted");
+    term.demoted = fields.has(prefix + "demoted");
+    if (fields.has(prefix + "position")) term.position = fields.number(prefix + "position");
+  }
+  return memory;
+}
+
+Term* Memory::find(TermId id) {
+  const auto found = std::ranges::find(terms, id, &Term::id);
+  return found == terms.end() ? nullptr : &*found;
+}
+
+const Term* Memory::find(TermId id) const {
+  const auto found = std::ranges::find(terms, id, &Term::id);
+  return found == terms.end() ? nullptr : &*found;
+}
+
+const Term* Memory::last_promoted(std::size_t skipped) const {
+  for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
+    if (term->promoted && skipped-- == 0) return &*term;
+  }
+  return nullptr;
+}
+
+const Term* Memory::last_of(std::string_view candidate) const {
+  for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
+    if (term->candidate == candidate) return &*term;
+  }
+  return nullptr;
+}
+
+const Term* Memory::paused_term() const {
+  return pause && !pause->key.empty() ? find(term_id(pause->key)) : nullptr;
+}
+
+std::optional<std::int64_t> Memory::mark() const {
+  const Term* last = last_promoted();
+  return last != nullptr ? last->position : std::nullopt;
+}
+
+TermId Memory::vacant_after() const {
+  return !terms.empty() && terms.back().has_ended() ? terms.back().id : 0;
+}
+
+bool Memory::merge(const Memory& known) {
+  const bool went_back = serial < known.serial;
+  if (went_back && CONCLAVE_PLANTED(trusts_wiped_store)) return false;
+  if (went_back) {
+    serial = known.serial;
+    pause = known.pause;
+  }
+  // With a full list, the store lacks a term before the last common one because it was trimmed.
+  std::size_t first_new = 0;
+  bool has_common = false;
+  for (std::size_t i = 0; i < known.terms.size(); ++i) {
+    if (find(known.terms[i].id) == nullptr) continue;
+    has_common = true;
+    if (terms.size() >= kTermsMax) first_new = i;
+  }
+  // Only the clocks can tell a very old backup from a wiped store in which others have led since.
+  const bool is_old_backup = went_back && !has_common && !terms.empty() &&
+                             known.terms.size() >= kTermsMax &&
+                             terms.back().began_ms < known.terms.front().began_ms;
+  auto next = is_old_backup ? terms.end() : terms.begin();
+  for (std::size_t i = 0; i < known.terms.size(); ++i) {
+    if (const auto same = std::ranges::find(terms, known.terms[i].id, &Term::id);
+        same != terms.end()) {
+      add_knowledge(*same, known.terms[i]);
+      next = same + 1;
+    } else if (i >= first_new) {
+      next = terms.insert(next, known.terms[i]) + 1;
+    }
+  }
+  return went_back;
+}
+
+void Memory::trim() {
+  if (terms.size() <= kTermsMax) return;
+  std::vector<Term> kept;
+  for (std::size_t i = 0; i < terms.size(); ++i) {
+    const Term& term = terms[i];
+    const bool is_owed = !term.demoted && !term.candidate.empty() &&
+                         last_of(term.candidate) == &term && terms.size() - i <= 2 * kTermsMax;
+    if (terms.size() - i <= kTermsMax || is_owed || &term == last_promoted() ||
+        &term == last_promoted(1)) {
+      kept.push_back(term);
+    }
+  }
+  terms = std::move(kept);
+}
+
+bool Memory::is_stored_as(const Memory& stored) const {
+  const auto facts = [](const Term& term) {
+    return std::tie(term.id, term.fence, term.ended_ms, term.reason, term.promoted, term.demoted);
+  };
+  const auto is_same = [&](const Term& one, const Term& other) {
+    return facts(one) == facts(other) && (!one.has_ended() || one.position == other.position);
+  };
+  return serial == stored.serial && pause == stored.pause &&
+         std::ranges::equal(terms, stored.terms, is_same);
+}
+
+}  // namespace conclave::election

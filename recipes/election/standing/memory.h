@@ -1,0 +1,86 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/election/election.h"
+#include "conclave/store/types.h"
+
+namespace conclave::election {
+
+// Identifies a term. It is a digest of the leader's key, because fences begin anew in a store that
+// was wiped. 0 stands for no term.
+using TermId = std::int64_t;
+// What a candidate has "followed" if it ran before anybody was promoted.
+inline constexpr TermId kBeforeAnyTerm = 1;
+
+// `fence` counts only for other clients, which use the same key for several terms.
+TermId term_id(std::string_view key, Fence fence = {});
+// Identifies a candidate across its processes. Several candidates may share a value.
+std::string candidate_id(std::string_view value, std::string_view host);
+
+// Enough of a value to tell who a candidate is that is not in the queue.
+inline constexpr std::size_t kLabelBytesMax = 200;
+
+struct Term : TermRecord {
+  TermId id = 0;
+  std::string candidate{};  // empty: the leader does not record its own terms
+
+  bool has_ended() const { return ended_ms != 0; }
+};
+// The reasons that others note when they find that a leader's key is gone.
+inline constexpr std::string_view kTermLost = "lost";
+inline constexpr std::string_view kTermUnknown = "unknown";
+
+struct Pause {
+  std::int64_t since_ms = 0;
+  std::string key{};  // of the leader, once it has confirmed the pause
+  LeaseId lease = 0;  // the long lease of that key; 0: the store has lost it
+  bool resuming = false;
+
+  friend bool operator==(const Pause&, const Pause&) = default;
+};
+
+// What the cluster remembers of an election as a whole. It is the value of one key without a lease,
+// so that each change can compare the revision of all that it depends on.
+struct Memory {
+  static constexpr std::size_t kTermsMax = 20;
+
+  std::int64_t serial = 0;    // counts the writes, so a lower one shows that the store went back
+  std::vector<Term> terms{};  // the oldest first
+  std::optional<Pause> pause{};
+
+  // The `serial` that is written is one higher.
+  Put put(const std::string& key) const;
+  // A value of another form is an empty memory.
+  static Memory decode(std::string_view value);
+
+  // Each returns null if there is no such term.
+  Term* find(TermId id);
+  const Term* find(TermId id) const;
+  const Term* last_promoted(std::size_t skipped = 0) const;
+  const Term* last_of(std::string_view candidate) const;
+  const Term* paused_term() const;
+
+  // The position of the present or the last leader.
+  std::optional<std::int64_t> mark() const;
+  // The latest term, if it has ended and no other has begun; otherwise 0.
+  TermId vacant_after() const;
+
+  // Adds what a candidate has `known` before it read this. Returns whether the store has gone back.
+  bool merge(const Memory& known);
+  // Drops old terms, but none that a rule still needs.
+  void trim();
+  // Whether `stored` says the same. The position of a running term does not count, because it
+  // changes all the time and the leader's own record has it.
+  bool is_stored_as(const Memory& stored) const;
+};
+
+// How far `position` is below `mark`. It is never negative, and does not overflow.
+std::int64_t lag_of(std::int64_t position, std::int64_t mark);
+
+}  // namespace conclave::election

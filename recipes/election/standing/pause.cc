@@ -1,0 +1,191 @@
+#include "conclave/election/standing/pause.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::election {
+namespace {
+
+// Empty: the election can be paused.
+std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
+  for (const Place& place : snapshot.queue) {
+    const bool is_head = &place == &snapshot.queue.front();
+    const bool is_ours = session::has_our_tag(keys.queue, place.kv.key);
+    if ((is_head || is_ours) && !(place.entry && place.entry->knows_pauses)) {
+      return place.label() + " would ignore a pause: it is an older release or another client";
+    }
+    if (is_head && !(place.entry && place.entry->may_pause)) {
+      return "the leader " + place.label() +
+             " cannot be paused: it runs a command, or its service ends with its process";
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+PauseMachine::PauseMachine(PauseConfig config)
+    : config_(std::move(config)), keys_(config_.name), reader_(config_.name) {}
+
+void PauseMachine::start(Clocks clocks) {
+  if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
+  answer_by_ = clocks.now + kFirstAnswerTimeout;
+  reader_.want(clocks.now, SnapshotReader::Interest::entries);
+  advance(clocks);
+}
+
+void PauseMachine::advance(Clocks clocks) {
+  if (ended_) return;
+  if (clocks.now >= send_at_) send_at_ = Instant::max();
+  const Snapshot* snapshot = reader_.snapshot();
+  if (snapshot != nullptr && !sending_ && send_at_ == Instant::max()) {
+    answer_by_ = Instant::max();
+    config_.resumes ? resume(clocks, *snapshot) : pause(clocks, *snapshot);
+  }
+  if (clocks.now >= answer_by_ || (clocks.now >= config_.deadline && !has_begun_)) {
+    end(Error{Errc::unavailable, "no answer from the store; nothing was done"});
+  } else if (clocks.now >= config_.deadline) {
+    end(Error{Errc::timed_out, "timed out: the leader has not confirmed yet; the request stands"});
+  }
+  if (!ended_) reader_.move_actions(actions_);
+}
+
+void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
+  if (const std::optional<Pause>& pause = snapshot.memory.pause) {
+    if (pause->resuming) {
+      has_begun_ = true;
+      Pause again = *pause;
+      again.resuming = false;
+      return write(clocks, snapshot, again);
+    }
+    const Place* head = snapshot.queue.empty() ? nullptr : &snapshot.queue.front();
+    const bool may_confirm = head != nullptr && head->entry && head->entry->may_pause;
+    if (!may_confirm || head->entry.value().has_let_go) return succeed(snapshot);
+    has_begun_ = true;
+    return;
+  }
+  if (snapshot.queue.empty() && snapshot.ineligible.empty() && snapshot.memory_revision == 0) {
+    return end(Error{Errc::not_found, "there is no election " + config_.name});
+  }
+  if (const std::string why = why_not_pausable(keys_, snapshot); !why.empty()) {
+    return end(Error{Errc::mismatch, why + "; nothing was done"});
+  }
+  if (snapshot.pending_request() != nullptr) {
+    return end(Error{Errc::would_block, "a hand-over is under way; nothing was done"});
+  }
+  has_begun_ = true;
+  Txn txn;
+  txn.compares = {modified_at(keys_.request, snapshot.request_revision)};
+  write(clocks, snapshot, Pause{.since_ms = clocks.wall_ms}, std::move(txn));
+}
+
+void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
+  const std::optional<Pause>& pause = snapshot.memory.pause;
+  if (!pause) {
+    if (to_revoke_ != 0) {
+      sending_ = true;
+      actions_.emplace_back(
+          machine::SendRevoke{std::exchange(to_revoke_, 0), clocks.now + machine::kRequestTimeout});
+    } else if (!snapshot.is_head(kept_key_) || snapshot.ready) {
+      succeed(snapshot);
+    }
+    return;
+  }
+  has_begun_ = true;
+  kept_key_ = pause->key;
+  const Term* term = snapshot.memory.paused_term();
+  const bool is_promoted = term != nullptr && !term->demoted;
+  if (is_promoted && snapshot.holder_of(pause->key) != nullptr) {
+    Pause ending = *pause;
+    ending.resuming = true;
+    if (!pause->resuming) write(clocks, snapshot, ending);
+    return;
+  }
+  if (is_promoted && !config_.force && !CONCLAVE_PLANTED(resumes_without_leader)) {
+    Pause again = *pause;
+    again.resuming = false;
+    if (pause->resuming) return write(clocks, snapshot, again);
+    return end(Error{Errc::refused,
+                     "the leader " + term->leader + " has no process on " + term->host +
+                         ", and its service was never demoted; start that candidate again, or "
+                         "stop its service and resume with force; the pause stands"});
+  }
+  Txn txn;
+  if (!pause->key.empty()) txn.success.emplace_back(Delete{.key = pause->key});
+  to_revoke_ = pause->lease;
+  write(clocks, snapshot, std::nullopt, std::move(txn));
+}
+
+void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<Pause> pause,
+                         Txn txn) {
+  Memory memory = snapshot.memory;
+  memory.pause = std::move(pause);
+  txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
+  txn.success.emplace_back(memory.put(keys_.memory));
+  sending_ = true;
+  actions_.emplace_back(machine::SendTxn{0, std::move(txn), clocks.now + machine::kRequestTimeout});
+}
+
+void PauseMachine::succeed(const Snapshot& snapshot) {
+  PauseChange change{.changed = has_begun_};
+  if (const Place* leader = snapshot.acting_leader()) change.leader = leader->leader();
+  end(std::move(change));
+}
+
+void PauseMachine::on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
+  sending_ = false;
+  if (!answer) {
+    if (!machine::is_transient(answer.error().code)) return end(answer.error());
+    send_at_ = clocks.now + kPauseBeforeAskingAgain;
+  } else if (!answer->succeeded) {
+    to_revoke_ = 0;
+  }
+  reader_.refresh(clocks.now);
+  advance(clocks);
+}
+
+// The operator may lack the right to the registry's key on that lease. The next leader overwrites
+// that key in any case.
+void PauseMachine::on_revoke(Clocks clocks, const Result<void>&) {
+  sending_ = false;
+  advance(clocks);
+}
+
+void PauseMachine::on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
+  const Result<void> read = reader_.on_get(clocks.now, request, answer);
+  if (!read) end(read.error());
+  advance(clocks);
+}
+
+void PauseMachine::on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
+  const Result<void> heard = reader_.on_watch(clocks.now, watch, notice);
+  if (!heard) end(heard.error());
+  advance(clocks);
+}
+
+void PauseMachine::on_timer(Clocks clocks) {
+  reader_.on_timer(clocks.now);
+  advance(clocks);
+}
+
+void PauseMachine::give_up(Clocks, bool) {
+  end(Error{Errc::cancelled, has_begun_ ? "the wait was cancelled; the request may stand"
+                                        : "cancelled; nothing was done"});
+}
+
+void PauseMachine::end(Result<PauseChange> result) {
+  if (!std::exchange(ended_, true)) actions_.emplace_back(Ended{std::move(result)});
+}
+
+std::vector<PauseMachine::Action> PauseMachine::take_actions() {
+  return std::exchange(actions_, {});
+}
+
+Instant PauseMachine::timer() const {
+  return std::min({answer_by_, config_.deadline, send_at_, reader_.timer()});
+}
+
+}  // namespace conclave::election

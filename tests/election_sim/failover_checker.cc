@@ -1,0 +1,206 @@
+#include "tests/election_sim/failover_checker.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace conclave::sim {
+
+using namespace std::chrono_literals;
+using election::Mark;
+using election::Order;
+using election::Place;
+
+const Place* FailoverChecker::place_of(const Replica& replica) const {
+  for (const Place& place : snapshot_.queue) {
+    if (place.kv.value == replica.config.value) return &place;
+  }
+  return nullptr;
+}
+
+bool FailoverChecker::is_in_sync(const Replica& replica) const {
+  return leader_ == nullptr || leader_ == &replica || replica.has_data_of.contains(leader_key_);
+}
+
+void FailoverChecker::on_order(const Replica& replica, const Order& order) {
+  const std::string& who = replica.config.value;
+  const bool leads = order.kind == Order::Kind::lead;
+  const bool demotes = order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up;
+  if (order.kind == Order::Kind::clean_up) simulation_.count("leftovers demoted");
+  if (is_paused_ && leads) return simulation_.fail(who + " is promoted in a pause");
+  if (is_paused_ && demotes && &replica == paused_leader_) {
+    return simulation_.fail(who + " is demoted in a pause");
+  }
+  const bool is_leftover = !replica.promoted_on.empty() && replica.promoted_on != order.key &&
+                           recorded_.contains(election::term_id(replica.promoted_on));
+  if (is_leftover && (leads || order.kind == Order::Kind::follow)) {
+    return simulation_.fail(who + " goes on without its predecessor's demotion");
+  }
+  if (leads) on_lead(replica, order);
+}
+
+void FailoverChecker::on_lead(const Replica& replica, const Order& order) {
+  if (replica.config.never_leads) simulation_.fail(replica.config.value + " must never lead");
+  if (!led_.insert(order.key).second) return simulation_.count("terms resumed");
+  simulation_.count("terms");
+  const Mark given = given_[order.key];
+  if (leader_ == nullptr || !snapshot_.is_head(order.key)) return;
+  if (given.force) return simulation_.count("terms forced");
+  if (replica.config.max_lag) check_max_lag(replica, order.key);
+  if (smooth_ && !given.by_operator) check_preference(replica, given);
+}
+
+void FailoverChecker::check_max_lag(const Replica& replica, const std::string& key) {
+  const std::string& who = replica.config.value;
+  if (!is_in_sync(replica)) return simulation_.fail(who + " leads although it is out of sync");
+  if (replica.position + replica.config.max_lag.value() < mark_) {
+    return simulation_.fail(who + " leads although it is too far behind");
+  }
+  if (was_restored_) return;
+  if (replica.read_at < ended_at_) simulation_.fail(who + " is chosen by an old position");
+  if (!handed_over_.contains(key) || replica.position >= final_position_) return;
+  simulation_.fail("the hand-over to " + who + " loses data");
+}
+
+void FailoverChecker::check_preference(const Replica& replica, const Mark& given) {
+  const std::string& who = replica.config.value;
+  const Instant ended_at = ended_at_.value_or(now());
+  const LeaseId lease = snapshot_.queue.front().kv.lease;
+  const bool is_new = now() - opened_at_[lease] < replica.config.ttl / 2;
+  for (const Replica& other : replicas_) {
+    if (&other == &replica || other.config.never_leads || !is_in_sync(other)) continue;
+    if (other.synced_at + 500ms > ended_at || was_restored_) continue;
+    const Place* place = place_of(other);
+    if (place != nullptr && queued_at_[place->kv.key] < ended_at && !is_in_sync(replica) &&
+        place->entry && place->entry->hindrance.empty()) {
+      simulation_.fail(who + " is preferred although it is out of sync");
+    }
+    const auto record = snapshot_.records.find(
+        election::candidate_id(other.config.value, other.config.process.host));
+    if (record == snapshot_.records.end() || record->second.position <= replica.position) continue;
+    const bool is_absent =
+        snapshot_.entry_of(record->first) == nullptr && last_queued_[&other] + 500ms < now();
+    if (!is_absent || !given.key.empty()) continue;
+    // It may have been cut off before it could tell the store that it follows.
+    if (&other != leader_ && record->second.synced != election::term_id(leader_key_)) continue;
+    if (is_new) simulation_.fail(who + " does not wait for a better candidate");
+    simulation_.count("better candidates given up");
+  }
+}
+
+void FailoverChecker::on_paused(const PauseChange& change) {
+  simulation_.count("pauses");
+  is_paused_ = true;
+  paused_leader_ = nullptr;
+  paused_fence_.reset();
+  if (!change.leader || !snapshot_.memory.pause || snapshot_.memory.pause->key.empty()) return;
+  for (const Replica& replica : replicas_) {
+    if (replica.promoted_on == change.leader->key) paused_leader_ = &replica;
+  }
+  if (paused_leader_ != nullptr) paused_fence_ = change.leader->fence;
+}
+
+void FailoverChecker::on_resumed(const PauseChange& change, bool was_forced, Instant asked_at) {
+  const Replica* leader = std::exchange(paused_leader_, nullptr);
+  if (leader == nullptr || !change.changed) return;
+  if (change.leader && change.leader->fence == paused_fence_) simulation_.count("keys taken back");
+  if (leader->process != nullptr || leader->has_process_at >= asked_at) return;
+  if (was_forced) return simulation_.count("pauses ended by force");
+  if (leader->takes_writes && smooth_)
+    simulation_.fail("a pause ends although its leader has no process");
+}
+
+void FailoverChecker::on_restore() {
+  was_restored_ = true;
+  paused_fence_.reset();
+  snapshot_ = {};
+  memory_changed_at_ = now();
+  // The last position may not have reached the followers.
+  mark_ -= 20;
+  if (!ended_at_) ended_at_ = now();
+}
+
+void FailoverChecker::check() {
+  if (server_.store().revision() == snapshot_.revision) return;
+  for (const Replica& replica : replicas_) {
+    if (place_of(replica) != nullptr) last_queued_[&replica] = now();
+  }
+  const election::Snapshot before = std::exchange(snapshot_, snapshot_of(keys_, server_.store()));
+  if (snapshot_.memory_revision != before.memory_revision) memory_changed_at_ = now();
+  for (const election::Term& term : snapshot_.memory.terms) recorded_.insert(term.id);
+  for (const auto& [key, kv] : server_.store().keys()) opened_at_.try_emplace(kv.lease, now());
+  for (const Place& place : snapshot_.queue) queued_at_.try_emplace(place.kv.key, now());
+  if (snapshot_.given && given_.try_emplace(snapshot_.given->key, *snapshot_.given).second) {
+    const bool is_handed_over = before.is_head(leader_key_) &&
+                                before.pending_request() != nullptr &&
+                                server_.store().find(keys_.request) == nullptr;
+    if (is_handed_over) handed_over_.insert(snapshot_.given->key);
+  }
+  note_leader();
+  if (is_paused_ && paused_fence_ &&
+      (snapshot_.queue.empty() || snapshot_.queue.front().leader().fence != paused_fence_)) {
+    simulation_.fail("the leader loses its key in a pause");
+  }
+  if (snapshot_.request_revision == before.request_revision || !snapshot_.request) return;
+  const Mark& request = *snapshot_.request;
+  if (request.outcome == election::kRequestBehind)
+    simulation_.count("hand-overs cancelled for lag");
+  if (request.by_operator || !request.outcome.empty() || request.key != leader_key_) return;
+  simulation_.count("preemptions");
+  for (const Replica& replica : replicas_) {
+    const Place* place = place_of(replica);
+    if (place == nullptr || place->kv.key != request.to || is_in_sync(replica)) continue;
+    simulation_.fail(replica.config.value + " preempts before it is in sync");
+  }
+}
+
+void FailoverChecker::note_leader() {
+  if (!ended_at_ && leader_ != nullptr && !snapshot_.is_head(leader_key_)) {
+    ended_at_ = now();
+    final_position_ = leader_->position;
+  }
+  const Place* head = snapshot_.queue.empty() ? nullptr : &snapshot_.queue.front();
+  if (head == nullptr) return;
+  const election::Term* term = snapshot_.memory.find(head->term());
+  // A promotion that only the leader knows of is a term that the cluster cannot take into account.
+  if (term != nullptr && term->promoted && !term->has_ended() && head->kv.key != leader_key_ &&
+      (!was_restored_ || queued_at_[head->kv.key] > ended_at_)) {
+    for (const Replica& replica : replicas_) {
+      if (replica.config.value == head->kv.value) leader_ = &replica;
+    }
+    leader_key_ = head->kv.key;
+    ended_at_.reset();
+    was_restored_ = false;
+    mark_ = 0;
+  }
+  if (head->kv.key == leader_key_ && head->entry && head->entry->mark_term == head->term() &&
+      !was_restored_) {
+    mark_ = std::max(mark_, head->entry->mark.value_or(0));
+  }
+}
+
+void FailoverChecker::check_settled() {
+  const Place* leader = snapshot_.acting_leader();
+  if (leader == nullptr) return simulation_.fail("nobody leads any more");
+  if (quiet_for() < 3s) return simulation_.fail("the memory does not come to rest");
+  if (snapshot_.memory.pause) return simulation_.fail("the pause does not end");
+  if (snapshot_.memory.terms.size() > election::Memory::kTermsMax + replicas_.size() + 2) {
+    simulation_.fail("old terms are not dropped");
+  }
+  for (const Replica& replica : replicas_) {
+    const bool leads = replica.config.value == leader->kv.value;
+    if (replica.takes_writes != leads)
+      simulation_.fail(replica.config.value + " has the wrong role");
+    if (!replica.has_data_of.contains(leader->kv.key)) {
+      simulation_.fail(replica.config.value + " does not follow");
+    }
+  }
+  const KeyValue* master = server_.store().find(kMaster);
+  if (master == nullptr || master->value != leader->kv.value || master->lease != leader->kv.lease) {
+    simulation_.fail("the registry is wrong about the leader");
+  }
+  if (server_.store().expires_at(leader->kv.lease) > now() + 1min) {
+    simulation_.fail("the leader keeps the lease of a pause");
+  }
+}
+
+}  // namespace conclave::sim
