@@ -1,6 +1,6 @@
 conclave_room(registry
   SOURCES async_next.cc balancer.cc following/copy_keeper.cc directory.cc following/directory_copy.cc following/directory_core.cc following/directory_machine.cc following/directory_state.cc
-          directory_view.cc entries.cc host_override.cc instance.cc following/missing_instances.cc other_forms.cc registration_core.cc
+          directory_view.cc entries.cc host_match.cc host_override.cc instance.cc following/missing_instances.cc other_forms.cc registration_core.cc
           registration_machine.cc registry.cc registry_core.cc following/service_trie.cc
           following/outage_report.cc
   DEPENDS base store machine session

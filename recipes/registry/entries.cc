@@ -50,6 +50,7 @@ std::string encode_marked(const InstanceOverride& decided, const HostMark& mark)
   Fields fields;
   fields.set("host", mark.host);
   if (!mark.before.empty()) fields.set("before", mark.before);
+  if (!mark.owner.empty()) fields.set("owner", mark.owner);
   return encode(decided) + fields.encode();
 }
 
@@ -157,21 +158,36 @@ Result<InstanceOverride> decode_override(const KeyValue& kv) {
 
 HostMark host_mark_of(const KeyValue& kv) {
   const std::optional<Fields> fields = fields_of(kv.value);
-  return fields ? HostMark{fields->text("host"), fields->text("before")} : HostMark();
+  return fields ? HostMark{fields->text("host"), fields->text("before"), fields->text("owner")}
+                : HostMark();
 }
 
 std::string with_decision(const KeyValue& kv, const InstanceOverride& decided) {
   HostMark mark = host_mark_of(kv);
   if (mark.host.empty() || decided.status) return encode(added_to(kv, decided));
   // A new weight is to outlast the machine's drain, and must not make that permanent.
-  mark.before = encode(added_to({.value = mark.before}, decided));
+  mark.before = with_decision({.value = mark.before}, decided);
   return encode_marked(added_to(kv, decided), mark);
 }
 
 std::string with_host_decision(const KeyValue& kv, const std::string& host,
-                               const InstanceOverride& decided) {
+                               const InstanceOverride& decided, const std::string& owner) {
   const HostMark mark = host_mark_of(kv);
-  return encode_marked(added_to(kv, decided), {host, mark.host.empty() ? kv.value : mark.before});
+  std::string before = mark.host.empty() ? kv.value : mark.before;
+  if (!owner.empty()) before = without_host_decision(kv, host, owner);
+  return encode_marked(added_to(kv, decided), {host, std::move(before), owner});
+}
+
+std::string without_host_decision(const KeyValue& kv, const std::string& host,
+                                  const std::string& owner) {
+  HostMark mark = host_mark_of(kv);
+  if (mark.host == host && (owner.empty() || mark.owner == owner)) return mark.before;
+  const Result<InstanceOverride> top = decode_override(kv);
+  if (mark.host.empty() || owner.empty() || !top) return kv.value;
+  std::string below = without_host_decision({.value = mark.before}, host, owner);
+  if (below == mark.before) return kv.value;
+  mark.before = std::move(below);
+  return encode_marked(*top, mark);
 }
 
 Announcer announcer_of(const KeyValue& kv) {

@@ -59,17 +59,24 @@ std::string encode(const InstanceOverride& decided);
 // Errors: refused; the message names the key and what is wrong with its value.
 Result<Instance> decode_instance(const EntryName& name, const KeyValue& kv);
 Result<InstanceOverride> decode_override(const KeyValue& kv);
-// The fields "host" and "before" of an override that was made for all instances of a machine.
+// The fields of an override that was made for all instances of a machine.
 struct HostMark {
   std::string host{};    // empty: it is the instance's own
   std::string before{};  // the value that it has replaced; empty: none
+  std::string owner{};   // the program that made it, such as a rollout; empty: an operator
 };
 HostMark host_mark_of(const KeyValue& kv);
 // The value of the override `kv`, which is empty if there is none, after a further decision about
 // the instance itself, or about its machine. A value that cannot be read is replaced.
 std::string with_decision(const KeyValue& kv, const InstanceOverride& decided);
+// An owner's decision covers all others like a layer, so that it can be taken off without a trace.
+// An operator's decision about the machine replaces the top layer.
 std::string with_host_decision(const KeyValue& kv, const std::string& host,
-                               const InstanceOverride& decided);
+                               const InstanceOverride& decided, const std::string& owner = {});
+// The value without this owner's layer, wherever it lies; `kv.value` if there is none. Without
+// `owner`, the top layer is taken off, whoever made it. Empty: no override is left.
+std::string without_host_decision(const KeyValue& kv, const std::string& host,
+                                  const std::string& owner = {});
 
 // Zeros if the value does not name one: a person or another client has written it.
 Announcer announcer_of(const KeyValue& kv);

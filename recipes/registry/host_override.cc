@@ -1,43 +1,21 @@
 #include "conclave/registry/host_override.h"
 
-#include <array>
-#include <cctype>
 #include <functional>
 #include <optional>
 #include <utility>
 
-#include <arpa/inet.h>
-
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave {
 namespace {
 
+using registry::checked_host;
 using registry::EntryName;
-using registry::HostMark;
 
 constexpr std::int64_t kKeysOfPage = 2000;
-
-std::string canonical_host(std::string host) {
-  in6_addr bytes{};
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  if (::inet_pton(AF_INET6, host.c_str(), &bytes) == 1) {
-    return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
-  }
-  for (char& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  if (host.ends_with('.')) host.pop_back();
-  return host;
-}
-
-Result<std::string> checked_host(const std::string& host) {
-  const bool needs_brackets = host.find(':') != std::string::npos && !host.starts_with('[');
-  const Result<HostPort> at = parse_host_port((needs_brackets ? "[" + host + "]" : host) + ":1");
-  if (at) return canonical_host(at->host);
-  return Error{Errc::invalid_argument,
-               "\"" + host + "\" is no host: it takes an IP address or a name, without a port"};
-}
 
 using KeyTest = std::function<bool(const EntryName&, const KeyValue&)>;
 Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is_wanted) {
@@ -94,7 +72,7 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
 
 std::string machine_of(const Instance& instance) {
   const Result<HostPort> at = parse_host_port(instance.address);
-  return at ? canonical_host(at->host) : std::string();
+  return at ? registry::canonical_host(at->host) : std::string();
 }
 
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
@@ -103,9 +81,7 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
   if (!wanted) return wanted.error();
   if (Result<void> good = decided.check(); !good) return good.error();
   const auto is_there = [&](const EntryName& name, const KeyValue& kv) {
-    if (name.kind != EntryName::Kind::instance) return false;
-    const Result<Instance> instance = registry::decode_instance(name, kv);
-    return instance && canonical_host(parse_host_port(instance->address).value().host) == *wanted;
+    return registry::is_instance_on(name, kv, *wanted);
   };
   return edit_overrides(store, is_there, [&](const KeyValue& kv) {
     return registry::with_host_decision(kv, *wanted, decided);
@@ -119,8 +95,15 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
     return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == *wanted;
   };
   return edit_overrides(store, is_marked, [&](const KeyValue& kv) {
-    HostMark mark = registry::host_mark_of(kv);
-    return mark.host == *wanted ? std::move(mark.before) : std::string(kv.value);
+    return registry::without_host_decision(kv, *wanted);
+  });
+}
+
+Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host) {
+  const Result<std::string> wanted = checked_host(host);
+  if (!wanted) return wanted.error();
+  return find_instances(store, [&](const EntryName& name, const KeyValue& kv) {
+    return registry::is_leader_on(name, kv, *wanted);
   });
 }
 

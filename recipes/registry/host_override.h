@@ -15,7 +15,7 @@ namespace conclave {
 // IP address; no name is looked up. An instance that is first announced later is not affected. The
 // instances change one after another, so after an error some may have: call it again.
 //
-// Both block, for 5 s at most in each request, and read the whole registry. `store` may be a
+// The calls block, for 5 s at most in each request, and read the whole registry. `store` may be a
 // Client. Errors: invalid_argument; those of a transaction.
 //
 //   auto drained = decide_host(client, "10.0.0.7", {.status = InstanceStatus::draining});
@@ -38,5 +38,10 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 // Undoes that, also for instances that are not there at present: each gets back the override that
 // it had before, or none. One whose own status was decided meanwhile keeps that. Returns them.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
+
+// The entries of `conclave elect --register` whose leader is on this machine at present.
+// decide_host() leaves them alone: all candidates share one such entry, so an override would also
+// hide the next leader, on another machine.
+Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host);
 
 }  // namespace conclave

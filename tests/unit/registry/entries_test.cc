@@ -113,5 +113,29 @@ TEST(RegistryEntries, AddressesComeApart) {
   EXPECT_EQ(parse_host_port("web-3.example:8080").value(), (HostPort{"web-3.example", 8080}));
 }
 
+TEST(RegistryEntries, AnOwnersDrainLeavesNoTrace) {
+  const InstanceOverride drain{.status = InstanceStatus::draining};
+  const auto with = [&](const std::string& value, const std::string& owner) {
+    return with_host_decision({.value = value}, "h", drain, owner);
+  };
+  const auto without = [](const std::string& value, const std::string& owner) {
+    return without_host_decision({.value = value}, "h", owner);
+  };
+  const std::string own =
+      encode(InstanceOverride{.status = InstanceStatus::down, .reason = "disk"});
+  for (const std::string& before : {std::string(), own, with(own, "")}) {
+    const std::string both = with(with(before, "a"), "b");
+    EXPECT_EQ(with(both, "b"), both);
+    EXPECT_EQ(without(both, "c"), both);
+    EXPECT_EQ(decode_override({.value = without(both, "a")}).value().status, drain.status);
+    EXPECT_EQ(without(without(both, "a"), "b"), before);
+    EXPECT_EQ(without(without(both, "b"), "a"), before);
+    EXPECT_EQ(without(with(before, "a"), ""), before) << "an operator can lift it";
+  }
+  const std::string taken_over = with(with(own, "a"), "");
+  EXPECT_EQ(without(taken_over, "a"), taken_over) << "the operator's later drain stays";
+  EXPECT_EQ(without(taken_over, ""), own);
+}
+
 }  // namespace
 }  // namespace conclave::registry

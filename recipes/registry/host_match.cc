@@ -1,0 +1,51 @@
+#include "conclave/registry/host_match.h"
+
+#include <array>
+#include <cctype>
+
+#include <arpa/inet.h>
+
+namespace conclave::registry {
+namespace {
+
+bool has_address_on(const EntryName& name, const KeyValue& kv, const std::string& host) {
+  if (name.kind != EntryName::Kind::instance) return false;
+  const Result<Instance> instance = decode_instance(name, kv);
+  return instance && canonical_host(parse_host_port(instance->address).value().host) == host;
+}
+
+// `register --id leader` names its process in the entry, and a person's entry has no lease.
+bool is_election_entry(const EntryName& name, const KeyValue& kv) {
+  return name.id == "leader" && kv.lease != 0 && announcer_of(kv) == Announcer{};
+}
+
+}  // namespace
+
+std::string canonical_host(std::string host) {
+  in6_addr bytes{};
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (::inet_pton(AF_INET6, host.c_str(), &bytes) == 1) {
+    return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  }
+  for (char& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (host.ends_with('.')) host.pop_back();
+  return host;
+}
+
+Result<std::string> checked_host(const std::string& host) {
+  const bool needs_brackets = host.find(':') != std::string::npos && !host.starts_with('[');
+  const Result<HostPort> at = parse_host_port((needs_brackets ? "[" + host + "]" : host) + ":1");
+  if (at) return canonical_host(at->host);
+  return Error{Errc::invalid_argument,
+               "\"" + host + "\" is no host: it takes an IP address or a name, without a port"};
+}
+
+bool is_instance_on(const EntryName& name, const KeyValue& kv, const std::string& host) {
+  return !is_election_entry(name, kv) && has_address_on(name, kv, host);
+}
+
+bool is_leader_on(const EntryName& name, const KeyValue& kv, const std::string& host) {
+  return is_election_entry(name, kv) && has_address_on(name, kv, host);
+}
+
+}  // namespace conclave::registry
