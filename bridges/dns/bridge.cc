@@ -35,7 +35,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   DirectoryReader reader(source.directory());
   const auto answer = [&](std::string_view query, bool over_udp, std::string_view client) {
     ++(over_udp ? over_udp_count : over_tcp_count);
-    zone.show(reader.view());
+    zone.show(reader.view(), BootClock::now());
     return zone.answer(query, over_udp, client);
   };
   server->serve(answer, StopEvent(stop).fd());

@@ -1,6 +1,7 @@
 #include "conclave/dns/service_records.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include <arpa/inet.h>
@@ -57,6 +58,20 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
   return records;
 }
 
+std::set<std::string> tag_labels_of(const Instance& instance) {
+  std::set<std::string> labels;
+  for (const std::string& tag : instance.tags) {
+    labels.insert(registry::dns_label(tag));
+    labels.insert(underscored_label(tag));
+  }
+  return labels;
+}
+
+// Whether the instance is known by its id, too, because that differs from `label` in underscores.
+bool has_second_label(const Instance& instance, const std::string& label) {
+  return instance.id != label && instance.id == underscored_label(instance.id);
+}
+
 }  // namespace
 
 std::string underscored_label(std::string_view name) {
@@ -67,54 +82,21 @@ std::string underscored_label(std::string_view name) {
   return label;
 }
 
-// Both lists are sorted by id, and share the instances that have not changed.
-void ServiceRecords::show(const std::shared_ptr<const ServiceView>& view) {
-  if (view == view_) return;
-  const auto before = view_->available();
-  const auto after = view->available();
-  auto old = before.begin();
-  auto present = after.begin();
-  while (old != before.end() || present != after.end()) {
-    const bool has_both = old != before.end() && present != after.end();
-    if (has_both && *old == *present) {
-      ++old;
-      ++present;
-    } else if (has_both ? (*old)->instance.id <= (*present)->instance.id : old != before.end()) {
-      count((*old++)->instance, -1);
-    } else {
-      count((*present++)->instance, 1);
-    }
-  }
-  view_ = view;
-}
-
-void ServiceRecords::count(const Instance& instance, int change) {
-  const std::string label = registry::instance_label(instance.id);
-  for (Record& record : records_of(instance, label, zone_)) {
+void RecordRing::count(std::vector<Record> records, int change) {
+  for (Record& record : records) {
     const auto at = ring_.try_emplace(std::move(record), 0).first;
     at->second += change;
     if (at->second == 0) ring_.erase(at);
   }
-  const auto list_under = [&](const std::string& name) {
-    if (change > 0) {
-      by_label_.emplace(name, &instance);
-      return;
-    }
-    const auto [first, last] = by_label_.equal_range(name);
-    by_label_.erase(std::find_if(first, last, [&](auto& one) { return one.second == &instance; }));
-  };
-  list_under(label);
-  if (instance.id != label && instance.id == underscored_label(instance.id))
-    list_under(instance.id);
 }
 
-bool ServiceRecords::has(Record::Type type) const {
+bool RecordRing::has(Record::Type type) const {
   const auto first = ring_.lower_bound({.type = type});
   return first != ring_.end() && first->first.type == type;
 }
 
-bool ServiceRecords::offer(Record::Type type, std::string_view client,
-                           const std::function<bool(const Record&)>& take) const {
+bool RecordRing::offer(Record::Type type, std::string_view client,
+                       const std::function<bool(const Record&)>& take) const {
   for (const bool is_far : {false, true}) {
     const auto start = ring_.lower_bound({.type = type, .is_far = is_far, .rank = rank_of(client)});
     for (auto at = start; at != ring_.end(); ++at) {
@@ -128,11 +110,94 @@ bool ServiceRecords::offer(Record::Type type, std::string_view client,
   return true;
 }
 
-std::vector<Record> ServiceRecords::of_instance(const std::string& label) const {
+// Both lists are sorted by id, and share the instances that have not changed.
+void ServiceRecords::show(const std::shared_ptr<const ServiceView>& view, Instant now) {
+  if (view != view_) {
+    const auto before = view_->instances();
+    const auto after = view->instances();
+    auto old = before.begin();
+    auto present = after.begin();
+    while (old != before.end() || present != after.end()) {
+      const bool has_both = old != before.end() && present != after.end();
+      if (has_both && *old == *present) {
+        ++old;
+        ++present;
+      } else if (has_both && (*old)->instance.id == (*present)->instance.id) {
+        add(**present++, remove(**old++));
+      } else if (has_both ? (*old)->instance.id < (*present)->instance.id : old != before.end()) {
+        remove(**old++);
+      } else {
+        add(**present++, Instant());
+      }
+    }
+    view_ = view;
+  }
+  now_ = now;
+}
+
+void ServiceRecords::add(const KnownInstance& known, Instant grace_end) {
+  const std::string label = registry::instance_label(known.instance.id);
+  count(known, label, 1);
+  if (!known.gets_requests()) grace_end_ = std::max(grace_end_, grace_end);
+  by_label_.emplace(label, Named{&known, grace_end});
+  if (has_second_label(known.instance, label)) {
+    by_label_.emplace(known.instance.id, Named{&known, grace_end});
+  }
+}
+
+Instant ServiceRecords::remove(const KnownInstance& known) {
+  const std::string label = registry::instance_label(known.instance.id);
+  count(known, label, -1);
+  const auto unlist = [&](const std::string& name) {
+    const auto [first, last] = by_label_.equal_range(name);
+    const auto at =
+        std::find_if(first, last, [&](auto& one) { return one.second.known == &known; });
+    return by_label_.extract(at).mapped().grace_end;
+  };
+  if (has_second_label(known.instance, label)) unlist(known.instance.id);
+  const Instant grace_end = unlist(label);
+  return known.gets_requests() ? now_ + grace_ : grace_end;
+}
+
+void ServiceRecords::count(const KnownInstance& known, const std::string& label, int change) {
+  if (known.instance.status == InstanceStatus::draining) draining_ += change;
+  if (!known.gets_requests()) return;
+  std::vector<Record> records = records_of(known.instance, label, zone_);
+  for (const std::string& tag_label : tag_labels_of(known.instance)) {
+    Tag& tag = tags_[tag_label];
+    tag.instances += change;
+    if (tag.ring) tag.ring->count(records, change);
+    if (tag.instances == 0) tags_.erase(tag_label);
+  }
+  available_.count(std::move(records), change);
+}
+
+const RecordRing* ServiceRecords::tagged(const std::string& label) {
+  const auto found = tags_.find(label);
+  if (found == tags_.end()) return nullptr;
+  std::optional<RecordRing>& ring = found->second.ring;
+  if (ring) return &*ring;
+  RecordRing& made = ring.emplace();
+  for (const InstancePointer& known : view_->available()) {
+    const Instance& instance = known->instance;
+    if (!tag_labels_of(instance).contains(label)) continue;
+    made.count(records_of(instance, registry::instance_label(instance.id), zone_), 1);
+  }
+  return &made;
+}
+
+std::optional<std::vector<Record>> ServiceRecords::of_instance(const std::string& label) const {
+  const auto [first, last] = by_label_.equal_range(label);
+  if (first == last) return std::nullopt;
   std::vector<Record> records;
-  for (auto [at, last] = by_label_.equal_range(label); at != last; ++at) {
-    const std::vector<Record> more = records_of(*at->second, label, zone_);
-    records.insert(records.end(), more.begin(), more.end());
+  for (auto at = first; at != last; ++at) {
+    const auto& [known, grace_end] = at->second;
+    const bool is_leaving = known->instance.status == InstanceStatus::draining || now_ < grace_end;
+    for (Record& record : records_of(known->instance, label, zone_)) {
+      if (known->gets_requests() || (is_leaving && record.type != Record::Type::srv)) {
+        records.push_back(std::move(record));
+      }
+    }
   }
   std::ranges::sort(records);
   return records;

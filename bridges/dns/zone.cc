@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <chrono>
 #include <cstdlib>
 #include <utility>
 
@@ -25,6 +26,8 @@ constexpr std::size_t kPointerBytes = 2;
 constexpr std::size_t kQueryBytesMax = 1232;
 // The time in which ldns compresses a name grows with the cube of its labels.
 constexpr std::uint8_t kCompressedLabelsMax = 16;
+// Some clients use an SRV record for a little longer than its TTL.
+constexpr std::chrono::seconds kTargetGrace(5);
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
 using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
@@ -306,14 +309,16 @@ DnsZone::DnsZone(DnsOptions options, std::uint64_t seed)
   if (options_.name_servers.empty()) options_.name_servers = {"ns." + options_.domain};
 }
 
-void DnsZone::show(const std::shared_ptr<const DirectoryView>& view) {
+void DnsZone::show(const std::shared_ptr<const DirectoryView>& view, Instant now) {
+  now_ = now;
   if (view == view_) return;
+  const Duration grace = std::chrono::seconds(options_.ttl_seconds) + kTargetGrace;
   const DirectoryView none(0, {}, {});
   for (const std::string& name : changed_services(view_ ? *view_ : none, *view)) {
     const bool exists = !view->service(name)->instances().empty();
     for (const std::string& label : labels_of_service(name)) {
       const auto at =
-          services_.try_emplace(label, Service{{}, ServiceRecords(options_.zone)}).first;
+          services_.try_emplace(label, Service{{}, ServiceRecords(options_.zone, grace)}).first;
       if (exists) {
         at->second.names.insert(name);
       } else {
@@ -325,18 +330,17 @@ void DnsZone::show(const std::shared_ptr<const DirectoryView>& view) {
   view_ = view;
 }
 
-const ServiceRecords* DnsZone::find(std::string_view label) {
+ServiceRecords* DnsZone::find(std::string_view label) {
   const auto found = services_.find(label);
   if (found == services_.end()) return nullptr;
   // Services with one label must not get each other's requests.
   auto& [names, records] = found->second;
-  records.show(view_->service(names.contains(found->first) ? found->first : *names.begin()));
+  records.show(view_->service(names.contains(found->first) ? found->first : *names.begin()), now_);
   return &records;
 }
 
-void DnsZone::add_service_records(Reply& reply, const ServiceRecords& records,
-                                  const std::string& label, bool may_be_alias,
-                                  std::string_view client) {
+void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const std::string& label,
+                                  bool may_be_alias, std::string_view client) {
   using enum Record::Type;
   const auto take = [&](const Record& record) { return reply.add_answer(record, label); };
   for (const Record::Type type : {a, aaaa, srv}) {
@@ -357,7 +361,7 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
   const bool underlined =
       relative.size() == 2 && relative[0].starts_with('_') && relative[1] == "_tcp";
   const std::string service = underlined ? relative[0].substr(1) : relative.back();
-  const ServiceRecords* const records = find(service);
+  ServiceRecords* const records = find(service);
   const auto take = [&](const Record& record) { return reply.add_answer(record, service); };
   if (records == nullptr) {
     if (relative.size() != 1 || service != "ns") return false;
@@ -369,14 +373,21 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
     return true;
   }
   if (relative.size() == 1 || underlined) {
-    add_service_records(reply, *records, service, !underlined, client);
-    return true;
+    add_service_records(reply, records->available(), service, !underlined, client);
+    // HAProxy and Kong take an answer without records for a fault, and keep their last servers.
+    // But the service's own name has to exist for as long as a name below it does.
+    return underlined ? !records->available().empty() : records->has_names();
   }
-  const std::vector<Record> of_instance = records->of_instance(relative[0]);
-  for (const Record& record : of_instance) {
-    if (reply.asks_for(record.type) && !take(record)) break;
+  if (const auto of_instance = records->of_instance(relative[0])) {
+    for (const Record& record : *of_instance) {
+      if (reply.asks_for(record.type) && !take(record)) break;
+    }
+    return !of_instance->empty();
   }
-  return !of_instance.empty();
+  const RecordRing* const tagged = records->tagged(relative[0]);
+  if (tagged == nullptr || tagged->empty()) return false;
+  add_service_records(reply, *tagged, service, /*may_be_alias=*/true, client);
+  return true;
 }
 
 std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_view client) {

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/base/clock.h"
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
 #include "conclave/dns/service_records.h"
@@ -40,8 +41,9 @@ struct DnsOptions {
 //
 //   <service>.<domain>              A, AAAA: instances that get requests
 //                                   SRV: their names, ports and weights
-//   _<service>._tcp.<domain>        the same
-//   <id>.<service>.<domain>         the same for one instance
+//   _<service>._tcp.<domain>        the same; "no such name" if no instance gets requests
+//   <id>.<service>.<domain>         the same for one instance; its address also while it drains
+//   <tag>.<service>.<domain>        the same for the instances with a tag, unless that is an id
 //   <domain>                        SOA, NS
 //   ns.<domain>                     A, AAAA: this server, unless a service has that name
 //
@@ -56,8 +58,9 @@ class DnsZone {
   // `options` have been checked.
   DnsZone(DnsOptions options, std::uint64_t seed);
 
-  // Sets the view from which queries are answered. Costs little if the view is the same as before.
-  void show(const std::shared_ptr<const DirectoryView>& view);
+  // Sets the view and the time for the next queries. Costs little if the view is the same as
+  // before.
+  void show(const std::shared_ptr<const DirectoryView>& view, Instant now = {});
 
   // Returns the reply to a query, both in the form of RFC 1035. Over UDP the query says how long
   // the reply may be. A longer one contains only as many records as fit, and is marked as
@@ -72,16 +75,17 @@ class DnsZone {
   };
   class Reply;
 
-  void add_service_records(Reply& reply, const ServiceRecords& records, const std::string& label,
+  void add_service_records(Reply& reply, const RecordRing& records, const std::string& label,
                            bool may_be_alias, std::string_view client);
   // nullptr: no service has the label.
-  const ServiceRecords* find(std::string_view label);
+  ServiceRecords* find(std::string_view label);
   // `relative`: the labels before the domain, in lower case. False: there is no such name.
   bool add_records(Reply& reply, const std::vector<std::string>& relative, std::string_view client);
 
   DnsOptions options_;
   std::vector<std::string> domain_;  // its labels
   Random random_;
+  Instant now_{};
   std::shared_ptr<const DirectoryView> view_;
   std::map<std::string, Service, std::less<>> services_;  // by label
 };

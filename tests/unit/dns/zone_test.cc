@@ -1,6 +1,7 @@
 #include "conclave/dns/zone.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <iterator>
 #include <memory>
@@ -59,6 +60,14 @@ InstancePointer web_instance(int number, const std::string& zone = "", std::int6
                                  .address = address,
                                  .weight = weight,
                                  .zone = zone}});
+}
+
+InstancePointer changed(const InstancePointer& known, InstanceStatus status,
+                        std::vector<std::string> tags = {}) {
+  KnownInstance copy = *known;
+  copy.instance.status = status;
+  copy.instance.tags = std::move(tags);
+  return std::make_shared<const KnownInstance>(std::move(copy));
 }
 
 std::vector<InstancePointer> web_instances(int count) {
@@ -126,11 +135,13 @@ class DnsZoneTest : public ::testing::Test {
   void show(const std::vector<InstancePointer>& instances) {
     DirectoryView::Services services;
     if (!instances.empty()) services["web"] = std::make_shared<const ServiceView>(instances);
-    zone_.show(std::make_shared<const DirectoryView>(9, services, std::vector<std::string>()));
+    zone_.show(std::make_shared<const DirectoryView>(9, services, std::vector<std::string>()),
+               now_);
   }
 
   DnsZone zone_{
       {.domain = "example.internal", .ttl_seconds = 5, .zone = "a", .udp_bytes_max = 1232}, 1};
+  Instant now_{};
   std::string client_;
   std::size_t bytes_ = 0;
   bool truncated_ = false;
@@ -198,7 +209,7 @@ TEST_F(DnsZoneTest, SaysWhatItHasNot) {
   EXPECT_THAT(ask("_tcp.example.internal", LDNS_RR_TYPE_A), IsEmpty())
       << "there are names below it";
   for (const char* name :
-       {"d.web-api.example.internal", "db.example.internal", "a.b.web-api.example.internal",
+       {"e.web-api.example.internal", "db.example.internal", "a.b.web-api.example.internal",
         "_web-api.tcp.example.internal", "_web-api._udp.example.internal"}) {
     EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("no such name")) << name;
   }
@@ -273,10 +284,57 @@ TEST_F(DnsZoneTest, FollowsChanges) {
   EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1", "A 10.0.0.2"));
   show({web_instance(1, "", 0), web_instance(2), web_instance(3)});
   EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.2", "A 10.0.0.3"));
+  now_ += std::chrono::seconds(7);
+  show({web_instance(1, "", 0), web_instance(2), web_instance(3)});
   EXPECT_THAT(ask("h10001.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
   EXPECT_THAT(ask("h10002.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.2"));
   show({});
   EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
+}
+
+TEST_F(DnsZoneTest, ATargetOutlastsItsSrvRecord) {
+  using enum InstanceStatus;
+  const auto no_name = ElementsAre("no such name");
+  for (const InstanceStatus status : {draining, down, starting}) {
+    SCOPED_TRACE(name_of(status));
+    serve({web_instance(1)});
+    ASSERT_EQ(ask("_web._tcp.example.internal", LDNS_RR_TYPE_SRV).size(), 1U);
+    // The TTL is 2 s, and the grace 5 s more.
+    for (const int step_s : {1, 5, 1, 3600}) {
+      now_ += std::chrono::seconds(step_s);
+      show({changed(web_instance(1), status)});
+      EXPECT_THAT(ask("_web._tcp.example.internal", LDNS_RR_TYPE_SRV), no_name);
+      if (step_s == 5 || status == draining) {
+        EXPECT_THAT(ask("h10001.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
+        EXPECT_THAT(ask("h10001.web.example.internal", LDNS_RR_TYPE_SRV), IsEmpty());
+        EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), IsEmpty()) << "a name is below it";
+      } else if (step_s == 3600) {
+        EXPECT_THAT(ask("h10001.web.example.internal", LDNS_RR_TYPE_A), no_name);
+        EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), no_name);
+      }
+    }
+    show({web_instance(1)});
+    EXPECT_THAT(ask("_web._tcp.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
+  }
+}
+
+TEST_F(DnsZoneTest, SelectsByTag) {
+  using enum InstanceStatus;
+  const InstancePointer first = changed(web_instance(1), up, {"Canary", "canary", "v1.2", "a_b"});
+  serve({first, changed(web_instance(2), up, {"h10003"}), web_instance(3)});
+  for (const std::string tag : {"canary", "v1-2", "a_b", "a-b"}) {
+    EXPECT_THAT(ask(tag + ".web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
+  }
+  EXPECT_THAT(ask("canary.web.example.internal", LDNS_RR_TYPE_SRV),
+              ElementsAre("SRV 1 25600 80 h10001.web.example.internal."));
+  EXPECT_THAT(ask("h10003.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.3"))
+      << "an id outranks a tag";
+  show({first, changed(web_instance(2), up, {"canary"})});
+  EXPECT_EQ(ask("canary.web.example.internal", LDNS_RR_TYPE_A).size(), 2U);
+  show({changed(first, draining, {"canary"}), changed(web_instance(2), up, {"canary"})});
+  EXPECT_THAT(ask("canary.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.2"));
+  show({changed(first, draining, {"canary"}), web_instance(2)});
+  EXPECT_THAT(ask("canary.web.example.internal", LDNS_RR_TYPE_SRV), ElementsAre("no such name"));
 }
 
 TEST_F(DnsZoneTest, AHostIsThereOnce) {
