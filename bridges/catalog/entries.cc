@@ -105,6 +105,7 @@ Json check_json(const Described& it) {
   if (it.instance.status == InstanceStatus::up && !is_passing(it.known)) {
     output = it.instance.weight == 0 ? "weight 0" : "its address has no valid host name";
   }
+  if (it.known.missing) output += ", but missing from the store";
   return {{"Node", it.at.host},
           {"CheckID", "service:" + it.instance.id},
           {"Name", "conclave"},

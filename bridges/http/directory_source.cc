@@ -1,5 +1,6 @@
 #include "conclave/http/directory_source.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -9,7 +10,7 @@ Result<void> DirectorySource::open(Store& store, const DirectoryOptions& options
                                    const OperatorLog& log, const std::stop_token& stop) {
   Result<Directory> opened = open_patiently(store, options, log.warn, stop);
   if (!opened) return opened.error();
-  outages_.emplace(directory_.emplace(*std::move(opened)), log.warn);
+  reporter_.emplace(store, directory_.emplace(*std::move(opened)), log.warn);
   return {};
 }
 
@@ -38,9 +39,11 @@ void DirectorySource::add_metrics(MetricsText& text) const {
   const auto view = directory->view();
   std::size_t all = 0;
   std::size_t available = 0;
+  std::ptrdiff_t missing = 0;
   for (const auto& [name, service] : view->services()) {
     all += service->instances().size();
     available += service->available().size();
+    missing += std::ranges::count_if(service->available(), &KnownInstance::missing);
   }
   text.gauge("conclave_registry_view_age_seconds",
              "Time since the store last answered; below 6 while all is well.",
@@ -50,6 +53,9 @@ void DirectorySource::add_metrics(MetricsText& text) const {
   text.gauge("conclave_registry_instances", "Instances.", static_cast<double>(all));
   text.gauge("conclave_registry_available_instances", "Instances that get requests.",
              static_cast<double>(available));
+  text.gauge("conclave_registry_missing_instances",
+             "Instances that have vanished from the store, and still get requests.",
+             static_cast<double>(missing));
   text.gauge("conclave_registry_unreadable_keys", "Keys of the registry that are left out.",
              static_cast<double>(view->unreadable().size()));
   text.counter("conclave_registry_reloads_total", "Times that the whole registry was read again.",

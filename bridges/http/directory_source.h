@@ -17,8 +17,9 @@ namespace conclave::http {
 // uses the monitor before destroying this.
 class DirectorySource {
  public:
-  // Blocks until the registry has been read, and from then on warns of outages. Errors: those of
-  // Directory::open() that waiting cannot cure; any, if a stop is requested first.
+  // Blocks until the registry has been read, and from then on reports outages and missing
+  // instances. Errors: those of Directory::open() that waiting cannot cure; any, if a stop is
+  // requested first.
   Result<void> open(Store& store, const DirectoryOptions& options, const OperatorLog& log,
                     const std::stop_token& stop);
   const Directory& directory() const { return directory_.value(); }
@@ -32,7 +33,7 @@ class DirectorySource {
   void add_metrics(MetricsText& text) const;
 
   std::optional<Directory> directory_;
-  std::optional<OutageWatch> outages_;
+  std::optional<DirectoryReporter> reporter_;
   std::atomic<const Directory*> ready_ = nullptr;
 };
 

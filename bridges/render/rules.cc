@@ -139,17 +139,24 @@ Result<void> check_lists(const Filled& filled, const std::optional<std::string>&
   return {};
 }
 
-Result<void> check_template(const Template& text, const std::optional<std::string>& old) {
-  if (text.has_tags() || !old) return {};
+Result<void> check_template(const Template& text, const std::optional<std::string>& old,
+                            const Values& values) {
+  if (text.uses_store() || !old) return {};
   // A file that was being saved during a crash may end with zeros.
   const auto content_of = [](std::string all) {
     all.erase(all.find_last_not_of(std::string_view(" \t\r\n{\0", 6)) + 1);
     return all;
   };
-  const std::string made = content_of(text.fill({}).value().text);
-  if (made == content_of(*old) || !old->starts_with(made)) return {};
+  const Result<Filled> filled = text.fill({.values = values});
+  if (!filled) return filled.error();
+  const std::string made = content_of(filled->text);
+  const std::string had = content_of(*old);
+  if (made == had || !old->starts_with(made)) return {};
+  // A shorter value of --set in the last line also gives the beginning of the old file.
+  const bool has_tags = !text.warnings({}).empty();
+  if (has_tags && had.find('\n', made.size()) == std::string::npos) return {};
   return Error{Errc::invalid_argument,
-               std::string(made.empty() ? "it is empty" : "it seems cut off before its first tag") +
+               std::string(made.empty() ? "it is empty" : "it seems to be cut off") +
                    ", and the file would lose its text; if that is meant, remove the file first"};
 }
 

@@ -67,10 +67,11 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
 Result<void> check_lists(const Filled& filled, const std::optional<std::string>& old,
                          const Record& record);
 
-// A template without a tag whose text is only the beginning of the old file, or is empty, was
-// probably cut off: by a full disk, a crash, or an editor that is still saving it. Errors:
-// invalid_argument, with the reason.
-Result<void> check_template(const Template& text, const std::optional<std::string>& old);
+// If a template uses no service and no key, and gives only the beginning of the old file or
+// nothing, it was probably cut off: by a full disk, a crash, or an editor that is still saving it.
+// `values` are those of --set. Errors: invalid_argument, with the reason.
+Result<void> check_template(const Template& text, const std::optional<std::string>& old,
+                            const Values& values = {});
 
 enum class Step : std::uint8_t { keep, replace, save_and_replace };
 

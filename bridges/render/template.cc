@@ -158,6 +158,13 @@ void collect_unset(const Part& section, const Values& values, std::map<std::stri
   }
 }
 
+bool has_tag_for_store(const Part& section) {
+  return std::ranges::any_of(section.parts, [](const Part& part) {
+    if (part.kind == Part::Kind::text || part.kind == Part::Kind::line_end) return false;
+    return (!part.text.starts_with("set.") && part.text != ".") || has_tag_for_store(part);
+  });
+}
+
 }  // namespace
 
 std::vector<std::string> Template::warnings(const Values& values) const {
@@ -171,10 +178,8 @@ std::vector<std::string> Template::warnings(const Values& values) const {
   return warnings;
 }
 
-bool Template::has_tags() const {
-  return std::ranges::any_of(root_->parts, [](const Part& part) {
-    return part.kind != Part::Kind::text && part.kind != Part::Kind::line_end;
-  });
+bool Template::uses_store() const {
+  return has_tag_for_store(*root_);
 }
 
 Result<Template> Template::parse(std::string_view text, Data data) {

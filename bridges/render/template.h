@@ -51,8 +51,8 @@ class Template {
 
   // One line for each set.NAME that is written although `values` lacks it.
   std::vector<std::string> warnings(const Values& values) const;
-  // Whether anything in it depends on the data.
-  bool has_tags() const;
+  // Whether it has a tag for anything other than the values of --set.
+  bool uses_store() const;
 
   struct Part;
   // What a section has written for a service.

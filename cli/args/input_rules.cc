@@ -42,13 +42,17 @@ std::string in_seconds(std::string_view text) {
 
 }  // namespace
 
-std::vector<std::string_view> items_of(std::string_view text, char separator) {
-  std::vector<std::string_view> items;
-  for (std::size_t from = 0; from <= text.size();) {
-    const std::size_t end = std::min(text.find(separator, from), text.size());
-    items.push_back(trimmed(text.substr(from, end - from)));
-    from = end + 1;
+std::vector<std::string_view> parts_of(std::string_view text, char separator) {
+  std::vector<std::string_view> parts;
+  for (std::size_t from = 0; from <= text.size(); from += parts.back().size() + 1) {
+    parts.push_back(text.substr(from, text.find(separator, from) - from));
   }
+  return parts;
+}
+
+std::vector<std::string_view> items_of(std::string_view text, char separator) {
+  std::vector<std::string_view> items = parts_of(text, separator);
+  for (std::string_view& item : items) item = trimmed(item);
   return items;
 }
 

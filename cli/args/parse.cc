@@ -91,12 +91,8 @@ std::string as_typed(std::string_view word) {
 std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view text,
                                              char separator) {
   if (!flag.is_list) return {text};
-  if (flag.input != InputKind::exclusive_name) return items_of(text, separator);
-  std::vector<std::string_view> items;
-  for (std::size_t from = 0; from <= text.size(); from += items.back().size() + 1) {
-    items.push_back(text.substr(from, text.find(separator, from) - from));
-  }
-  return items;
+  return flag.input == InputKind::exclusive_name ? parts_of(text, separator)
+                                                 : items_of(text, separator);
 }
 
 }  // namespace
@@ -323,20 +319,26 @@ class Parser {
     if (flag.is_list && value.given) {
       value.text += separator + text;
       value.raw_text.reset();
-    } else {
-      value = {.text = text, .given = true, .origin = origin, .raw_text = given};
+      return {};
     }
+    // The values are not named, since they may be passwords.
+    if (value.given && value.text != text) {
+      warn(origin + " is given more than once; only its last value counts");
+    }
+    value = {.text = text, .given = true, .origin = origin, .raw_text = given};
     return {};
   }
 
   Result<void> check_input(InputKind kind, std::string_view text, const std::string& subject) {
     Result<std::string> warning = warning_about(kind, text, subject);
     if (!warning) return wrong(warning.error().message);
-    std::vector<std::string>& warnings = arguments_.warnings;
-    if (!warning->empty() && std::ranges::count(warnings, *warning) == 0) {
-      warnings.push_back(*std::move(warning));
-    }
+    if (!warning->empty()) warn(*std::move(warning));
     return {};
+  }
+
+  void warn(std::string warning) {
+    std::vector<std::string>& warnings = arguments_.warnings;
+    if (std::ranges::count(warnings, warning) == 0) warnings.push_back(std::move(warning));
   }
 
   bool acts_on_existing() const {

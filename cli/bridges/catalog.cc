@@ -39,6 +39,7 @@ constexpr Flag kCatalogFlags[] = {
     {.name = "traefik-weights",
      .help = "add the tags from which Traefik takes weights; old versions refuse them"},
     kCopyFlag,
+    kKeepMissingFlag,
     kCertFileFlag,
     kKeyFileFlag,
     kTrustedCaFileFlag,
@@ -47,7 +48,8 @@ constexpr Flag kCatalogFlags[] = {
 
 constexpr std::string_view kCatalogDetails =
     "Shows the services to programs that follow Consul's catalog, such as Traefik, APISIX, Fabio\n"
-    "and Prometheus. It only reads, and has no keys and no mesh. It serves:\n"
+    "and Prometheus. "
+    "The API is read-only, and has neither Consul's keys nor its mesh. It serves:\n"
     "  /v1/health/service/SERVICE    the instances with their check\n"
     "  /v1/catalog/service/SERVICE   the instances, healthy or not\n"
     "  /v1/health/checks/SERVICE, /v1/health/state/STATE   the checks\n"
@@ -61,7 +63,7 @@ constexpr std::string_view kCatalogDetails =
     "An instance's check passes while it gets requests, and is critical otherwise. Its node is\n"
     "its host. Its zone and version are in Meta, beside its metadata.\n"
     "\n"
-    "Until the registry has been read, the answer is 503. While the store is unreachable, the\n"
+    "Until the registry has been read, the answer is 503. While the cluster is unreachable, the\n"
     "last answers stay, and a line on stderr says how old they are.";
 
 constexpr VerbRow kCatalogRows[] = {

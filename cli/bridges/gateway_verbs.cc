@@ -31,7 +31,7 @@ constexpr Flag kRenderFlags[] = {
     {.name = "min",
      .kind = FlagKind::number,
      .fallback = "0",
-     .help = "least number of instances that a service keeps in FILE, or of keys"},
+     .help = "keep the previous instances or keys in FILE if fewer than N are left"},
     {.name = "allow-missing",
      .help = "write FILE although a value.NAME, a service or the keys that it had are missing"},
     {.name = "owner",
@@ -44,11 +44,16 @@ constexpr Flag kRenderFlags[] = {
      .input = InputKind::word},
     {.name = "check",
      .kind = FlagKind::text,
-     .help = "shell line that must accept the new file, $CONCLAVE_FILE",
+     .help = "shell line that must accept the new file, $CONCLAVE_FILE; if repeated, all must",
+     .is_list = true,
+     .items_have_commas = true,
      .input = InputKind::line},
     {.name = "check-installed",
      .kind = FlagKind::text,
-     .help = "shell line that must accept FILE once it is new, or the old one comes back",
+     .help = "like --check, but runs once the new FILE is in place; if it fails, the old FILE "
+             "is put back",
+     .is_list = true,
+     .items_have_commas = true,
      .input = InputKind::line},
     {.name = "exec",
      .kind = FlagKind::text,
@@ -57,7 +62,7 @@ constexpr Flag kRenderFlags[] = {
     {.name = "exec-timeout",
      .kind = FlagKind::duration,
      .fallback = "1m",
-     .help = "time after which a check or --exec is ended and has failed; 0: none"},
+     .help = "time after which a check or --exec is terminated and fails; 0: none"},
     {.name = "set",
      .kind = FlagKind::text,
      .help = "values for the template: NAME=VALUE,…",
@@ -67,52 +72,63 @@ constexpr Flag kRenderFlags[] = {
      .fallback = "200ms",
      .help = "least time between two changes of FILE; collects what changes meanwhile"},
     kCopyFlag,
+    kKeepMissingFlag,
     {.name = "once", .help = "write FILE once, and exit"},
     {.name = "show", .help = "print TEMPLATE instead, as a start for your own"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 
 constexpr std::string_view kRenderDetails =
-    "Fills in TEMPLATE with the present services, writes the result to FILE, and keeps running:\n"
-    "whenever instances come, go or change, it replaces FILE as a whole. SIGHUP reads TEMPLATE\n"
-    "again. If TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
+    "Fills in TEMPLATE with the current services, writes the result to FILE, and keeps running.\n"
+    "Whenever instances change, it replaces FILE in one step. SIGHUP reads TEMPLATE again. If\n"
+    "TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
     "\n"
-    "TEMPLATE is a file, or one of the built-in templates that are listed below. Those with a "
-    "\"-\"\n"
-    "have only the services, for a configuration of yours that includes FILE; the others are\n"
-    "whole configurations.\n"
+    "TEMPLATE is a file, or one of the built-in templates that are listed below. A built-in\n"
+    "template with a \"-\" in its name writes only the backends, for your own configuration to\n"
+    "include. The others write a whole configuration.\n"
     "\n"
-    "A text in FILE that render did not write is first saved beside it, as .FILE.saved-1, -2, …;\n"
-    ".FILE.conclave records what it wrote. FILE keeps its owner, mode and ACL. If it is a link,\n"
-    "the file that it leads to is replaced; a mount point is overwritten in place.\n"
+    "If FILE has text that render did not write, render first saves a copy as .FILE.saved-N. The\n"
+    "file .FILE.conclave records what render wrote. FILE keeps its owner, mode and ACL. If FILE\n"
+    "is a link, its target is replaced. A mount point is overwritten in place.\n"
     "\n"
-    "--min N applies to each service by itself: if it had at least N instances in FILE, and now\n"
-    "fewer than N get requests, the former ones stay in FILE until it has N again or conclave\n"
-    "render is restarted. After a start, FILE is first written when each --service has N\n"
-    "instances or, without --service, all services together have them. A FILE of keys alone\n"
-    "stays as it is while there are fewer than N keys.\n"
+    "With --min N, a service that drops below N instances keeps its previous instances in FILE,\n"
+    "even drained ones. They stay until the service has N again, or render is restarted. After a\n"
+    "start, render first writes FILE when each --service has N instances. Without --service, all\n"
+    "services count together. If TEMPLATE uses only keys, FILE stays as it is while there are\n"
+    "fewer than N keys.\n"
     "\n"
-    "An instance whose address is a host name is left out of a new FILE while that name cannot\n"
-    "be resolved, --min or not, since nginx would refuse all of FILE. A line on stderr names it.\n"
+    "If an instance's address is a host name that does not resolve, render leaves the instance\n"
+    "out, even with --min, because nginx would refuse the whole FILE. stderr names the instance.\n"
     "\n"
-    "Templates are in the language of Mustache:\n"
-    "  {{#services}} {{name}} {{#available}} {{address}} {{weight}} {{/available}} {{/services}}\n"
-    "writes the instances that get requests; {{#instances}} has all. {{#service.NAME}} is one\n"
-    "service. An instance has id, address, host, port, status, weight, zone, version,\n"
-    "metadata.NAME, {{#tags}} {{.}} {{/tags}} and {{#tagged.TAG}}. {{label}} is the name or id\n"
-    "with its special characters replaced, such as \"/\" by \"..2f\"; {{small_label}} replaces\n"
-    "capital letters, too, and {{caseless_label}} only where two services differ in nothing else.\n"
-    "Only labels, addresses and numbers are sure to be one word; {{json NAME}} writes any text as\n"
-    "a string of JSON, with its quotes. The items of a list have first and last, as in\n"
-    "{{^last}},{{/last}}. {{#weighted}} asks whether a service's weights differ, and {{#shares}}\n"
-    "repeats each available instance in proportion to its weight.\n"
-    "With --prefix there are {{#keys}} {{name}} {{value}} {{/keys}} and {{value.NAME}}.\n"
-    "{{set.NAME}} is a value of --set. Without their flags, these are empty. Any other name is an\n"
-    "error. FILE stays if a value.NAME that it had has no key, or if it would lose its instances\n"
-    "or keys to a name that has none; --allow-missing overrides both.\n"
-    "A section gives a default for an empty zone or version, and for a name that does not exist:\n"
+    "Templates use the Mustache language. This one writes the instances that get requests:\n"
+    "  {{#services}}{{name}} {{#available}}{{address}} {{/available}}{{/services}}\n"
+    "\n"
+    "An instance has id, address, host, port, status, weight, zone, version and metadata.NAME.\n"
+    "These tags exist as well:\n"
+    "  {{#service.NAME}}   one service\n"
+    "  {{#instances}}      all instances of a service, including those that get no requests\n"
+    "  {{#tags}}           an instance's tags, each as {{.}}\n"
+    "  {{#tagged.TAG}}     true if the instance has this tag\n"
+    "  {{label}}           the name or id with special characters replaced: \"/\" becomes "
+    "\"..2f\"\n"
+    "  {{small_label}}     the label with capital letters replaced, too\n"
+    "  {{caseless_label}}  the small label if two services differ only in case, else the label\n"
+    "  {{json NAME}}       any text as a JSON string, with its quotes\n"
+    "  {{#last}}           true for the last item of a list; {{#first}} exists, too\n"
+    "  {{#weighted}}       true if the weights of a service's instances differ\n"
+    "  {{#shares}}         each available instance, repeated in proportion to its weight\n"
+    "  {{#keys}}           the keys below --prefix, each with {{name}} and {{value}}\n"
+    "  {{value.NAME}}      the value of one key below --prefix\n"
+    "  {{set.NAME}}        a value of --set\n"
+    "\n"
+    "Only labels, addresses and numbers are sure to be one word. Without --prefix or --set, their\n"
+    "tags are empty. An unknown name is an error. FILE stays if the key of a value.NAME is\n"
+    "deleted, or if a mistyped --service or --prefix would empty it. --allow-missing overrides\n"
+    "both rules.\n"
+    "\n"
+    "An inverted section gives a default for an empty zone or version, or for an absent key:\n"
     "  {{zone}}{{^zone}}anywhere{{/zone}}\n"
-    "  {{#value.port}}{{value.port}}{{/value.port}}{{^value.port}}80{{/value.port}}\n"
+    "  {{#value.n}}{{value.n}}{{/value.n}}{{^value.n}}80{{/value.n}}\n"
     "\n"
     "Built-in templates with their checks, where MAIN is your own configuration:\n";
 
@@ -123,7 +139,9 @@ std::string render_details() {
     text.append("  ").append(each.name).append(kColumn - each.name.size(), ' ');
     text.append(each.check).append("\n");
   }
-  return text + "For --exec: nginx -s reload, systemctl reload haproxy, systemctl reload caddy";
+  return text +
+         "\nFor --exec, use 'nginx -s reload', 'systemctl reload caddy' or\n"
+         "'systemctl reload haproxy && sleep 1'. HAProxy ignores a reload while it is reloading.";
 }
 
 constexpr Flag kDnsFlags[] = {
@@ -157,28 +175,32 @@ constexpr Flag kDnsFlags[] = {
      .help = "CNAMEs also where the domain is delegated; ask for SRV at _SERVICE._tcp then"},
     kListenMetricsFlag,
     kCopyFlag,
+    kKeepMissingFlag,
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 
 constexpr std::string_view kDnsDetails =
-    "A DNS server for programs that can find services only by DNS. Its answers contain only the\n"
-    "instances that get requests:\n"
-    "  web.conclave.internal         A and AAAA: their addresses; SRV: also ports and weights\n"
-    "  _web._tcp.conclave.internal   the same; _udp has nothing\n"
-    "  ID.web.conclave.internal      the same for one instance\n"
-    "In names, each character that is no letter or digit becomes \"-\":\n"
-    "10-0-0-7-8080.web.conclave.internal; a \"_\" may also stay. An instance whose address is a\n"
-    "host name has a CNAME; a service has one only if all its instances do. Let your resolver\n"
-    "forward the queries for this domain; the server answers no others. While the store is\n"
-    "unreachable, it keeps giving the last answers, and a line on stderr says how old they are.\n"
+    "A DNS server for programs that can find services only by DNS. It answers with the instances\n"
+    "that get requests. A and AAAA records have their addresses. SRV records also have their\n"
+    "ports and weights.\n"
+    "  web.conclave.internal         all instances of the service web\n"
+    "  _web._tcp.conclave.internal   the same; NXDOMAIN if none gets requests\n"
+    "  TAG.web.conclave.internal     the instances with this tag\n"
+    "  ID.web.conclave.internal      one instance, even while it drains; an id outranks a tag\n"
+    "\n"
+    "In a name, each character other than a letter or digit becomes \"-\", as in\n"
+    "10-0-0-7-8080.web.conclave.internal. A \"_\" may also stay. If several services get the same\n"
+    "name (my-app, my_app), the one with exactly that spelling wins, or else the first in byte\n"
+    "order. An instance whose address is a host name has a CNAME. A service has a CNAME only if\n"
+    "all its instances do.\n"
+    "\n"
+    "The server answers only for its domain, so let your resolver forward that domain. While the\n"
+    "cluster is unreachable, the server gives its last answers, and stderr says how old they are.\n"
     "\n"
     "An answer over UDP is as long as the client allows (HAProxy: accepted_payload_size 8192).\n"
-    "If not all instances fit, it is marked as truncated, and each client address always gets\n"
-    "the same ones, those of --zone first. The weight in an SRV record is 256 times that of the\n"
-    "instance, since HAProxy divides it by 256.\n"
-    "\n"
-    "If several services get the same name (my-app, my_app), it stands for the one that is\n"
-    "spelled so, or else for the first in byte order.";
+    "If not all instances fit, the answer is marked as truncated. Each client address then always\n"
+    "gets the same instances, those of --zone first. The weight in an SRV record is 256 times\n"
+    "that of the instance, because HAProxy divides it by 256.";
 
 }  // namespace
 
@@ -193,7 +215,7 @@ std::span<const VerbRow> gateway_verbs() {
         .summary = "keep a configuration file up to date with services or keys",
         .details = details,
         .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
-                   "    --service web --min 1 --exec ./reload\n"
+                   "    --service web --exec ./reload\n"
                    "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
                    "  conclave render nginx --show",
         .flags = kRenderFlags},

@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/cli/args/repeated_flag.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/until_signal.h"
@@ -40,9 +41,9 @@ Result<render::JobOptions> render_flags(const Arguments& arguments) {
                                        .once = once},
                             .file = {.path = path,
                                      .access = *access,
-                                     .check = given("check"),
-                                     .check_installed = given("check-installed"),
-                                     .exec = given("exec"),
+                                     .checks = values_of(arguments, "check"),
+                                     .installed_checks = values_of(arguments, "check-installed"),
+                                     .exec = values_of(arguments, "exec"),
                                      .exec_timeout = arguments.duration("exec-timeout")},
                             .renderer = {.path = path,
                                          .min = arguments.number("min"),

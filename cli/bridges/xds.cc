@@ -24,6 +24,7 @@ constexpr Flag kXdsFlags[] = {
     kKeyFileFlag,
     kTrustedCaFileFlag,
     kCopyFlag,
+    kKeepMissingFlag,
     {.name = "bootstrap",
      .kind = FlagKind::text,
      .help = "grpc or envoy: print the file that such a client needs, and exit"},

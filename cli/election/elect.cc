@@ -79,7 +79,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
   auto check = check_options(arguments);
   if (!check) return check.error();
   const bool has_folder = arguments.has("hooks");
-  if (lines.contains("check")) check->line = lines["check"];
+  if (lines.contains("check")) check->checks.emplace_back(lines["check"]);
   check->prints_errors_once = has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/text/text.h"
 #include "conclave/cli/format/text.h"
@@ -12,6 +13,7 @@
 #include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/machine/actions.h"
+#include "conclave/registry/following/missing_report.h"
 #include "conclave/registry/following/outage_report.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
@@ -28,10 +30,11 @@ struct DirectoryQuery {
   std::string format{};
   bool watches = false;
 
-  Result<std::string> text_of(const DirectoryView& view, const DirectoryStatus& status) const {
+  Result<std::string> text_of(const DirectoryView& view, const DirectoryStatus& status,
+                              const registry::MissingAddresses& missing = {}) const {
     Result<std::string> text = options.service.empty()
                                    ? services_text(format, view, status)
-                                   : instances_text(format, options.service, view, status);
+                                   : instances_text(format, options.service, view, status, missing);
     if (text && watches && format != "json") *text += "\n";
     return text;
   }
@@ -118,7 +121,14 @@ int override_host(Client& client, const std::string& host,
     if (machine::is_transient(error.code)) error.message += "; some may have changed: run it again";
     return fail(error);
   }
-  if (names->empty()) {
+  const auto leaders = leaders_at(client, host);
+  if (!leaders) return fail(leaders.error());
+  for (const InstanceName& name : *leaders) {
+    if (!decided) break;
+    say(printable(name.service) + " still gets requests here, because this machine leads its " +
+        "election; to move them, use conclave elect NAME --hand-over");
+  }
+  if (names->empty() && leaders->empty()) {
     return fail({Errc::not_found, decided ? "no instance has an address at " + host
                                           : "nothing was decided about " + host});
   }
@@ -145,13 +155,21 @@ int run_discover(const Invocation& invocation) {
   const DirectoryStatus status = directory->status();
   for (const std::string& problem : view->unreadable()) say(problem);
   const std::string& service = options.service;
-  if (!service.empty() && !query->watches && view->service(service)->instances().empty()) {
-    return fail(
-        {Errc::not_found, "nobody offers " + service + printable(selector_text(options.selector))});
+  const bool shows_one_service = !service.empty() && !query->watches;
+  registry::MissingAddresses missing;
+  // The bridges list no tags or zones, by which a selector could choose.
+  if (shows_one_service && status.live && options.selector == InstanceSelector()) {
+    missing =
+        registry::still_missing(registry::read_missing(*client)[service], *view->service(service));
+  }
+  if (shows_one_service && view->service(service)->instances().empty()) {
+    return fail({Errc::not_found,
+                 "nobody offers " + service + printable(selector_text(options.selector)) +
+                     (missing.empty() ? "" : ", except for " + registry::missing_text(missing))});
   }
   OutageReport outages;
   if (const auto news = outages.look(BootClock::now(), status)) say(*news);
-  const int printed = print(query->text_of(*view, status));
+  const int printed = print(query->text_of(*view, status, missing));
   if (printed != 0 || !query->watches) return printed;
   return follow(*directory, view, *query, outages);
 }

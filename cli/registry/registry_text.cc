@@ -62,13 +62,17 @@ std::string note(const KnownInstance& known) {
   return joined(notes, "; ");
 }
 
-Rows rows_of(const ServiceView& service) {
+Rows rows_of(const ServiceView& service, const registry::MissingAddresses& missing) {
   Rows rows;
   for (const InstancePointer& known : service.instances()) {
     const Instance& instance = known->instance;
     rows.push_back({printable(instance.id), instance.address, std::string(name_of(instance.status)),
                     std::to_string(instance.weight), printable(instance.zone),
                     printable(instance.version), note(*known)});
+  }
+  for (const auto& [id, address] : missing) {
+    rows.push_back(
+        {printable(id), printable(address), "missing", "", "", "", "still gets requests"});
   }
   return rows;
 }
@@ -96,12 +100,13 @@ std::string columns(const Rows& rows) {
 }  // namespace
 
 Result<std::string> instances_text(const std::string& format, const std::string& service,
-                                   const DirectoryView& view, const DirectoryStatus& status) {
+                                   const DirectoryView& view, const DirectoryStatus& status,
+                                   const registry::MissingAddresses& missing) {
   const auto shown = view.service(service);
-  if (format == "simple") return columns(rows_of(*shown));
+  if (format == "simple") return columns(rows_of(*shown, missing));
   if (format == "table") {
     return draw_table({"ID", "ADDRESS", "STATUS", "WEIGHT", "ZONE", "VERSION", "NOTE"},
-                      rows_of(*shown));
+                      rows_of(*shown, missing));
   }
   if (format == "addr") {
     std::string out;
@@ -111,10 +116,13 @@ Result<std::string> instances_text(const std::string& format, const std::string&
   if (format != "json") return no_format(format, "simple, table, json or addr");
   Json instances = Json::array();
   for (const InstancePointer& known : shown->instances()) instances.push(instance_json(*known));
-  return json_head(view, status)
-      .add("service", service)
-      .add("instances", std::move(instances))
-      .line();
+  Json out = json_head(view, status).add("service", service).add("instances", std::move(instances));
+  Json gone = Json::array();
+  for (const auto& [id, address] : missing) {
+    gone.push(Json::object().add("id", id).add("address", address));
+  }
+  if (!missing.empty()) out.add("missing", std::move(gone));
+  return out.line();
 }
 
 Result<std::string> services_text(const std::string& format, const DirectoryView& view,

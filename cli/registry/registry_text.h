@@ -4,6 +4,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/registry/directory.h"
+#include "conclave/registry/following/missing_report.h"
 
 namespace conclave::cli {
 
@@ -12,9 +13,10 @@ namespace conclave::cli {
 // Every line of these texts, the last one included, ends with "\n".
 
 // `format`: simple, table, json, or addr, which prints only the addresses of the instances that get
-// requests.
+// requests. `missing`: instances that `view` lacks, but that bridges still hand out.
 Result<std::string> instances_text(const std::string& format, const std::string& service,
-                                   const DirectoryView& view, const DirectoryStatus& status);
+                                   const DirectoryView& view, const DirectoryStatus& status,
+                                   const registry::MissingAddresses& missing = {});
 // `format`: simple, table or json.
 Result<std::string> services_text(const std::string& format, const DirectoryView& view,
                                   const DirectoryStatus& status);

@@ -16,7 +16,7 @@ namespace {
 constexpr Flag kRegisterFlags[] = {
     {.name = "id",
      .kind = FlagKind::text,
-     .help = "its name within SERVICE; keep it when it restarts (without it: ADDRESS)",
+     .help = "the instance's name, which should survive restarts (default: ADDRESS)",
      .input = InputKind::key_part},
     {.name = "weight",
      .kind = FlagKind::number,
@@ -40,7 +40,7 @@ constexpr Flag kRegisterFlags[] = {
     {.name = "drain",
      .kind = FlagKind::duration,
      .fallback = "3s",
-     .help = "time to finish its requests before COMMAND is ended"},
+     .help = "time to finish its requests before COMMAND gets the signal"},
     {.name = "ttl",
      .kind = FlagKind::duration,
      .fallback = "10",
@@ -58,40 +58,43 @@ constexpr Flag kRegisterFlags[] = {
 constexpr auto kRegisterAndCheckFlags = with_check_flags(kRegisterFlags);
 
 constexpr std::string_view kRegisterDetails =
-    "Runs COMMAND and announces that it serves SERVICE at ADDRESS, the HOST:PORT at which\n"
-    "clients reach it. With --check it gets requests once the check succeeds, and none while it\n"
-    "fails. Without COMMAND, announces a process that runs elsewhere, until a signal ends\n"
-    "conclave.\n"
+    "Runs COMMAND, and lists it as an instance of SERVICE. ADDRESS is the HOST:PORT at which\n"
+    "clients reach it. With --check, the instance gets requests only while the check passes.\n"
+    "Without COMMAND, conclave lists a process that runs elsewhere, until conclave gets a signal.\n"
     "\n"
-    "On SIGTERM or SIGINT the instance drains: it gets no new requests, and COMMAND has the\n"
-    "time of --drain to finish those that it has. Then the signal is passed on to COMMAND. A\n"
-    "second signal is passed on at once. When COMMAND ends, the instance is removed, and\n"
-    "conclave ends with the same exit status or signal. While the store is unreachable, COMMAND\n"
-    "keeps running. SIGHUP, SIGUSR1 and SIGUSR2 are passed on without draining.\n"
+    "On SIGTERM or SIGINT, the instance drains: it gets no new requests, and COMMAND has the time\n"
+    "of --drain to finish those that it has. Then conclave passes the signal on to COMMAND. A\n"
+    "second signal is passed on at once. SIGHUP, SIGUSR1 and SIGUSR2 are passed on without a\n"
+    "drain.\n"
     "\n"
-    "--drain should be longer than the time for which clients use an old answer: 2 s for\n"
-    "`conclave dns`, 30 s for CoreDNS (--skydns).\n"
+    "When COMMAND exits, the instance is removed, and conclave exits with the same status or\n"
+    "signal. COMMAND keeps running while the cluster is unreachable.\n"
+    "\n"
+    "--drain should be longer than the time for which clients cache an answer. That is 2 s for\n"
+    "`conclave dns`, and 30 s for CoreDNS (--skydns).\n"
     "\n"
     "COMMAND finds CONCLAVE_SERVICE, CONCLAVE_INSTANCE_ID and CONCLAVE_INSTANCE_ADDRESS in its\n"
     "environment.";
 
 constexpr Flag kWatchFlag{.name = "watch",
                           .help = "keep running, and print them again on each change"};
-constexpr Flag kServicesFlags[] = {kWatchFlag, kCopyFlag};
+constexpr Flag kServicesFlags[] = {kWatchFlag, kCopyFlag, kKeepMissingFlag};
 constexpr Flag kDiscoverFlags[] = {kSelectTagFlag,     kSelectMetaFlag, kSelectZoneFlag,
-                                   kSelectVersionFlag, kWatchFlag,      kCopyFlag};
+                                   kSelectVersionFlag, kWatchFlag,      kCopyFlag,
+                                   kKeepMissingFlag};
 
 constexpr std::string_view kDiscoverDetails =
-    "Prints the instances of SERVICE: id, address, status, weight, zone, version. With\n"
-    "--write-out addr, only the addresses of those that get requests; json also has the\n"
-    "metadata and tags. Exit status 1: SERVICE has no such instances.\n"
+    "Prints the instances of SERVICE: id, address, status, weight, zone and version. -w addr\n"
+    "prints only the addresses of the instances that get requests. -w json also has the metadata\n"
+    "and the tags. The exit status is 1 if SERVICE has no matching instance.\n"
     "\n"
-    "With --watch, prints them again whenever they change: as one line of JSON, or with an\n"
-    "empty line after them. While the store is unreachable, the last answer stays valid, and a\n"
-    "line on stderr says from time to time how old it is; with JSON there is also a line with\n"
-    "\"live\":false. If at least half of the instances, and at least three, disappear without\n"
-    "draining first, they are shown as missing until they are back, for a minute at most: the\n"
-    "cause may be a fault of the store.";
+    "With --watch, prints the instances again after each change, either as one line of JSON or\n"
+    "followed by an empty line. While the cluster is unreachable, the last list stays valid, and\n"
+    "stderr says from time to time how old it is. JSON output then has \"live\":false.\n"
+    "\n"
+    "If at least half of the instances, and at least three, vanish without draining, the cause\n"
+    "may be a fault of the cluster. The bridges then keep sending them requests for a minute.\n"
+    "discover shows such instances as missing.";
 
 constexpr Flag kOverrideFlags[] = {
     {.name = "host",
@@ -146,13 +149,14 @@ constexpr VerbRow kRegistryRows[] = {
       .operand_inputs = {InputKind::key_part, InputKind::key_part},
       .summary = "take an instance out of a service, or change its weight, from outside",
       .details =
-          "Stays until --clear, even if the instance restarts. Flags that are not given change "
-          "nothing.\n"
+          "An override replaces the status or weight that the instance reports. It stays until\n"
+          "--clear, even if the instance restarts. Flags that are not given change nothing.\n"
           "\n"
-          "--host drains the instances that a machine has now, in all services, unless --status "
-          "or\n"
-          "--weight says otherwise, and prints them. --host with --clear gives each the override\n"
-          "that it had before, also while the machine is off. Exit status 1: there is none.",
+          "--host drains the instances that a machine has now, in all services, and prints them.\n"
+          "With --status or --weight, it sets those instead. It skips the entry `leader` of\n"
+          "`elect --register`, which all candidates share. --host with --clear gives each\n"
+          "instance its previous override back, even while the machine is off. The exit status is\n"
+          "1 if --host finds nothing.",
       .example = "  conclave override web web-3 --status down --reason hangs\n"
                  "  conclave override web web-4 --weight 10\n"
                  "  conclave override web web-3 --clear\n"

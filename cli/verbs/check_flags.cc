@@ -4,10 +4,13 @@
 #include <cstdlib>
 #include <string>
 #include <utility>
+#include <variant>
+#include <vector>
 
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
+#include "conclave/cli/args/repeated_flag.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/health/probe.h"
 
@@ -36,16 +39,27 @@ Result<HealthCheck::Pace> check_pace_of(const Arguments& arguments) {
 }
 
 // A flag without effect would let the user believe that more is checked than is.
-Result<void> refuse_flags_without_effect(const Arguments& arguments, const ProbeTarget& target) {
-  if (arguments.has("check-status") && target.protocol != ProbeTarget::Protocol::http) {
+Result<void> refuse_flags_without_effect(const Arguments& arguments,
+                                         const std::vector<runner::CheckTarget>& checks) {
+  bool has_http = false;
+  bool has_headers = false;
+  bool has_tls = false;
+  for (const runner::CheckTarget& check : checks) {
+    const auto* const target = std::get_if<ProbeTarget>(&check);
+    if (target == nullptr) continue;
+    has_http = has_http || target->protocol == ProbeTarget::Protocol::http;
+    has_headers = has_headers || target->protocol != ProbeTarget::Protocol::tcp;
+    has_tls = has_tls || target->has_tls;
+  }
+  if (arguments.has("check-status") && !has_http) {
     return wrong_check_flag("check-status", " needs --check http://… or https://…");
   }
-  if (arguments.has("check-header") && target.protocol == ProbeTarget::Protocol::tcp) {
+  if (arguments.has("check-header") && !has_headers) {
     return wrong_check_flag("check-header", " needs --check with http[s]://… or grpc[s]://…");
   }
   for (const char* flag :
        {"check-cacert", "check-server-name", "check-insecure", "check-cert", "check-key"}) {
-    if (arguments.has(flag) && !target.has_tls) {
+    if (arguments.has(flag) && !has_tls) {
       return wrong_check_flag(flag, " needs --check https://… or grpcs://…");
     }
   }
@@ -56,10 +70,7 @@ Result<ProbeTarget> with_probe_flags(const Arguments& arguments, ProbeTarget tar
   if (const auto set = target.set_statuses(arguments.text("check-status")); !set) {
     return wrong_check_flag("check-status", ": " + set.error().message);
   }
-  const std::string headers = arguments.text("check-header");
-  for (std::size_t begin = 0; arguments.has("check-header") && begin <= headers.size();) {
-    const std::string line = headers.substr(begin, headers.find('\0', begin) - begin);
-    begin += line.size() + 1;
+  for (const std::string& line : values_of(arguments, "check-header")) {
     if (const auto added = target.add_header(line); !added) {
       return wrong_check_flag("check-header", ": " + added.error().message);
     }
@@ -92,23 +103,14 @@ bool is_check_address(std::string_view text) {
          !names_a_program(std::string(text.substr(0, text.find_first_of(" \t"))));
 }
 
-}  // namespace
-
-Result<runner::CheckOptions> check_options(const Arguments& arguments) {
-  const Result<HealthCheck::Pace> pace = check_pace_of(arguments);
-  if (!pace) return pace.error();
-  runner::CheckOptions options{.pace = *pace, .timeout = arguments.duration("check-timeout")};
-  const std::string what = arguments.text("check");
-  const bool is_address = is_check_address(what);
-  const Result<ProbeTarget> target = is_address ? ProbeTarget::parse(what) : ProbeTarget{};
-  if (!target) return wrong_check_flag("check", ": " + target.error().message);
-  if (const auto good = refuse_flags_without_effect(arguments, *target); !good) return good.error();
-  if (!arguments.has("check")) return options;
-  if (is_address) {
-    const Result<ProbeTarget> probe = with_probe_flags(arguments, *target);
-    if (!probe) return probe.error();
-    options.probe = *probe;
-    return options;
+// `what` is one value of --check.
+Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const std::string& what) {
+  if (is_check_address(what)) {
+    Result<ProbeTarget> target = ProbeTarget::parse(what);
+    if (!target) return wrong_check_flag("check", ": " + target.error().message);
+    target = with_probe_flags(arguments, *std::move(target));
+    if (!target) return target.error();
+    return runner::CheckTarget(*std::move(target));
   }
   // Blanks, as of "$PROGRAM $FLAGS", are a shell line; but they must not make a leader.
   const bool is_blank = trimmed(what).empty();
@@ -117,7 +119,25 @@ Result<runner::CheckOptions> check_options(const Arguments& arguments) {
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");
   }
   if (is_blank) say("--check is blank, and so always succeeds");
-  options.line = what;
+  return runner::CheckTarget(what);
+}
+
+}  // namespace
+
+Result<runner::CheckOptions> check_options(const Arguments& arguments) {
+  const Result<HealthCheck::Pace> pace = check_pace_of(arguments);
+  if (!pace) return pace.error();
+  runner::CheckOptions options{.pace = *pace, .timeout = arguments.duration("check-timeout")};
+  const std::vector<std::string> values = values_of(arguments, "check");
+  for (const std::string& what : values) {
+    // Releases up to 0.2 look only at the last value, so their users may give an empty one before.
+    if (what.empty() && &what != &values.back()) continue;
+    Result<runner::CheckTarget> target = check_target_of(arguments, what);
+    if (!target) return target.error();
+    options.checks.push_back(*std::move(target));
+  }
+  const Result<void> good = refuse_flags_without_effect(arguments, options.checks);
+  if (!good) return good.error();
   return options;
 }
 

@@ -15,7 +15,10 @@ namespace conclave::cli {
 inline constexpr Flag kCheckFlags[] = {
     {.name = "check",
      .kind = FlagKind::text,
-     .help = "health check: http[s]://…, grpc[s]://HOST:PORT[/SERVICE], tcp://…, a shell line",
+     .help = "health check: http[s]://…, grpc[s]://HOST:PORT[/SERVICE], tcp://… or a shell "
+             "line; if repeated, all must pass",
+     .is_list = true,
+     .items_have_commas = true,
      .input = InputKind::line},
     {.name = "rise",
      .kind = FlagKind::number,
@@ -24,7 +27,7 @@ inline constexpr Flag kCheckFlags[] = {
     {.name = "fall",
      .kind = FlagKind::number,
      .fallback = "3",
-     .help = "failed checks in a row before it counts as ill"},
+     .help = "failed checks in a row before it counts as unhealthy"},
     {.name = "check-interval",
      .kind = FlagKind::duration,
      .fallback = "1s",

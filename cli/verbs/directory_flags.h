@@ -10,14 +10,22 @@ namespace conclave::cli {
 inline constexpr Flag kCopyFlag{
     .name = "copy",
     .kind = FlagKind::text,
-    .help = "file that keeps the last answer, for a start while the store is unreachable",
+    .help = "file that keeps the last answer, for a start while the cluster is unreachable",
     .input = InputKind::path};
+inline constexpr Flag kKeepMissingFlag{
+    .name = "keep-missing",
+    .kind = FlagKind::duration,
+    .fallback = "1m",
+    .help =
+        "how long to keep handing out instances that vanish together without draining; "
+        "0: drop them at once"};
 
 // The directory options for which all these verbs have flags.
 inline DirectoryOptions directory_options(const Arguments& arguments) {
   DirectoryOptions options;
   options.open_timeout = arguments.duration("command-timeout");
   if (arguments.has("copy")) options.copy = arguments.text("copy");
+  options.keep_for = arguments.duration("keep-missing");
   return options;
 }
 

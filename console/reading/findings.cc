@@ -61,6 +61,13 @@ std::vector<Finding> findings_of(const StoreState& state) {
       for (const summary::Finding& finding : item.findings) add(each.section, name, finding);
     }
   }
+  for (const auto& [name, listed] : state.missing) {
+    const auto* const service = state.find<ServiceRecord>(Section::services, name);
+    const auto missing =
+        service == nullptr ? listed : registry::still_missing(listed, *service->view);
+    if (missing.empty()) continue;
+    add(Section::services, name, {true, "missing", "has " + registry::missing_text(missing)});
+  }
   // Only notices: the history has no times, so these may have been given up long ago.
   for (const std::string& name : state.vanished.elections) {
     add(Section::elections, name, {false, "no_leader", "has no candidate any more"});

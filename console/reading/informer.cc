@@ -313,9 +313,15 @@ void Informer::poll(const std::stop_token& stop) {
     if (!needs_login) {
       ClusterState cluster = read_cluster(client_, before, stop);
       const auto expires_ms = read_expiries(client_, leases, stop);
+      const KeyRanges readable =
+          look([](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
+      auto missing = read_missing_within(client_, readable);
       if (stop.stop_requested()) return;
       change([&](Model& model, std::int64_t now_ms) {
-        if (!model.needs_login) model.cache.set_cluster(std::move(cluster));
+        if (!model.needs_login) {
+          model.cache.set_cluster(std::move(cluster));
+          model.cache.set_missing(std::move(missing));
+        }
         model.cache.set_expiries(expires_ms);
         return add_sample(model, now_ms);
       });

@@ -116,6 +116,12 @@ void StateCache::set_vanished(Names names) {
   touch(Section::cluster);
 }
 
+void StateCache::set_missing(registry::MissingByService missing) {
+  if (missing == state_.missing) return;
+  state_.missing = std::move(missing);
+  touch(Section::services);
+}
+
 std::vector<LeaseId> StateCache::detached_leases(std::int64_t after_ms) const {
   std::vector<LeaseId> leases;
   for (const auto& [name, item] : state_[Section::locks]) {

@@ -38,6 +38,7 @@ class StateCache {
   void set_error(const Error& error, std::int64_t now_ms);
   void set_cluster(ClusterState cluster);
   void set_vanished(Names names);
+  void set_missing(registry::MissingByService missing);
   // The leases of detached locks whose expiry is not known to be later than `after_ms`.
   std::vector<LeaseId> detached_leases(std::int64_t after_ms) const;
   void set_expiries(const std::map<LeaseId, std::int64_t>& expires_ms);

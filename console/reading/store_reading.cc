@@ -12,6 +12,7 @@
 #include "conclave/console/reading/raw_call.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
+#include "conclave/registry/entries.h"
 #include "conclave/session/await.h"
 #include "conclave/session/wall_clock.h"
 
@@ -276,6 +277,15 @@ std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<
   };
   static_cast<void>(inspect_leases(client, leases, /*with_keys=*/false, stop, take));
   return expires_ms;
+}
+
+registry::MissingByService read_missing_within(Client& client, const KeyRanges& ranges) {
+  if (ranges.empty()) return {};
+  registry::MissingByService missing = registry::read_missing(client);
+  std::erase_if(missing, [&ranges](const auto& service) {
+    return !covers(ranges, KeyRange::of_request(registry::service_prefix(service.first), ""));
+  });
+  return missing;
 }
 
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,

@@ -9,6 +9,7 @@
 #include "conclave/client/client.h"
 #include "conclave/console/reading/key_cache.h"
 #include "conclave/console/reading/rights.h"
+#include "conclave/registry/following/missing_report.h"
 
 namespace conclave::console {
 
@@ -33,6 +34,9 @@ Result<KeyCache> read_recipe_keys(Client& client, const KeyRanges& ranges,
 // When these leases expire, in milliseconds since 1970. One that cannot be asked is left out.
 std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
                                               const std::stop_token& stop = {});
+
+// The missing instances that bridges list, of the services within these ranges. Never fails.
+registry::MissingByService read_missing_within(Client& client, const KeyRanges& ranges);
 
 // Errors: permission_denied: name or password is wrong; refused: authentication is off.
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,

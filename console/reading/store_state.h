@@ -12,6 +12,7 @@
 
 #include "conclave/base/error.h"
 #include "conclave/console/reading/recipes.h"
+#include "conclave/registry/following/missing_report.h"
 
 namespace conclave::console {
 
@@ -61,7 +62,8 @@ struct StoreState {
   std::array<Items, kSections> sections{};
   // The items whose keys cannot be decoded, each with the reason.
   std::map<std::pair<Section, std::string>, std::string> unreadable{};
-  Names vanished{};  // that only the store's history has
+  Names vanished{};                      // that only the store's history has
+  registry::MissingByService missing{};  // instances that are gone, but that bridges still hand out
   // Why the store cannot be read. Everything else is then the last known state.
   std::optional<Error> error{};
   std::int64_t error_since_ms = 0;

@@ -6,6 +6,8 @@
 #include <span>
 #include <stop_token>
 #include <string>
+#include <variant>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/runner/health/health_check.h"
@@ -14,15 +16,18 @@
 
 namespace conclave::runner {
 
-// The flags of a health check. Without --check, neither `probe` nor `line` is set.
+// One --check: an address to ask, or a shell line.
+using CheckTarget = std::variant<ProbeTarget, std::string>;
+
+// The flags of a health check.
 struct CheckOptions {
-  std::optional<ProbeTarget> probe{};
-  std::string line{};  // for the shell
+  // They run in this order, each with the whole `timeout`, until one fails.
+  std::vector<CheckTarget> checks{};
   HealthCheck::Pace pace{};
   std::chrono::milliseconds timeout{2000};
   bool prints_errors_once = false;  // see ShellLine::Options
 
-  bool has_check() const { return probe || !line.empty(); }
+  bool has_check() const { return !checks.empty(); }
 };
 
 // The check that the options ask for, if any. Forks a process for a shell line, so call it before

@@ -48,6 +48,31 @@ class OnConclaved(Rig):
         self.until("a refusal", lambda: get(bare, "/health")[0] == 503)
         self.assertEqual(get(bare, "/v1/catalog/services")[0], 503)
 
+    def test_missing_instances_are_shown(self) -> None:
+        self.start_store(self.store)
+        for name in "abcd":
+            self.do("put", f"+svc/web/{name}{'' if name == 'd' else '-lost'}/instance", f"address=127.0.0.7:{ord(name)}")
+        port, strict = self.port(), self.port()
+        bridge = self.conclave("catalog", "--listen", f"127.0.0.1:{port}")
+        self.conclave("catalog", "--listen", f"127.0.0.1:{strict}", "--keep-missing", "0")
+        self.until("views", lambda: get(port, "/health")[0] == get(strict, "/health")[0] == 200)
+        self.do("del", "+svc/web/a", "+svc/web/d")
+        self.until("the list", lambda: self.output("discover", "web").count(" missing ") == 3)
+        self.assertEqual(self.output("discover", "web", "-w", "addr"), "127.0.0.7:100\n")
+        self.assertEqual(json.loads(self.output("discover", "web", "-w", "json"))["missing"][0],
+                         {"id": "a-lost", "address": "127.0.0.7:97"})
+        news = "has 3 missing instances that still get requests: a-lost, b-lost, c-lost"
+        self.assertIn("web " + news, self.recent())
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", output="status").wait()
+        self.assertIn(news, (self.folder / "status").read_text())
+        self.assertIn("\nconclave_registry_missing_instances 3\n", get(port, "/metrics")[1])
+        self.assertEqual([len(json.loads(get(each, "/v1/health/service/web?passing")[1])) for each in (port, strict)], [4, 1])
+        self.do("put", "+svc/web/a-lost/instance", "address=127.0.0.7:97")
+        self.do("override", "web", "b-lost", "--status", "down")
+        self.until("a shorter list", lambda: self.output("discover", "web").count(" missing ") == 1)
+        bridge.terminate()
+        self.until("no list", lambda: "missing" not in self.output("discover", "web"))
+
     def test_answers_the_requests_of_apisix_and_fabio(self) -> None:
         """The requests and fields are those in their sources; neither program runs here."""
         self.start_store(self.store)

@@ -43,6 +43,25 @@ class Render(Rig):
         self.assertIn("127.0.0.7:80", self.out.read_text())
         self.do(*typo, "--allow-missing")
 
+    def test_a_template_that_is_cut_off_empties_no_file(self) -> None:
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        head = "# head\nlisten {{set.port}};\n"
+        whole = head + "{{#services}}{{#available}}server {{address}};{{/available}}{{/services}}"
+        template = self.folder / "template"
+        template.write_text(whole)
+        words = ("render", "template", "out", "--set", "port=80")
+        render = self.conclave(*words)
+        self.until("the file", self.out.exists)
+        for count, cut in enumerate(("", "\0" * 9, "# head", head, head + "{", head + "{{#serv", whole[:-13]), 1):
+            template.write_text(cut)
+            render.send_signal(signal.SIGHUP)
+            self.until(f"a refusal of {cut!r}", lambda: self.recent().count("stays as it was") == count)
+            self.assertEqual(self.conclave(*words, "--once").wait(), 123, cut)
+            self.assertEqual(self.out.read_text(), "# head\nlisten 80;\nserver 127.0.0.7:80;")
+        template.write_text("listen {{set.port}}")
+        for port in "80", "8":
+            self.do("render", "template", "short", "--once", "--set", f"port={port}")
+
     def test_a_value_that_never_had_a_key_is_empty(self) -> None:
         (self.folder / "template").write_text("a={{value.a}}\nb={{value.b}}")
         self.do(*self.words)

@@ -1,4 +1,4 @@
-"""Tags and selectors in `discover` and `render`, and `override --host`."""
+"""Tags and selectors in `discover` and `render`, `override --host`, and several checks."""
 import json
 
 from rig import BIN, Rig
@@ -43,3 +43,32 @@ class Selection(Rig):
         self.do("override", "--host", "127.0.0.7", "--clear")
         self.assertEqual(self.rendered(each="{{id}}={{weight}} "), "d=100 a=100 b=100 c=5 ")
         self.assertEqual(self.conclave("override", "--host", "127.0.0.8").wait(), 1)
+
+    def test_a_host_drain_leaves_the_entry_of_an_election_alone(self) -> None:
+        self.conclave("register", "cache", "127.0.0.9:5", "--id", "leader")
+        first = self.conclave("elect", "pg", "127.0.0.9:6", "--register", "pg")
+        self.until("the leader", lambda: self.rendered("--service", "cache,pg") == "leaderleader")
+        self.conclave("elect", "pg", "127.0.0.10:6", "--register", "pg")
+        self.assertEqual(self.output("override", "--host", "127.0.0.9"), "cache leader\n")
+        self.assertIn("pg still gets requests here", self.recent())
+        first.terminate()
+        self.until("the next leader", lambda: self.rendered("--service", "pg", each="{{host}}") == "127.0.0.10")
+        self.assertEqual(self.output("override", "--host", "127.0.0.10"), "")
+
+    def test_all_checks_must_pass(self) -> None:
+        checks = ("--check", "test -e a,b", "--check", f"tcp://{self.endpoints}", "--check", "test -e c",
+                  "--check-interval", "50ms", "--fall", "1")
+        self.conclave("register", "new", "127.0.0.9:1", "--id", "x", *checks)
+        self.conclave("elect", "e", "127.0.0.9:2", "--register", "new", "--stay", *checks)
+        self.until("a failure", lambda: "new/x is not up yet: --check 1 of 3" in self.recent())
+        files = self.folder / "a,b", self.folder / "c"
+        for failing in files:
+            for file in files:
+                file.touch()
+            self.until("both", lambda: self.rendered("--service", "new") == "leaderx")
+            failing.unlink()
+            self.until("neither", lambda: self.rendered("--service", "new") == "")
+        for flag in "--check", "--check-installed":
+            for lines in ("false", "true"), ("true", "false"):
+                words = ("render", "template", "new", "--once", flag, lines[0], flag, lines[1])
+                self.assertEqual((self.conclave(*words).wait(), (self.folder / "new").exists()), (1, False))

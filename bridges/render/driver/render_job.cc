@@ -121,7 +121,7 @@ Result<Template> RenderJob::accept_template(const std::string& text) const {
   if (!tried) return wrong(tried.error());
   // If the file cannot be read, the next round says so.
   if (const auto old = file_->read()) {
-    if (const Result<void> whole = check_template(*parsed, *old); !whole)
+    if (const Result<void> whole = check_template(*parsed, *old, values); !whole)
       return wrong(whole.error());
   }
   if (options_.renderer.quiet) return parsed;

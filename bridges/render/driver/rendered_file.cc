@@ -127,20 +127,21 @@ Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const FileOptions& opti
   if (!place) return place.error();
   file->place_ = *place;
   file->access_ = options.access;
-  if (place->in_place && (options.check || options.check_installed)) {
+  if (place->in_place && (!options.checks.empty() || !options.installed_checks.empty())) {
     return Error{Errc::invalid_argument,
                  "--check needs a file that can be replaced, and " + path + " is none"};
   }
   // An unwritable path is fatal only at startup. Later, `render` retries failed writes.
   if (Result<void> good = file->check_writable(); !good) return good.error();
   file->timeout_ = options.exec_timeout;
-  for (const auto& [text, line] : {std::pair(options.check, &file->check_),
-                                   std::pair(options.check_installed, &file->check_installed_),
-                                   std::pair(options.exec, &file->exec_)}) {
-    if (!text) continue;
-    auto prepared = prepare_repeated({"/bin/sh", "-c", *text}, command_line);
-    if (!prepared) return prepared.error();
-    line->emplace(std::move(*prepared));
+  for (const auto& [texts, lines] : {std::pair(&options.checks, &file->checks_),
+                                     std::pair(&options.installed_checks, &file->installed_checks_),
+                                     std::pair(&options.exec, &file->exec_)}) {
+    for (const std::string& text : *texts) {
+      auto prepared = prepare_repeated({"/bin/sh", "-c", text}, command_line);
+      if (!prepared) return prepared.error();
+      lines->push_back(std::move(*prepared));
+    }
   }
   return file;
 }
@@ -231,7 +232,7 @@ std::optional<std::string> RenderedFile::read_fallback() {
 }
 
 Result<void> RenderedFile::write_fallback(const std::string& text) {
-  return check_installed_ ? put_beside(beside(kFallbackEnding), text) : Result<void>();
+  return installed_checks_.empty() ? Result<void>() : put_beside(beside(kFallbackEnding), text);
 }
 
 void RenderedFile::remove_fallback() {
@@ -244,7 +245,7 @@ Result<void> RenderedFile::prepare(const std::string& text, bool checks) {
   if (place_.in_place) return {};
   fresh_ = successor_path(spare_.empty() ? place_.path : spare_ / place_.path.filename());
   Result<void> good = write_alike(fresh_, text);
-  if (good && checks) good = run(check_, "--check", fresh_, Errc::refused);
+  if (good && checks) good = run(checks_, "--check", fresh_, Errc::refused);
   if (!good) discard();
   return good;
 }
@@ -273,13 +274,17 @@ Result<void> RenderedFile::remove() {
   return {};
 }
 
-Result<void> RenderedFile::run(std::optional<GuardedCommand>& line, const char* flag,
+Result<void> RenderedFile::run(std::vector<GuardedCommand>& lines, const char* flag,
                                const std::string& file, Errc too_long) {
-  return line ? run_shell_line(*line, flag, file, too_long, timeout_, stop_) : Result<void>();
+  for (GuardedCommand& line : lines) {
+    Result<void> good = run_shell_line(line, flag, file, too_long, timeout_, stop_);
+    if (!good) return good;
+  }
+  return {};
 }
 
 Result<void> RenderedFile::check_installed() {
-  return run(check_installed_, "--check-installed", path_, Errc::refused);
+  return run(installed_checks_, "--check-installed", path_, Errc::refused);
 }
 
 Result<void> RenderedFile::exec() {
@@ -288,7 +293,7 @@ Result<void> RenderedFile::exec() {
 
 // An empty file: it fits on a full disk, and is not synced, since no request outlasts the machine.
 void RenderedFile::mark_reload(bool is_open) {
-  if (place_.in_place || !exec_) return;
+  if (place_.in_place || exec_.empty()) return;
   const std::filesystem::path mark = beside(kReloadEnding);
   if (is_open) {
     const UniqueFd made(::open(mark.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -299,7 +304,8 @@ void RenderedFile::mark_reload(bool is_open) {
 
 bool RenderedFile::has_reload_mark() {
   std::error_code unknown;
-  return !place_.in_place && exec_ && std::filesystem::exists(beside(kReloadEnding), unknown);
+  return !place_.in_place && !exec_.empty() &&
+         std::filesystem::exists(beside(kReloadEnding), unknown);
 }
 
 }  // namespace conclave::render

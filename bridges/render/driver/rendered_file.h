@@ -8,6 +8,7 @@
 #include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/result.h"
@@ -20,10 +21,10 @@ namespace conclave::render {
 struct FileOptions {
   std::string path{};
   FileAccess access{};
-  // Shell lines.
-  std::optional<std::string> check{};
-  std::optional<std::string> check_installed{};
-  std::optional<std::string> exec{};
+  // Shell lines. Those of one list run in their order, until one fails.
+  std::vector<std::string> checks{};
+  std::vector<std::string> installed_checks{};
+  std::vector<std::string> exec{};
   std::chrono::milliseconds exec_timeout{};  // for each of them; 0: none
 };
 
@@ -73,7 +74,7 @@ class RenderedFile final : public OutputFile {
   // Writes a file that only those can read who can read the rendered one.
   Result<void> write_alike(const std::filesystem::path& path, const std::string& text) const;
   Result<void> put_beside(const std::filesystem::path& path, const std::string& text) const;
-  Result<void> run(std::optional<GuardedCommand>& line, const char* flag, const std::string& file,
+  Result<void> run(std::vector<GuardedCommand>& lines, const char* flag, const std::string& file,
                    Errc too_long);
 
   const std::string path_;
@@ -82,9 +83,9 @@ class RenderedFile final : public OutputFile {
   std::filesystem::path spare_{};  // the temporary folder, if there is one
   std::filesystem::path fresh_{};  // the prepared file
   std::string prepared_{};         // its text
-  std::optional<GuardedCommand> check_{};
-  std::optional<GuardedCommand> check_installed_{};
-  std::optional<GuardedCommand> exec_{};
+  std::vector<GuardedCommand> checks_{};
+  std::vector<GuardedCommand> installed_checks_{};
+  std::vector<GuardedCommand> exec_{};
   std::chrono::milliseconds timeout_{};  // for each of them; 0: none
   std::stop_token stop_{};
   // For a FIFO or a device.

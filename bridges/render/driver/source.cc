@@ -1,6 +1,7 @@
 #include "conclave/render/driver/source.h"
 
 #include <algorithm>
+#include <set>
 #include <variant>
 
 #include "conclave/base/os/stop.h"
@@ -38,7 +39,8 @@ Result<void> Source::open_services(const std::stop_token& stop) {
   const Directory& directory = directory_.emplace(std::move(*opened));
   view_ = directory.view();
   if (!options_.once) {
-    outage_watch_.emplace(directory, tell_);
+    reporter_.emplace(client_, directory, tell_,
+                      std::set<std::string>(options_.services.begin(), options_.services.end()));
   } else if (const auto line = OutageReport().look(BootClock::now(), directory.status())) {
     tell_(*line);
   }

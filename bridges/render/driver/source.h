@@ -73,7 +73,7 @@ class Source {
 
   std::optional<Directory> directory_;
   std::shared_ptr<const DirectoryView> view_;
-  std::optional<OutageWatch> outage_watch_;
+  std::optional<DirectoryReporter> reporter_;
 
   Values keys_;
   bool has_reported_problem_ = false;

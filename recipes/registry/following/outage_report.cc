@@ -7,6 +7,7 @@
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/display.h"
 #include "conclave/machine/actions.h"
+#include "conclave/registry/following/missing_report.h"
 
 namespace conclave {
 namespace {
@@ -54,11 +55,28 @@ Result<Directory> open_patiently(Store& store, DirectoryOptions options, const T
   }
 }
 
-OutageWatch::OutageWatch(const Directory& directory, TellOperator tell)
-    : thread_([&directory, tell = std::move(tell)](const std::stop_token& stop) {
-        OutageReport report;
+DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, TellOperator tell,
+                                     std::set<std::string> services)
+    : thread_([&store, &directory, tell = std::move(tell),
+               services = std::move(services)](const std::stop_token& stop) {
+        OutageReport outages;
+        registry::MissingTracker tracker(services);
+        registry::MissingKey key(store);
+        // A bridge needs only the right to read. It asks once for each time that instances vanish.
+        bool is_denied = false;
         do {
-          if (const auto news = report.look(BootClock::now(), directory.status())) tell(*news);
+          const DirectoryStatus status = directory.status();
+          if (const auto news = outages.look(BootClock::now(), status)) tell(*news);
+          for (const std::string& line : tracker.look(directory.view())) tell(line);
+          if (tracker.missing().empty()) is_denied = false;
+          if (is_denied || is_unreachable(status)) continue;
+          const Result<void> listed = key.write(tracker.missing(), stop);
+          is_denied = !listed && listed.error().code == Errc::permission_denied;
+          if (!is_denied) continue;
+          tell(
+              "discover and status cannot show the missing instances, because this user may not "
+              "write to " +
+              std::string(registry::kMissingRoot));
         } while (sleep_for(std::chrono::seconds(1), stop));
       }) {}
 

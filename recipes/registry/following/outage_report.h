@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -40,11 +41,13 @@ using TellOperator = std::function<void(const std::string& line)>;
 Result<Directory> open_patiently(Store& store, DirectoryOptions options, const TellOperator& tell,
                                  const std::stop_token& stop = {});
 
-// Passes the messages of an OutageReport to `tell`, on a thread of its own. The directory must
-// outlive this object.
-class OutageWatch {
+// Looks after a bridge's directory, on a thread of its own. Passes the messages of an OutageReport
+// to `tell`, and reports the missing instances of `services` (missing_report.h); empty: of all. The
+// store and the directory must outlive this object.
+class DirectoryReporter {
  public:
-  OutageWatch(const Directory& directory, TellOperator tell);
+  DirectoryReporter(Store& store, const Directory& directory, TellOperator tell,
+                    std::set<std::string> services = {});
 
  private:
   std::jthread thread_;

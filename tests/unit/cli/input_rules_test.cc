@@ -98,6 +98,15 @@ TEST_F(InputRulesTest, ANameThatWouldBeASecondLockIsRefused) {
   }
 }
 
+TEST_F(InputRulesTest, AValueThatAnotherReplacesGetsAWarning) {
+  EXPECT_THAT(warnings({"lock", "a", "--ttl", "5", "--ttl", "6", "--ttl=7"}),
+              ElementsAre("--ttl is given more than once; only its last value counts"));
+  EXPECT_THAT(warnings({"services", "-w", "json", "--write-out", "table"}),
+              ElementsAre(HasSubstr("--write-out is given")));
+  EXPECT_THAT(warnings({"lock", "a", "--ttl", "5", "--ttl", "5"}), IsEmpty()) << "nothing is lost";
+  EXPECT_THAT(warnings({"register", "web", "h:1", "--check", "a", "--check", "b"}), IsEmpty());
+}
+
 TEST_F(InputRulesTest, AnIdWithAnOuterBlankIsUsedAsGivenWithOneWarning) {
   for (const std::string name : {"a ", " a", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
     for (const Line& words : {Line{"semaphore", "s", "--id", name},

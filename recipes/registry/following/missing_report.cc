@@ -1,0 +1,118 @@
+#include "conclave/registry/following/missing_report.h"
+
+#include <chrono>
+#include <cstdint>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/text/display.h"
+#include "conclave/registry/entries.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave::registry {
+namespace {
+
+constexpr std::size_t kMissingIdsShownMax = 5;
+// Most bridges list the same instances, so a few keys are enough.
+constexpr std::int64_t kMissingKeysReadMax = 100;
+constexpr std::chrono::milliseconds kMissingRequestTimeout(1000);
+
+// For each instance, the field "key.N" has the key that it had, and "address.N" its address.
+std::string encode_missing(const MissingByService& missing) {
+  session::Fields fields;
+  std::size_t count = 0;
+  for (const auto& [service, addresses] : missing) {
+    for (const auto& [id, address] : addresses) {
+      if (++count > MissingKey::kInstancesMax) return fields.encode();
+      fields.set("key." + std::to_string(count), instance_key(service, id));
+      fields.set("address." + std::to_string(count), address);
+    }
+  }
+  return fields.encode();
+}
+
+}  // namespace
+
+std::vector<std::string> MissingTracker::look(std::shared_ptr<const DirectoryView> view) {
+  const DirectoryView none(0, {}, {});
+  std::vector<std::string> lines;
+  for (const std::string& name : changed_services(seen_ ? *seen_ : none, *view)) {
+    if (!services_.empty() && !services_.contains(name)) continue;
+    const auto service = view->service(name);
+    MissingAddresses now;
+    for (const InstancePointer& known : service->available()) {
+      if (known->missing) now.emplace(known->instance.id, known->instance.address);
+    }
+    if (now.empty()) {
+      if (missing_.erase(name) == 0) continue;
+      lines.push_back(printable(name) + " has no missing instances any more");
+    } else if (missing_[name] != now) {
+      lines.push_back(printable(name) + " has " + missing_text(now));
+      missing_[name] = std::move(now);
+    }
+  }
+  seen_ = std::move(view);
+  return lines;
+}
+
+std::string missing_text(const MissingAddresses& missing) {
+  std::string text = std::to_string(missing.size());
+  text += missing.size() == 1 ? " missing instance that still gets requests"
+                              : " missing instances that still get requests";
+  std::size_t shown = 0;
+  for (const auto& [id, address] : missing) {
+    if (shown == kMissingIdsShownMax) return text + ", …";
+    text.append(shown++ == 0 ? ": " : ", ").append(printable(id));
+  }
+  return text;
+}
+
+Result<void> MissingKey::write(const MissingByService& missing, const std::stop_token& stop) {
+  if (missing.empty() || (session_ && session_->state() == SessionState::lost)) {
+    session_.reset();
+    written_.clear();
+  }
+  std::string value = encode_missing(missing);
+  if (value == written_) return {};
+  if (!session_) {
+    Result<Session> opened = Session::open(
+        store_, {.open_timeout = kMissingRequestTimeout, .close_timeout = kMissingRequestTimeout},
+        stop);
+    if (!opened) return opened.error();
+    session_ = std::move(*opened);
+  }
+  // A key that ended with its lease alone would be taken for a place in the queue of a lock.
+  const LeaseId lease = session_->lease();
+  const std::string key =
+      std::string(kMissingRoot) + "bridge-" + hex(static_cast<std::uint64_t>(lease));
+  Txn txn;
+  txn.success.emplace_back(Put{.key = key, .value = value, .lease = lease});
+  const Result<TxnResult> done = session::commit(store_, std::move(txn), kMissingRequestTimeout);
+  if (!done) return done.error();
+  written_ = std::move(value);
+  return {};
+}
+
+MissingByService read_missing(Store& store) {
+  const std::string root(kMissingRoot);
+  const Result<GetResult> keys = session::read(
+      store, {.key = root, .range_end = prefix_end(root), .limit = kMissingKeysReadMax},
+      kMissingRequestTimeout);
+  MissingByService missing;
+  if (!keys) return missing;
+  for (const KeyValue& kv : keys->kvs) {
+    const session::Fields fields = session::Fields::decode(kv.value).value_or(session::Fields());
+    for (const auto& [number, key] : fields.below("key.")) {
+      const std::optional<EntryName> name = parse_key(key);
+      if (name) missing[name->service][name->id] = fields.text("address." + number);
+    }
+  }
+  return missing;
+}
+
+MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service) {
+  std::erase_if(missing, [&](const auto& one) { return service.find(one.first) != nullptr; });
+  return missing;
+}
+
+}  // namespace conclave::registry
