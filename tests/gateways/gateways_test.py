@@ -1,36 +1,22 @@
 """The configurations of docs/gateways.md under load, while backends, the store and the bridges fail."""
 import json
 import pathlib
-import re
 import sys
 import threading
 import time
 
-from rig import BIN, PEERS, Process, Rig, get
+from manual_gateways import CONDA, HERE, ManualGateways
+from rig import BIN, PEERS, Process, get
 
-HERE = pathlib.Path(__file__).resolve().parent
 
-
-class Gateways(Rig):
+class Gateways(ManualGateways):
     drain = "3s"
     drops_at_reloads = False
 
     def setUp(self) -> None:
         super().setUp()
         self.members = self.start_store(BIN / "conclaved", 3)
-        self.bridge_ports = {"8500": self.port(), "5300": self.port()}
         self.backend_ports = {name: self.port() for name in "abc"}
-        self.bridge_words: list[tuple[object, ...]] = [
-            ("catalog", "--listen", f"127.0.0.1:{self.bridge_ports['8500']}", "--traefik-weights")]
-
-    def configure(self, name: str) -> int:
-        """Writes the manual's file with this test's ports, and returns that of the gateway."""
-        page = (HERE / "../../docs/gateways.md").read_text()
-        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", page, re.S)
-        ports = {**self.bridge_ports, "8080": self.port()}
-        text = re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=\n:))\d+", lambda port: str(ports[port[0]]), text)
-        (self.folder / name).write_text(text)
-        return ports["8080"]
 
     def backend(self, name: str, weight: int = 90) -> Process:
         port = self.backend_ports[name]
@@ -39,6 +25,7 @@ class Gateways(Rig):
                              "--drain", self.drain, "--", sys.executable, HERE / "backend.py", port, name)
 
     def prometheus(self, program: pathlib.Path, jobs: int) -> int:
+        self.bridge("catalog")
         self.configure("prometheus.yml")
         file = self.folder / "prometheus.yml"
         file.write_text("  - job_name".join(file.read_text().split("  - job_name")[:jobs + 1]))
@@ -56,7 +43,6 @@ class Gateways(Rig):
             for port in gateways:
                 self.until(f"{name} through {port}", lambda: any(get(port, "/")[1] == name for _ in range(20)))
 
-        bridges = [self.conclave(*words) for words in self.bridge_words]
         backends = {"a": self.backend("a"), "b": self.backend("b", 10)}
         reached("a")
         reached("b")
@@ -91,7 +77,7 @@ class Gateways(Rig):
         self.members[leader].kill()
         backends["b"] = self.backend("b")
         reached("b")
-        for bridge, words in zip(bridges, self.bridge_words):
+        for words, bridge in self.bridges.items():
             bridge.kill()
             bridge.wait()
             self.conclave(*words)
@@ -111,43 +97,15 @@ class Gateways(Rig):
 
 class Debian(Gateways):
     def test_nginx_haproxy_and_prometheus(self) -> None:
-        gateways = [self.configure("site.conf"), self.configure("haproxy.cfg")]
-        paths = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        (self.folder / "nginx.conf").write_text(
-            f"daemon off; pid nginx.pid; events {{}} http {{ access_log off; {paths} include upstreams; include site.conf; }}")
-        (self.folder / "upstreams").write_text("upstream web { server 127.0.0.1:1 down; }")
-        nginx = self.start(PEERS / "../sbin/nginx", "-p", self.folder, "-c", "nginx.conf", "-e", "stderr")
-        self.until("nginx", lambda: get(gateways[0], "/")[0] == 502)
-        self.start(PEERS / "../sbin/haproxy", "-db", "-f", "haproxy.cfg")
-        self.bridge_words += [
-            ("dns", "--listen", f"127.0.0.1:{self.bridge_ports['5300']}"),
-            ("render", "nginx-upstreams", "upstreams", "--service", "web", "--min", 1, "--exec", f"kill -HUP {nginx.pid}")]
-        self.endure(gateways, self.prometheus(PEERS / "prometheus", 1), 1)
+        self.endure([self.nginx_by_render(), self.haproxy_by_dns()], self.prometheus(PEERS / "prometheus", 1), 1)
 
 
 class Conda(Gateways):
     drain = "10s"
 
     def test_traefik_and_prometheus(self) -> None:
-        programs = PEERS / "../../conda/bin"
-        self.configure("retry.yml")
-        port = self.configure("traefik.yml")
-        with open(self.folder / "traefik.yml", "a") as file:
-            file.write("global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
-        self.start(programs / "traefik", "--configFile=traefik.yml")
-        self.endure([port], self.prometheus(programs / "prometheus", 2), 2)
+        self.endure([self.traefik_by_catalog()], self.prometheus(CONDA / "prometheus", 2), 2)
 
     def test_caddy(self) -> None:
-        programs = PEERS / "../../conda/bin"
-        if not (programs / "caddy").exists():
-            self.skipTest("there is no Caddy: see scripts/setup.sh")
         self.drain, self.drops_at_reloads = "3s", True
-        port = self.configure("Caddyfile")
-        file = self.folder / "Caddyfile"
-        file.write_text(f"{{\nadmin 127.0.0.1:{self.port()}\ndefault_bind 127.0.0.1\n}}\n{file.read_text()}")
-        self.do("render", "caddy-upstreams", "upstreams", "--service", "web", "--once")
-        self.start("/usr/bin/env", "XDG_CONFIG_HOME=.", "XDG_DATA_HOME=.", programs / "caddy", "run")
-        self.until("Caddy", lambda: get(port, "/")[0] != 0)
-        self.bridge_words.append(("render", "caddy-upstreams", "upstreams", "--service", "web", "--min", 1,
-                                  "--exec", f"{programs}/caddy reload"))
-        self.endure([port], self.prometheus(programs / "prometheus", 1), 1)
+        self.endure([self.caddy_by_render()], self.prometheus(CONDA / "prometheus", 1), 1)

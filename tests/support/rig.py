@@ -46,8 +46,8 @@ class Rig(unittest.TestCase):
         process = subprocess.Popen([str(word) for word in words], cwd=self.folder, stdin=subprocess.DEVNULL,
                                    stdout=stdout, stderr=self.log)
         self.addCleanup(process.wait)
-        # A killed nginx would leave its workers.
-        self.addCleanup(process.terminate if str(words[0]).endswith("nginx") else process.kill)
+        # A killed nginx or HAProxy would leave its workers.
+        self.addCleanup(process.terminate if str(words[0]).endswith(("nginx", "haproxy")) else process.kill)
         return process
 
     def conclave(self, *words: object) -> Process:

@@ -1,0 +1,109 @@
+"""Starts real gateways and their bridges with the files and commands that the manual shows."""
+import os
+import pathlib
+import re
+import shlex
+import unittest.mock
+
+from rig import PEERS, Process, Rig, get
+
+HERE = pathlib.Path(__file__).resolve().parent
+DEBIAN = (PEERS / "../sbin").resolve()
+CONDA = (PEERS / "../../conda/bin").resolve()
+NGINX_PATHS = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+
+
+class ManualGateways(Rig):
+    """Each method that is named after a configuration starts it, and returns the gateway's port."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.bridge_ports = {"8500": self.port(), "5300": self.port()}
+        self.bridges: dict[tuple[str, ...], Process] = {}
+        for name in "bin", "etc/nginx/conf.d", "etc/haproxy", "etc/caddy":
+            (self.folder / name).mkdir(parents=True)
+        self.enterContext(unittest.mock.patch.dict(
+            os.environ, PATH=f"{self.folder}/bin:{DEBIAN}:{CONDA}:{os.environ['PATH']}",
+            XDG_CONFIG_HOME=str(self.folder), XDG_DATA_HOME=str(self.folder)))
+        self.stand_in("systemctl", 'exec "$1-$2"')
+
+    def stand_in(self, name: str, line: str) -> None:
+        (self.folder / "bin" / name).write_text(f"#!/bin/sh\n{line}\n")
+        (self.folder / "bin" / name).chmod(0o755)
+
+    def localized(self, text: str, port: int = 0) -> str:
+        ports = {**self.bridge_ports, "8080": port}
+        text = re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=^:))\d+", lambda number: str(ports[number[0]]), text, flags=re.M)
+        return text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib/", "")
+
+    def configure(self, name: str, page: str = "gateways.md", folder: str = ".", before: str = "") -> int:
+        """Writes the manual's file with this test's ports, and returns that of the gateway."""
+        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../docs" / page).read_text(), re.S)
+        port = self.port()
+        (self.folder / folder / name).write_text(before + self.localized(text, port))
+        return port
+
+    def bridge(self, verb: str, page: str = "gateways.md") -> None:
+        """Starts the manual's command, unless it runs already."""
+        text = (HERE / "../../docs" / page).read_text().replace("\\\n", "")
+        [line] = re.findall(rf"^\$ conclave ({verb} .*) &$", text, re.M)
+        words = tuple(shlex.split(self.localized(line)))
+        if words not in self.bridges:
+            self.bridges[words] = self.conclave(*words)
+
+    def first_file(self, template: str, path: str) -> None:
+        self.do("render", template, path, "--service", "web", "--once")
+
+    def listening(self, port: int) -> int:
+        self.until(f"a gateway on {port}", lambda: get(port, "/")[0] != 0)
+        return port
+
+    def start_caddy(self, page: str, folder: str) -> int:
+        port = self.configure("Caddyfile", page, folder, f"{{\nadmin 127.0.0.1:{self.port()}\ndefault_bind 127.0.0.1\n}}\n")
+        self.start(CONDA / "caddy", "run", "--config", f"{folder}/Caddyfile")
+        return self.listening(port)
+
+    def nginx_by_render(self) -> int:
+        port = self.configure("site.conf", folder="etc/nginx/conf.d")
+        self.first_file("nginx-upstreams", "etc/nginx/conf.d/upstreams.conf")
+        (self.folder / "nginx.conf").write_text(
+            f"daemon off; pid nginx.pid; events {{}} http {{ access_log off; {NGINX_PATHS} include etc/nginx/conf.d/*.conf; }}")
+        words = (DEBIAN / "nginx", "-p", self.folder, "-c", "nginx.conf", "-e", "stderr")
+        self.stand_in("nginx", f'exec {shlex.join(map(str, words))} "$@"')
+        self.start(*words)
+        self.listening(port)
+        self.bridge("render nginx-upstreams")
+        return port
+
+    def haproxy_by_dns(self) -> int:
+        self.bridge("dns")
+        port = self.configure("haproxy.cfg")
+        self.start(DEBIAN / "haproxy", "-db", "-f", "haproxy.cfg")
+        return self.listening(port)
+
+    def haproxy_by_render(self) -> int:
+        port = self.configure("haproxy.cfg", "render.md", "etc/haproxy")
+        self.first_file("haproxy-backends", "etc/haproxy/backends.cfg")
+        master = self.start(DEBIAN / "haproxy", "-W", "-db", "-f", "etc/haproxy/haproxy.cfg", "-f", "etc/haproxy/backends.cfg")
+        self.stand_in("reload-haproxy", f"kill -USR2 {master.pid}")
+        self.listening(port)
+        self.bridge("render haproxy-backends", "render.md")
+        return port
+
+    def caddy_by_dns(self) -> int:
+        self.bridge("dns")
+        return self.start_caddy("gateways.md", ".")
+
+    def caddy_by_render(self) -> int:
+        self.first_file("caddy-upstreams", "etc/caddy/upstreams")
+        port = self.start_caddy("render.md", "etc/caddy")
+        self.stand_in("reload-caddy", "exec caddy reload --config etc/caddy/Caddyfile")
+        self.bridge("render caddy-upstreams", "render.md")
+        return port
+
+    def traefik_by_catalog(self) -> int:
+        self.bridge("catalog")
+        self.configure("retry.yml")
+        port = self.configure("traefik.yml", before="global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
+        self.start(CONDA / "traefik", "--configFile=traefik.yml")
+        return self.listening(port)
