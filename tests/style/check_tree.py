@@ -122,7 +122,8 @@ def check_command(findings: list[str]) -> None:
 
 def check_sizes(findings, files):
     for folder, count in collections.Counter(path.parent for path in files).items():
-        if count > FILES_IN_FOLDER_MAX:
+        # The README sorts the manual's pages by topic, and users' links to them must keep working.
+        if count > FILES_IN_FOLDER_MAX and folder != ROOT / "docs":
             findings.append(f"{folder.relative_to(ROOT)}: {count} files; it needs subfolders by concept")
     for path in files:
         if path.suffix not in {".h", ".cc", ".py", ".sh"}:
