@@ -28,9 +28,9 @@ conclave_add_rooms(
   recipes/lock
   recipes/election
   recipes/semaphore
+  recipes/registry
   recipes/rollout
   recipes/once
-  recipes/registry
   recipes/shards
 )
 # Users link a recipe alone, and get the client with it. Here the recipes do without, so that their tests need no gRPC.

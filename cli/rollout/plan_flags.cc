@@ -1,15 +1,18 @@
 #include "conclave/cli/rollout/plan_flags.h"
 
 #include <algorithm>
+#include <charconv>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/rollout/hosts_file.h"
 #include "conclave/rollout/windows.h"
 
 namespace conclave::cli {
@@ -99,9 +102,50 @@ Result<void> take_plan_limits(const Arguments& arguments, rollout::PlanChange& t
   return {};
 }
 
+Result<void> take_keep_up(const Arguments& arguments, rollout::PlanChange& terms) {
+  if (!arguments.has("keep-up")) return {};
+  const Result<std::vector<std::string>> items = plan_list(arguments, "keep-up");
+  if (!items) return items.error();
+  std::vector<RolloutPlan::KeepUp> services;
+  for (const std::string& item : *items) {
+    const std::size_t equals = item.rfind('=');
+    const char* const end = item.data() + item.size();
+    std::int64_t instances = 0;
+    if (equals == std::string::npos || equals == 0 ||
+        std::from_chars(item.data() + equals + 1, end, instances).ptr != end || instances < 1) {
+      return Error{Errc::invalid_argument,
+                   "--keep-up takes SERVICE=N with an N of at least 1, such as web=3, not " +
+                       go_quoted(item)};
+    }
+    services.push_back({std::string(trimmed(std::string_view(item).substr(0, equals))), instances});
+  }
+  terms.set(&RolloutPlan::keep_up, std::move(services));
+  return {};
+}
+
+Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& terms,
+                        std::vector<std::string>& warnings) {
+  if (!arguments.has("hosts")) return {};
+  const std::string path = arguments.text("hosts");
+  if (path.empty()) return empty_plan_list("hosts");
+  std::vector<RolloutPlan::Host> hosts;
+  if (path != "none") {
+    const Result<std::string> bytes = read_file(path);
+    if (!bytes) return Error{Errc::invalid_argument, "--hosts: " + bytes.error().message};
+    const Result<HostsFile> file = parse_hosts_file(*bytes);
+    if (!file) return Error{Errc::invalid_argument, path + ": " + file.error().message};
+    for (const HostsFile::Host& host : file->hosts) hosts.push_back({host.id, host.zone});
+    for (const std::string& warning : file->warnings)
+      warnings.push_back(std::string(path).append(": ").append(warning));
+  }
+  terms.set(&RolloutPlan::hosts, std::move(hosts));
+  return {};
+}
+
 }  // namespace
 
-Result<rollout::PlanChange> plan_flags(const Arguments& arguments) {
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
+                                       std::vector<std::string>& warnings) {
   rollout::PlanChange terms;
   if (arguments.has("version")) {
     if (arguments.text("version").empty()) {
@@ -111,6 +155,7 @@ Result<rollout::PlanChange> plan_flags(const Arguments& arguments) {
   }
   if (arguments.has("soak")) terms.set(&RolloutPlan::soak, arguments.duration("soak"));
   if (arguments.has("deadline")) terms.set(&RolloutPlan::deadline, arguments.duration("deadline"));
+  if (arguments.has("recheck")) terms.set(&RolloutPlan::recheck, arguments.is_set("recheck"));
   if (arguments.has("on-overdue")) {
     const std::string choice(trimmed(arguments.text("on-overdue")));
     if (choice != "hold" && choice != "release") {
@@ -121,6 +166,8 @@ Result<rollout::PlanChange> plan_flags(const Arguments& arguments) {
   }
   if (Result<void> taken = take_plan_limits(arguments, terms); !taken) return taken.error();
   if (Result<void> taken = take_plan_lists(arguments, terms); !taken) return taken.error();
+  if (Result<void> taken = take_keep_up(arguments, terms); !taken) return taken.error();
+  if (Result<void> taken = take_hosts(arguments, terms, warnings); !taken) return taken.error();
   return terms;
 }
 

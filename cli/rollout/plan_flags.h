@@ -1,5 +1,8 @@
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/rollout/plan_change.h"
@@ -7,7 +10,9 @@
 namespace conclave::cli {
 
 // The terms that the flags of `rollout start` and `rollout set` name. Errors are invalid_argument
-// and name the flag; whether the plan makes sense as a whole is for RolloutPlan::check().
-Result<rollout::PlanChange> plan_flags(const Arguments& arguments);
+// and name the flag; whether the plan makes sense as a whole is for RolloutPlan::check(). It reads
+// the file of --hosts, and adds what is doubtful in it to `warnings`.
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
+                                       std::vector<std::string>& warnings);
 
 }  // namespace conclave::cli

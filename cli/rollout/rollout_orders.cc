@@ -3,12 +3,17 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/spelling.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/cli/rollout/plan_flags.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/rollout/windows.h"
 
 namespace conclave::cli {
 namespace {
@@ -24,6 +29,7 @@ struct OrderFlags {
   RolloutOrder order{};
   rollout::PlanChange terms{};  // for start and set
   bool json = false;
+  std::vector<std::string> warnings{};
 };
 
 Result<OrderFlags> order_flags(const Arguments& arguments) {
@@ -39,16 +45,72 @@ Result<OrderFlags> order_flags(const Arguments& arguments) {
   }
   if (order.kind == OrderedKind::erase) order.force = arguments.is_set("force");
   if (order.kind > OrderedKind::set) return flags;
-  Result<rollout::PlanChange> terms = plan_flags(arguments);
+  Result<rollout::PlanChange> terms = plan_flags(arguments, flags.warnings);
   if (!terms) return terms.error();
   flags.terms = *std::move(terms);
   if (order.kind == OrderedKind::start) {
-    // Reports wrong terms before anything is asked of the store.
-    if (const auto plan = flags.terms.plan_after(order.kind, {}); !plan) return plan.error();
+    if (arguments.is_set("reset")) flags.terms.reset();
   } else if (flags.terms.empty()) {
     return Error{Errc::invalid_argument, "nothing to set; see conclave rollout set --help"};
   }
   return flags;
+}
+
+void warn_operator(const std::string& text) {
+  say("warning: " + printable(text));
+}
+
+void warn_unless_listed(const RolloutPlan& plan, const std::string& id) {
+  if (plan.hosts.empty() || std::ranges::count(plan.hosts, id, &RolloutPlan::Host::id) > 0) return;
+  // A name with its domain is nearer to the one without than any other.
+  const auto distance = [&id](const RolloutPlan::Host& host) {
+    const bool is_same = host.id.starts_with(id + ".") || id.starts_with(host.id + ".");
+    return is_same ? std::size_t{0} : edit_distance(id, host.id);
+  };
+  std::vector<std::size_t> distances(plan.hosts.size());
+  std::ranges::transform(plan.hosts, distances.begin(), distance);
+  const auto nearest =
+      plan.hosts.begin() + (std::ranges::min_element(distances) - distances.begin());
+  warn_operator(id + " is not in the list of hosts; the nearest name is " + nearest->id);
+}
+
+void warn_of_change(const rollout::PlanChange::Committed& change, const RolloutPlan& named) {
+  const auto& [before, after, inherited] = change;
+  if (before.version != after.version) {
+    if (inherited) {
+      say(printable("failures had stopped " + before.version +
+                    ", so its safeguards stay unless you name them; --reset drops them"));
+    }
+    for (const std::string& flag : rollout::lost_safeguards(before, after)) {
+      warn_operator("the former plan had " + flag + ", and this one does not");
+    }
+  }
+  if (!named.canaries.empty() || !named.hosts.empty()) {
+    for (const std::string& canary : after.canaries) warn_unless_listed(after, canary);
+  }
+  if (named.windows.empty() && named.blackouts.empty()) return;
+  std::ranges::for_each(rollout::Windows::doubts(after.windows, after.blackouts), warn_operator);
+}
+
+void warn_of_few_instances(const RolloutState& state) {
+  for (std::size_t i = 0; i < state.instances_up.size(); ++i) {
+    const auto& [service, instances] = state.plan.keep_up.at(i);
+    const std::int64_t up = state.instances_up[i];
+    if (instances < up) continue;
+    warn_operator("--keep-up " + service + "=" + std::to_string(instances) +
+                  " is not below the number of instances that are up, " + std::to_string(up) +
+                  (up == 0 ? "; check the name of the service"
+                           : ", so no host that has one will be admitted"));
+  }
+}
+
+Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
+  if (flags.order.kind > OrderedKind::set) return rollout.order(flags.order);
+  const auto change = flags.terms.commit(rollout, flags.order.kind);
+  if (!change) return change.error();
+  std::ranges::for_each(flags.warnings, warn_operator);
+  warn_of_change(*change, flags.terms.named());
+  return {};
 }
 
 }  // namespace
@@ -61,14 +123,16 @@ int run_rollout_order(const Invocation& invocation) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const Rollout rollout(*client, arguments.operands.front());
-  const Result<void> done = order.kind > OrderedKind::set
-                                ? rollout.order(order)
-                                : flags->terms.commit(rollout, order.kind);
-  if (!done) return fail(with_needed_rights(arguments, done.error()));
+  if (const Result<void> done = give_order(rollout, *flags); !done) {
+    return fail(with_needed_rights(arguments, done.error()));
+  }
   if (order.kind == OrderedKind::erase) return 0;
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
   const Result<RolloutState> state = rollout.status();
   if (!state) return 0;
+  if (order.kind <= OrderedKind::set) warn_of_few_instances(*state);
+  if (order.kind == OrderedKind::hold || order.kind == OrderedKind::skip)
+    warn_unless_listed(state->plan, order.host);
   if (flags->json) return print(rollout_json(*state).line());
   RolloutState brief = *state;
   std::erase_if(brief.hosts, [&](const RolloutHost& host) { return host.id != order.host; });

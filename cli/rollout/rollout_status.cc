@@ -48,13 +48,15 @@ std::string shown_state(const RolloutState& state, bool json) {
 int follow_rollout(const Arguments& arguments, const Rollout& rollout,
                    const runner::PollOptions& options,
                    const std::function<std::optional<int>(const RolloutState&)>& show) {
+  std::string due_hosts;
   const auto ended = runner::poll_store(options, [&]() -> Result<std::optional<int>> {
     const Result<RolloutState> state = rollout.status();
     if (!state) return state.error();
+    due_hosts = due_hosts_text(*state);
     return show(*state);
   });
   if (!ended) return fail(with_needed_rights(arguments, ended.error()));
-  if (!ended->has_value()) say("timed out: " + rollout.name() + " is still under way");
+  if (!ended->has_value()) say("timed out: " + rollout.name() + " is still under way" + due_hosts);
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }
 
@@ -148,12 +150,16 @@ int run_rollout_wait(const Invocation& invocation) {
   const Instant deadline = query->timeout ? BootClock::now() + *query->timeout : Instant::max();
   const Rollout rollout(*client, query->name.value());
   std::optional<std::string> version;
+  std::string told;
   const auto judge = [&](const RolloutState& state) -> std::optional<int> {
     if (version && *version != state.plan.version) {
       return fail({Errc::refused, state.name + " has given up " + *version + " for another plan"});
     }
     version = state.plan.version;
     if (state.outcome == RolloutState::Outcome::under_way) {
+      // If nobody is at work or asking, the wait depends on these hosts alone.
+      const std::string due = state.running + state.waiting == 0 ? due_hosts_text(state) : "";
+      if (!due.empty() && std::exchange(told, due) != due) say("waiting for " + state.name + due);
       // If the last hosts have vanished, nobody else is left to free their permits.
       if (state.plan.release_overdue && state.running > 0)
         static_cast<void>(rollout.count_overdue());

@@ -51,6 +51,7 @@ std::string plan_terms(const RolloutState& state) {
           std::to_string(std::max<std::int64_t>(plan.failure_budget, 1));
   if (plan.deadline.count() != 0) text += "; deadline " + plan_time_text(plan.deadline);
   if (plan.release_overdue) text += ", then released";
+  if (!plan.hosts.empty()) text += "; " + std::to_string(plan.hosts.size()) + " listed";
   return text;
 }
 
@@ -61,6 +62,7 @@ std::string wave_terms(const RolloutState& state) {
   if (!plan.waves.empty()) text += " (" + joined(wave_texts(plan), ",") + ")";
   if (!plan.canaries.empty()) text += "; canaries " + joined(plan.canaries, ",");
   if (plan.soak.count() != 0) text += "; soak " + plan_time_text(plan.soak);
+  if (plan.recheck) text += "; recheck";
   return text;
 }
 
@@ -69,13 +71,19 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   std::string text(name_of(host.state));
   text.resize(9, ' ');
   text += host.id;
+  if (!host.address.empty()) text += " (" + host.address + ")";
   if (!host.zone.empty()) text += " in " + host.zone;
   if (host.holds_permit && host.version != plan.version) text += ", with " + host.version;
   if (host.since_ms != 0) text += ", since " + clock.text(host.since_ms);
   if (host.holds_permit && host.state != RolloutHost::State::running) text += ", holds its permit";
   if (host.held) text += ", held";
+  if (host.never_asked) text += ", has never asked";
   if (!host.note.empty()) text += ": " + host.note;
   return text;
+}
+
+Json keep_up_json(const RolloutPlan::KeepUp& term) {
+  return Json::object().add("service", term.service).add("instances", term.instances);
 }
 
 Json rollout_plan_json(const RolloutPlan& plan) {
@@ -90,7 +98,10 @@ Json rollout_plan_json(const RolloutPlan& plan) {
       .add("deadline_ms", plan.deadline.count())
       .add("on_overdue", plan.release_overdue ? "release" : "hold")
       .add("windows", Json::array(plan.windows))
-      .add("blackouts", Json::array(plan.blackouts));
+      .add("blackouts", Json::array(plan.blackouts))
+      .add("keep_up", Json::array(plan.keep_up, keep_up_json))
+      .add("recheck", plan.recheck)
+      .add("listed", std::ssize(plan.hosts));
 }
 
 Json rollout_host_json(const RolloutHost& host) {
@@ -103,7 +114,9 @@ Json rollout_host_json(const RolloutHost& host) {
       .add("version", host.version)
       .add("note", host.note)
       .add("since_ms", host.since_ms)
-      .add("deadline_ms", host.deadline_ms);
+      .add("deadline_ms", host.deadline_ms)
+      .add("address", host.address)
+      .add("never_asked", host.never_asked);
 }
 
 Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
@@ -149,6 +162,12 @@ std::string rollout_text(const RolloutState& state) {
   if (!plan.is_standing() && plan.fleet > 0) add(progress_bar(state));
   if (state.wave != 0) add(wave_terms(state));
   add(plan_terms(state));
+  for (std::size_t i = 0; i < plan.keep_up.size(); ++i) {
+    add("keep-up " + plan.keep_up[i].service + "=" + std::to_string(plan.keep_up[i].instances) +
+        "; " +
+        (i < state.instances_up.size() ? std::to_string(state.instances_up[i]) + " up"
+                                       : "this user may not read that service"));
+  }
   for (const std::string& window : plan.windows) add("window " + window);
   for (const std::string& blackout : plan.blackouts) add("blackout " + blackout);
   if (state.outcome != RolloutState::Outcome::succeeded) {
@@ -160,6 +179,25 @@ std::string rollout_text(const RolloutState& state) {
     add(rollout_host_line(host, plan, *clock));
   }
   return text;
+}
+
+std::string due_hosts_text(const RolloutState& state) {
+  constexpr std::size_t kMostNamed = 10;
+  std::string text;
+  for (const bool never_asked : {true, false}) {
+    std::vector<std::string> ids;
+    for (const RolloutHost& host : state.hosts) {
+      if (host.state == RolloutHost::State::due && host.never_asked == never_asked)
+        ids.push_back(host.id);
+    }
+    if (ids.empty()) continue;
+    const std::size_t more = ids.size() - std::min(ids.size(), kMostNamed);
+    ids.resize(ids.size() - more);
+    text.append(never_asked ? "; never asked: " : "; due, but not asking: ")
+        .append(joined(ids, ", "));
+    if (more > 0) text += " and " + std::to_string(more) + " more";
+  }
+  return printable(text);
 }
 
 Json rollout_json(const RolloutState& state) {
@@ -178,6 +216,7 @@ Json rollout_json(const RolloutState& state) {
       .add("started_ms", state.started_ms)
       .add("estimated_end_ms", state.estimated_end_ms)
       .add("revision", state.revision)
+      .add("instances_up", Json::array(state.instances_up))
       .add("plan", rollout_plan_json(state.plan))
       .add("obstacles", Json::array(state.obstacles, rollout_obstacle_json))
       .add("hosts", Json::array(state.hosts, rollout_host_json));

@@ -16,6 +16,8 @@ std::string rollout_line(const RolloutState& state);
 // changes with the time alone.
 std::string rollout_text(const RolloutState& state);
 Json rollout_json(const RolloutState& state);
+// "; never asked: db-1, db-2; due, but not asking: web-3", or nothing.
+std::string due_hosts_text(const RolloutState& state);
 
 // "upgrades 2026-12: failure web-3: exit status 1"
 std::string rollout_event_line(const std::string& name, const RolloutEvent& event);

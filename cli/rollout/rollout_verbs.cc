@@ -1,3 +1,6 @@
+#include <algorithm>
+#include <array>
+#include <iterator>
 #include <string_view>
 
 #include "conclave/cli/turns/turn_flags.h"
@@ -58,7 +61,24 @@ constexpr Flag kRolloutPlanFlags[] = {
      .kind = FlagKind::text,
      .help = "days without a window: '2026-12-24[..2027-01-02] [ZONE]'",
      .is_list = true},
+    {.name = "keep-up",
+     .kind = FlagKind::text,
+     .help = "SERVICE=N: admit no host if fewer than N instances would stay up; may be repeated",
+     .is_list = true},
+    {.name = "recheck", .help = "after the soak, the hosts of a wave must pass --until again"},
+    {.name = "hosts",
+     .kind = FlagKind::text,
+     .help = "file that lists the hosts; it replaces --fleet, and other hosts are refused",
+     .input = InputKind::path},
 };
+
+constexpr auto kRolloutStartFlags = [] {
+  std::array<Flag, std::size(kRolloutPlanFlags) + 1> flags{};
+  std::ranges::copy(kRolloutPlanFlags, flags.begin());
+  flags.back() = {.name = "reset",
+                  .help = "keep no safeguards of a version that failures have stopped"};
+  return flags;
+}();
 
 constexpr Flag kRolloutRunFlags[] = {
     {.name = "id",
@@ -133,20 +153,45 @@ constexpr Flag kRolloutDeleteFlags[] = {
 };
 
 constexpr std::string_view kRolloutStartDetails =
-    "Stores the plan by which conclave rollout run admits hosts. Another --version begins\n"
-    "anew, without results or failures; permits, holds, windows and a pause stay. The same line\n"
-    "changes nothing, but lifts an abort. A standing plan replaces a version only after abort.\n"
+    "Stores the plan by which conclave rollout run admits hosts, and prints the terms in force.\n"
+    "Another --version begins without results or failures. Permits, holds, windows and a pause\n"
+    "stay. Repeating a command changes nothing, except that it lifts an abort. A plan without\n"
+    "a version can replace a version only after conclave rollout abort.\n"
+    "\n"
+    "If failures have stopped the former version, the new one keeps its canaries, waves, soak,\n"
+    "recheck, zone limit, deadline, keep-up, hosts and fleet. Name a term to change it, or add\n"
+    "--reset to drop them all. In every other case, a term that you do not name has its default.\n"
+    "You get a warning for each safeguard that the former version had and the new one lacks.\n"
     "\n"
     "A wave opens when the hosts before it have ended and --soak has passed. Any failure in\n"
-    "the first wave stops the rollout.\n"
+    "the first wave stops the rollout. With --recheck, each host of a wave must also pass its\n"
+    "--until again after the soak. A host that does not pass has failed.\n"
+    "\n"
+    "--keep-up counts the instances that are up in the registry, except those on the host that\n"
+    "asks and on hosts that hold a permit. Every host must run with --drain-host. A host with no\n"
+    "instance of SERVICE up is exempt, so that you can repair it.\n"
+    "\n"
+    "The file of --hosts has one host on each line, with an optional zone after it. It may also\n"
+    "be a CSV file whose header has the columns host and zone. A # begins a comment. A zone in\n"
+    "the file replaces the host's own --zone.\n"
+    "\n"
+    "Hosts with release 0.2.0 refuse a plan that has --keep-up, --recheck or --hosts.\n"
     "\n"
     "DAYS are those on which a window opens: Mon-Thu, Sat,Sun, second Tue, last Fri, daily.\n"
     "ZONE is a name such as Europe/Berlin, or local for each host's own; without it, UTC.";
 
 constexpr std::string_view kRolloutSetDetails =
-    "Changes the terms that are named, and no others. A list replaces the stored one; none\n"
-    "removes it. Version and canaries cannot be changed. Hosts at work keep their permits and\n"
-    "their deadlines.";
+    "Changes the terms that you name, and no others. A list replaces the stored list, and the\n"
+    "word none removes it. --recheck=false turns rechecks off. The version and the canaries\n"
+    "cannot be changed. Hosts at work keep their permits and their deadlines. A new --soak\n"
+    "begins now, and runs for its full length. See conclave rollout start --help for the terms.";
+
+constexpr std::string_view kRolloutResumeDetails =
+    "A rollout also pauses itself when the store is restored from a backup, because the backup\n"
+    "may be older than a failure. Check that the version is good before you resume.";
+
+constexpr std::string_view kRolloutSkipDetails =
+    "If the host is done and the next wave waits for its recheck, skip waives that recheck.";
 
 constexpr std::string_view kRolloutRunDetails =
     "For every host, from a timer and at boot, always the same line. Waits until the plan\n"
@@ -169,13 +214,18 @@ constexpr std::string_view kRolloutRunDetails =
     "CONCLAVE_ROLLOUT_HOST in their environment.";
 
 constexpr std::string_view kRolloutWaitDetails =
-    "Prints the status at the end. Exits with 0 if the whole fleet is done or skipped; with 1\n"
-    "if hosts have failed, or the rollout is stopped, aborted, deleted or replaced by another\n"
-    "version. It waits through pauses and outages.";
+    "Waits through pauses and outages, and prints the status at the end. Exits with status 0 when\n"
+    "the whole fleet is done or skipped, and no host that the store knows of is still due.\n"
+    "Exits with status 1 if hosts have failed, or if the rollout is stopped, aborted, deleted\n"
+    "or replaced by another version.\n"
+    "\n"
+    "While no host is running or waiting, it names the hosts that are due, including listed\n"
+    "hosts that have never asked. If such a host is gone for good, skip it.";
 
 constexpr std::string_view kRolloutWatchDetails =
-    "Prints a line for each event from now on. Those of a host are start, success, failure\n"
-    "and postponed; those of the rollout are plan, stop and the operator's verbs. gap says\n"
+    "Prints a line for each event from now on. Those of a host are start, success, failure,\n"
+    "postponed and recheck; those of the rollout are plan, stop and the operator's verbs. gap "
+    "says\n"
     "that events are missing.\n"
     "\n"
     "The line of --exec finds CONCLAVE_ROLLOUT_EVENT, _HOST, _VERSION, _REASON and _NAME in\n"
@@ -202,7 +252,7 @@ constexpr VerbRow kRolloutRows[] = {
                       "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
                       "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
                       "    --window 'Mon-Thu 02:00-05:00 Europe/Berlin'",
-                      kRolloutPlanFlags, kRolloutStartDetails, InputKind::exclusive_name),
+                      kRolloutStartFlags, kRolloutStartDetails, InputKind::exclusive_name),
     {{.name = "rollout run",
       .operands = "NAME",
       .operands_min = 1,
@@ -251,7 +301,7 @@ constexpr VerbRow kRolloutRows[] = {
                       "  conclave rollout pause upgrades --reason 'sales week'",
                       kRolloutReasonFlags),
     rollout_order_row("rollout resume", false, "end a pause, but not a stop by failures",
-                      "  conclave rollout resume upgrades"),
+                      "  conclave rollout resume upgrades", {}, kRolloutResumeDetails),
     rollout_order_row("rollout forgive", false,
                       "clear the failures and their stop, but not a pause",
                       "  conclave rollout forgive upgrades"),
@@ -260,8 +310,9 @@ constexpr VerbRow kRolloutRows[] = {
     rollout_order_row("rollout unhold", true, "end the hold of a host",
                       "  conclave rollout unhold upgrades db-1"),
     rollout_order_row("rollout skip", true, "let a host do without this version; takes its permit",
-                      "  conclave rollout skip upgrades db-1", kRolloutReasonFlags),
-    rollout_order_row("rollout retry", true, "let a host that has failed or was skipped run again",
+                      "  conclave rollout skip upgrades db-1", kRolloutReasonFlags,
+                      kRolloutSkipDetails),
+    rollout_order_row("rollout retry", true, "let a failed, skipped or done host run again",
                       "  conclave rollout retry upgrades web-3"),
     rollout_order_row("rollout release", true,
                       "take the permit from a host, which then waits for retry",

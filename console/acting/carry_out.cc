@@ -33,6 +33,10 @@ class GuardedStore final : public PartialStore {
   void get(Get get, Instant deadline, Done<GetResult> done) override {
     store_.get(std::move(get), deadline, std::move(done));
   }
+  // For the timers of a rollout. A lease changes nothing until a guarded transaction uses it.
+  void grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) override {
+    store_.grant(ttl, id, deadline, std::move(done));
+  }
   std::unique_ptr<WatchHandle> watch(Watch watch,
                                      std::function<void(const WatchNotice&)> sink) override {
     return store_.watch(std::move(watch), std::move(sink));

@@ -70,12 +70,13 @@ function hostRow({ name, may, version }, host) {
   const action = (kind) => ({ kind, name, target: id, seen: host.seen });
   const isAtWork = host.state === "running" || host.state === "overdue";
   return [
-    stacked(id, host.zone),
+    stacked(host.address ? `${id} (${host.address})` : id, host.zone),
     h(".badges", null, badge(host.state), host.held && badge("held")),
-    host.note || (isAtWork && host.deadline_ms > 0 && ["due ", time(host.deadline_ms)]),
+    host.note || (host.never_asked && "Has never asked") ||
+      (isAtWork && host.deadline_ms > 0 && ["due ", time(host.deadline_ms)]),
     time(host.since_ms),
     [
-      ["failed", "overdue", "skipped"].includes(host.state) && actionButton(may, {
+      ["failed", "overdue", "skipped", "done"].includes(host.state) && actionButton(may, {
         action: action("retry"), verb: "Retry", title: `Let ${id} try again?`, done: `${id} may try again`,
         text: "It runs when it asks next and the plan admits it.",
       }),
@@ -117,6 +118,9 @@ function planFacts(rollout) {
     ["At once", `${counted(plan.limit, "host")}${plan.zone_limit ? `, ${plan.zone_limit} in each zone` : ""}`],
     ["Failures", `${rollout.failures} of the ${Math.max(plan.failure_budget, 1)} that stop it`],
     ["Soak", plan.soak_ms > 0 && duration(plan.soak_ms)],
+    ["Recheck", plan.recheck && "Each host of a wave is checked again after the soak"],
+    ["Keeps up", plan.keep_up.map((one) => `${counted(one.instances, "instance")} of ${one.service}`).join("; ")],
+    ["Hosts", plan.listed > 0 && `Only the ${number(plan.listed)} that are listed`],
     ["Windows", plan.windows.join("; ") || "Always open"],
     ["Open until", rollout.window_closes],
     ["Next window", rollout.next_window && [rollout.next_window, h(".remark", null, time(rollout.next_window_ms))]],

@@ -51,12 +51,13 @@ interface RolloutSummary extends Item {
 }
 interface Host {
   id: string; zone: string; state: string; held: boolean; note: string; since_ms: number;
-  deadline_ms: number; seen: string;
+  deadline_ms: number; seen: string; address: string; never_asked: boolean;
 }
 interface Rollout extends RolloutSummary {
   may: boolean; seen: string; seen_plan: string; failures: number; started_ms: number; estimated_end_ms: number;
   plan: {
     waves: number[]; limit: number; zone_limit: number; soak_ms: number; failure_budget: number; windows: string[];
+    keep_up: { service: string; instances: number }[]; recheck: boolean; listed: number;
   };
   window_closes: string; next_window: string; next_window_ms: number; total: number; hosts: Host[]; zones: Zone[];
 }

@@ -28,6 +28,7 @@ std::optional<Owner> owner_of(const KeyValue& kv);
 struct KeyCache {
   std::int64_t revision = 0;
   std::map<std::string, KeyValue, std::less<>> values{};
+  std::uint64_t cluster_id = 0;  // from which they were read
 
   // Of a key of the recipes; 0: it is absent.
   std::int64_t mod_revision(std::string_view key) const;
@@ -39,6 +40,7 @@ class CachedStore final : public PartialStore {
  public:
   explicit CachedStore(const KeyCache& cached, std::string leased_prefix = {});
 
+  std::uint64_t cluster_id() const override { return cached_.cluster_id; }
   void get(Get get, Instant deadline, Done<GetResult> done) override;
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override;
   void leases(Instant deadline, Done<std::vector<LeaseId>> done) override;

@@ -205,7 +205,7 @@ Result<KeyCache> read_recipe_keys_once(Client& client, const KeyRanges& ranges,
                                        const std::stop_token& stop) {
   const Result<std::int64_t> revision = probe_ranges(client, ranges, {.stop = stop});
   if (!revision) return revision.error();
-  KeyCache keys{.revision = *revision};
+  KeyCache keys{.revision = *revision, .cluster_id = client.store().cluster_id()};
   const Result<std::vector<std::string>> contenders = contenders_by_lease(client, ranges, stop);
   if (!contenders && machine::is_transient(contenders.error().code)) return contenders.error();
   const KeyRanges walked = contenders ? intersection(ranges, recipe_roots()) : ranges;

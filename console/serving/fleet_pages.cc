@@ -54,6 +54,8 @@ Json rollout_host_json(const Model& model, const std::string& name, const Rollou
           {"state", name_of(host.state)},
           {"held", host.held},
           {"note", label_text(host.note)},
+          {"address", label_text(host.address)},
+          {"never_asked", host.never_asked},
           {"since_ms", host.since_ms},
           {"deadline_ms", host.deadline_ms},
           {"seen", seen_json(seen_in(model.cache.keys(), {Action::Kind::hold, name, host.id}))}};
@@ -64,11 +66,17 @@ Json plan_json(const RolloutPlan& plan) {
   for (const std::int64_t size : plan.wave_sizes()) {
     waves.push_back(size == RolloutPlan::kEverybody ? plan.fleet : size);
   }
+  const auto kept = [](const RolloutPlan::KeepUp& term) {
+    return Json{{"service", label_text(term.service)}, {"instances", term.instances}};
+  };
   return {{"waves", std::move(waves)},
           {"limit", plan.limit.of(plan.fleet)},
           {"zone_limit", plan.zone_limit ? plan.zone_limit->of(plan.fleet) : 0},
           {"soak_ms", plan.soak.count()},
           {"failure_budget", plan.failure_budget},
+          {"keep_up", first_of(plan.keep_up, kCellsMax, kept)},
+          {"recheck", plan.recheck},
+          {"listed", plan.hosts.size()},
           {"windows", first_of(plan.windows, kCellsMax, label_text)}};
 }
 
@@ -154,7 +162,9 @@ Json rollout_page(const Model& model, const PageQuery& query) {
   for (const RolloutHost& host : state.hosts) {
     grid.add(host.zone, host.id, name_of(host.state), host.held);
     const bool passes = matches(host.id, query.filter) || matches(host.zone, query.filter) ||
-                        matches(name_of(host.state), query.filter);
+                        matches(name_of(host.state), query.filter) ||
+                        matches(host.address, query.filter) ||
+                        (host.never_asked && matches("never asked", query.filter));
     if (query.chosen.empty() ? passes : host.id == query.chosen) listed.push_back(&host);
   }
   std::ranges::stable_partition(listed, [](const RolloutHost* host) {

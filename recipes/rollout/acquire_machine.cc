@@ -4,24 +4,24 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/rollout/change.h"
+#include "conclave/rollout/host_list.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
-#include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::rollout {
 namespace {
 
-// A store that was wiped or restored need not end a watch, so every host reads now and then.
-constexpr Duration kHeadPollInterval = std::chrono::seconds(10);
-constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
 // The wall clock may be set while the host waits for a time.
 constexpr std::int64_t kClockCheckEveryMs = 5000;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
+constexpr std::size_t kLongestRecheckFailure = 1024;
 
-// Older tickets sort later, so the key ahead is the next one.
-Get place_request(const std::string& queue, const std::string& key) {
-  return {.key = key.empty() ? queue : key,
+// Older tickets sort later, so the key ahead is the next one. A host that is not in the queue looks
+// only at those who would be ahead of it.
+Get place_request(const std::string& queue, const std::string& rank, const std::string& key) {
+  return {.key = key.empty() ? queue + rank : key,
           .range_end = prefix_end(queue),
           .limit = 2,
           .keys_only = true};
@@ -41,7 +41,8 @@ AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest reques
       waits_(waits),
       random_(seed),
       token_(session::hex16(random_.next())),
-      zone_queue_(request_.zone.empty() ? "" : Keys::of(keys_.zones, request_.zone) + "/") {}
+      own_zone_(request_.zone),
+      zone_queue_(keys_.zone_queue(own_zone_)) {}
 
 void AcquireMachine::start(machine::Clocks clocks) {
   since_ms_ = clocks.wall_ms;
@@ -58,8 +59,9 @@ void AcquireMachine::send(machine::Clocks clocks, Request sent, Txn txn) {
 void AcquireMachine::read(machine::Clocks clocks) {
   stale_ = false;
   Txn txn = Snapshot::request(keys_, request_.id);
-  if (!zone_queue_.empty()) txn.success.emplace_back(place_request(zone_queue_, zone_key_));
-  txn.success.emplace_back(place_request(keys_.gate, gate_key_));
+  Capacity::request(services_read_ = services_to_read_, txn);
+  if (!zone_queue_.empty()) txn.success.emplace_back(place_request(zone_queue_, rank_, zone_key_));
+  txn.success.emplace_back(place_request(keys_.gate, rank_, gate_key_));
   send(clocks, Request::read, std::move(txn));
 }
 
@@ -88,8 +90,10 @@ void AcquireMachine::on_txn(machine::Clocks clocks, std::uint64_t request,
 }
 
 void AcquireMachine::on_read(machine::Clocks clocks, const TxnResult& answer) {
-  Result<Snapshot> snapshot = Snapshot::read(keys_, request_.id, answer);
+  Result<Snapshot> snapshot =
+      Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
+  notice_restore(*snapshot);
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
     grace_until_ = clocks.now + semaphore::kReinstatementGrace;
@@ -105,19 +109,50 @@ void AcquireMachine::on_read(machine::Clocks clocks, const TxnResult& answer) {
   };
   Reading reading{*std::move(snapshot), place(1, gate_key_),
                   zone_queue_.empty() ? Place{} : place(2, zone_key_)};
+  const std::optional<StoredPlan>& plan = reading.snapshot.plan;
+  if (plan && !services_read_.empty() && services_read_ == plan->terms.keep_up) {
+    reading.capacity.emplace(services_read_, reading.snapshot.holders, answer);
+    services_known_ = services_read_;
+    own_instance_ = reading.capacity->instance_on(request_.drain_host);
+    own_instance_revision_ = answer.revision;
+  }
   decide(clocks, reading);
+}
+
+// A restore may raise the store's revision, but not the revisions of its keys.
+void AcquireMachine::notice_restore(const Snapshot& snapshot) {
+  if (!snapshot.plan) return;
+  const Seen now{snapshot.revision, std::max(snapshot.order_revision(), snapshot.tally_revision),
+                 snapshot.plan->approval()};
+  const Seen before = std::exchange(seen_, now);
+  if ((now.revision < before.revision || now.latest_change < before.latest_change) &&
+      !CONCLAVE_PLANTED(going_back_ignored)) {
+    lost_approval_ = std::max(before.approval, lost_approval_.value_or(0));
+  }
+  if (!snapshot.restored.empty() || now.approval > lost_approval_) lost_approval_.reset();
 }
 
 void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
+  Change change(keys_, snapshot, clocks.wall_ms);
+  if (lost_approval_ && snapshot.plan) {
+    change.pause_after_restore(*lost_approval_,
+                               "the store has gone back, as " + request_.id +
+                                   " has seen, and may have forgotten a stop or a pause");
+    return send(clocks, Request::update, change.txn());
+  }
+  done_.reset();
   if (auto refusal = final_refusal(keys_, snapshot, request_)) {
-    return end(clocks, RolloutAdmission{.refusal = *std::move(refusal)});
+    return refuse(clocks, reading, *std::move(refusal));
+  }
+  if (request_.rechecks_only) {
+    return end(clocks, RolloutAdmission{
+                           .refusal = {RolloutReason::done, request_.id + " owes no recheck"}});
   }
   const StoredPlan& plan = snapshot.plan.value();
   if (const Holder* own = snapshot.own()) {
     return end(clocks, RolloutAdmission{SavedPermit{*own, plan}.permit(own->token != token_)});
   }
-  Change change(keys_, snapshot, clocks.wall_ms);
   in_doubt_ = in_doubt_ && snapshot.tally_revision == admission_tally_revision_;
   if (in_doubt_) {
     change.fence();
@@ -126,90 +161,114 @@ void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
   if (give_up_at_ != Instant::max() || (!waits_ && outage_ && machine::is_store_full(*outage_))) {
     return end(clocks, answer_without_permit());
   }
+  if (!learn_place(clocks, reading)) return read(clocks);
   const Holder* overdue = unsettled_holder(snapshot, clocks.wall_ms);
   if (overdue != nullptr && reading.gate.ahead.empty()) {
     change.settle_overdue(*overdue);
     return send(clocks, Request::update, change.txn());
   }
-  const Result<Windows> windows = Windows::parse(plan.terms.windows, plan.terms.blackouts);
+  const Result<Windows> windows = Windows::parse(plan.terms.windows, plan.terms.blackouts,
+                                                 request_.use_plan_zone ? plan.local_zone : "");
   if (!windows) return end(clocks, Error{Errc::refused, windows.error().message});
   reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms);
+  if (auto lack =
+          reading.capacity ? reading.capacity->obstacle(request_.drain_host) : std::nullopt) {
+    reading.obstacles.push_back(*std::move(lack));
+  }
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
   if (lease_ == 0 && alone && reading.obstacles.empty() && !(raced_ && waits_) &&
       clocks.now >= grace_until_) {
-    return admit(clocks, snapshot);
+    return admit(clocks, reading);
   }
+  if (leave_note(clocks, reading)) return;
   if (!waits_) {
     report_waiting(clocks, reading);
     return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
   }
   wake_ms_ = windows->at(clocks.wall_ms).until_ms;
-  if (reading.find(RolloutReason::window_closed) != nullptr ||
+  // The queue is left, so that a host with a wrong clock or another time zone holds nobody up.
+  if ((reading.find(RolloutReason::window_closed) != nullptr &&
+       !CONCLAVE_PLANTED(closed_window_blocks)) ||
       (snapshot.hold && !CONCLAVE_PLANTED(held_host_blocks))) {
-    return stay_outside(clocks, reading);
+    drop_lease(clocks);
+    return wait(clocks, reading, "", false);
   }
   queue_up(clocks, reading);
 }
 
-void AcquireMachine::stay_outside(machine::Clocks clocks, const Reading& reading) {
-  drop_lease(clocks);
-  const RolloutRefusal* closed = reading.find(RolloutReason::window_closed);
-  if (closed != nullptr && closed->until_ms != reading.snapshot.noted_until_ms &&
-      !std::exchange(noted_, true)) {
-    Change change(keys_, reading.snapshot, clocks.wall_ms);
-    change.put(Keys::of(keys_.notes, request_.id),
-               Waiter{request_.id, request_.zone, since_ms_, closed->until_ms}.encode());
-    return send(clocks, Request::note, change.txn());
-  }
-  noted_ = false;
-  wait(clocks, reading, "", false);
-}
-
-// Canaries and hosts that try again go first, since those behind them may be waiting for them.
-void AcquireMachine::queue_up(machine::Clocks clocks, const Reading& reading) {
+// Ends with the refusal, unless the host is done and has a recheck to wait for or to report.
+void AcquireMachine::refuse(machine::Clocks clocks, const Reading& reading,
+                            RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
+  if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
+      !is_same_machine(snapshot.record.machine, request_.machine)) {
+    return end(clocks, RolloutAdmission{.refusal = std::move(refusal)});
+  }
+  const std::optional<RolloutRecheck>& check = request_.rechecked;
+  const bool is_due = are_rechecks_due(snapshot, clocks.wall_ms);
+  if (check && (!check->failure.empty() || check->ticket == snapshot.ended_revision)) {
+    Change change(keys_, snapshot, clocks.wall_ms);
+    change.end_recheck(check->failure.substr(0, kLongestRecheckFailure));
+    return send(clocks, Request::update, change.txn());
+  }
+  if (is_due || !waits_) {
+    return end(clocks, RolloutAdmission{.refusal = std::move(refusal),
+                                        .recheck = is_due ? snapshot.ended_revision : 0});
+  }
+  done_ = std::move(refusal);
+  drop_lease(clocks);
+  wake_ms_ = 0;
+  wait(clocks, reading, keys_.soak_timer, false);
+}
+
+// The plan decides in which zone and at which rank the host queues, and which services it needs.
+// Returns false if the latest read was made without that knowledge.
+bool AcquireMachine::learn_place(machine::Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
+  const bool is_next =
+      reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
+  const bool needs_services = is_next || services_known_ != services;
+  if (needs_services) services_to_read_ = services;
+  if (!needs_services && !stale_) services_to_read_.clear();
+  if (needs_services && !services.empty() && !reading.capacity) return false;
+
+  std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
+  if (zone.empty()) zone = own_zone_;
+  // Canaries and hosts that try again go first, since those behind them may be waiting for them.
+  // The same holds for a host that is exempt from keep_up; its "x" sorts after every digit of a
+  // ticket.
   const bool canary = std::ranges::count(canaries_due(snapshot), request_.id) > 0;
-  const char rank = canary ? '2' : (snapshot.record.begun ? '1' : '0');
-  if (std::exchange(rank_, rank) != rank) drop_lease(clocks);
-  if (lease_ == 0) {
-    if (!refusal_ && !reading.obstacles.empty()) report_waiting(clocks, reading);
-    pending_ = Request::lease;
-    actions_.emplace_back(machine::SendGrant{static_cast<LeaseId>(random_.next() >> 1) | 1,
-                                             request_.ttl, clocks.now + machine::kRequestTimeout});
-    return;
-  }
-  if (!zone_queue_.empty() && !reading.zone.taken) {
-    return enter(clocks, snapshot, zone_queue_, zone_key_);
-  }
-  const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
-  if (!reading.gate.taken) {
-    if (!reading.zone.ahead.empty()) return wait(clocks, reading, reading.zone.ahead, false);
-    if (zone_full) return wait(clocks, reading, keys_.holders, true);
-    return enter(clocks, snapshot, keys_.gate, gate_key_);
-  }
-  if (zone_full) {
-    Txn txn;
-    txn.success.emplace_back(Delete{.key = gate_key_});
-    return send(clocks, Request::update, std::move(txn));
-  }
-  if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  if (!reading.obstacles.empty() || clocks.now < grace_until_) {
-    return wait(clocks, reading, keys_.shared, true);
-  }
-  admit(clocks, snapshot);
+  std::string rank = canary ? "2" : (snapshot.record.begun ? "1" : "0");
+  if (!services.empty() && own_instance_.empty()) rank += "x";
+  if (zone == request_.zone && rank == rank_) return true;
+  drop_lease(clocks);
+  zone_queue_ = keys_.zone_queue(zone);
+  request_.zone = std::move(zone);
+  rank_ = std::move(rank);
+  return false;
 }
 
-void AcquireMachine::enter(machine::Clocks clocks, const Snapshot& snapshot,
-                           const std::string& queue, std::string& key) {
-  if (key.empty()) key = queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
-  Txn txn;
-  txn.success.emplace_back(Put{.key = key,
-                               .value = Waiter{request_.id, request_.zone, since_ms_}.encode(),
-                               .lease = lease_});
-  send(clocks, Request::update, std::move(txn));
+// Lets a status show a host that is in no queue: one that waits for a window, and a listed one that
+// has asked. Returns false if there is nothing to write.
+bool AcquireMachine::leave_note(machine::Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
+  const std::int64_t until_ms = closed == nullptr ? 0 : closed->until_ms;
+  const bool is_unknown =
+      snapshot.plan.value().has_list && !snapshot.noted && snapshot.record_revision == 0;
+  const bool is_news = is_unknown || (closed != nullptr && until_ms != snapshot.noted_until_ms);
+  noted_ = is_news && !noted_;
+  if (!noted_) return false;
+  Change change(keys_, snapshot, clocks.wall_ms);
+  change.put(Keys::of(keys_.notes, request_.id),
+             Waiter{request_.id, request_.zone, since_ms_, until_ms}.encode());
+  send(clocks, Request::note, change.txn());
+  return true;
 }
 
-void AcquireMachine::admit(machine::Clocks clocks, const Snapshot& snapshot) {
+void AcquireMachine::admit(machine::Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
   // An earlier admission may have taken effect unheard, and been taken away since.
   token_ = session::hex16(random_.next());
@@ -218,82 +277,9 @@ void AcquireMachine::admit(machine::Clocks clocks, const Snapshot& snapshot) {
   for (const std::string& key : {gate_key_, zone_key_}) {
     if (!key.empty()) change.erase(key);
   }
-  send(clocks, Request::admission, change.txn());
-}
-
-void AcquireMachine::report_waiting(machine::Clocks clocks, const Reading& reading) {
-  RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
-  if (clocks.now < grace_until_) {
-    refusal.text = "after an outage, hosts at work have " +
-                   std::to_string(semaphore::kReinstatementGrace.count()) +
-                   " s to put their permits back";
-  }
-  if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
-  if (refusal_ == refusal) return;
-  refusal_ = refusal;
-  actions_.emplace_back(Fact(Waiting{std::move(refusal)}));
-}
-
-// `is_first`: nobody is ahead, so this host has to notice the ends of soaks and deadlines.
-void AcquireMachine::wait(machine::Clocks clocks, const Reading& reading,
-                          const std::string& watched, bool is_first) {
-  end_outage();
-  report_waiting(clocks, reading);
-  watch(0, keys_.plan, reading.snapshot.revision);
-  watch(1, watched, reading.snapshot.revision);
-  if (stale_) return read(clocks);
-  const auto wake_by = [this, clocks](std::int64_t time_ms) {
-    if (time_ms > clocks.wall_ms && (wake_ms_ == 0 || time_ms < wake_ms_)) wake_ms_ = time_ms;
-  };
-  zone_permits_.clear();
-  if (is_first) {
-    for (const RolloutRefusal& obstacle : reading.obstacles) wake_by(obstacle.until_ms);
-    for (const Holder& holder : reading.snapshot.holders) {
-      wake_by(holder.deadline_ms);
-      if (holder.zone == request_.zone) zone_permits_.push_back(Keys::of(keys_.holders, holder.id));
-    }
-  }
-  const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
-                                      random_.below(kQueuePollIntervalSeconds));
-  read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
-  if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
-  clock_check_at_ = wake_ms_ == 0 ? Instant::max() : clocks.now;
-}
-
-// A key that ends with a slash is a prefix.
-void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_t revision) {
-  if (std::exchange(watched_.at(slot), key) == key) return;
-  const auto id = static_cast<machine::WatchId>(slot);
-  if (key.empty()) {
-    actions_.emplace_back(machine::StopWatch{id});
-    return;
-  }
-  actions_.emplace_back(machine::StartWatch{id,
-                                            {.key = key,
-                                             .range_end = key.ends_with('/') ? prefix_end(key) : "",
-                                             .start_revision = revision + 1,
-                                             .no_put = key != keys_.plan && key != keys_.shared,
-                                             .seen_revision = revision}});
-}
-
-void AcquireMachine::on_watch(machine::Clocks clocks, machine::WatchId id,
-                              const WatchNotice& notice) {
-  using Kind = WatchNotice::Kind;
-  if (ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
-  std::string& watched = watched_.at(static_cast<std::size_t>(id));
-  if (notice.kind != Kind::events) {
-    watched.clear();
-    if (pending_ == Request::none) read_at_ = clocks.now + std::chrono::seconds(1);
-    return;
-  }
-  if (pending_ != Request::none) {
-    stale_ = true;
-    return;
-  }
-  const auto frees_zone = [this](const Event& event) {
-    return std::ranges::count(zone_permits_, event.kv.key) > 0;
-  };
-  if (watched != keys_.holders || std::ranges::any_of(notice.events, frees_zone)) read(clocks);
+  Txn txn = change.txn();
+  if (reading.capacity) reading.capacity->guard(request_.drain_host, txn.compares);
+  send(clocks, Request::admission, std::move(txn));
 }
 
 void AcquireMachine::on_grant(machine::Clocks clocks, const Result<Grant>& answer) {
@@ -363,7 +349,10 @@ void AcquireMachine::on_timer(machine::Clocks clocks) {
   bool due = clocks.now >= read_at_;
   if (clocks.now >= clock_check_at_) {
     const std::int64_t left_ms = std::min(wake_ms_ - clocks.wall_ms, kClockCheckEveryMs);
-    due = due || left_ms <= 0;
+    // A clock that was set back may now be in an earlier window.
+    const std::chrono::milliseconds by_wall(clocks.wall_ms - wait_began_.wall_ms +
+                                            kClockCheckEveryMs);
+    due = due || left_ms <= 0 || by_wall < clocks.now - wait_began_.now;
     clock_check_at_ = due ? Instant::max() : clocks.now + std::chrono::milliseconds(left_ms);
   }
   if (!due) return;
@@ -386,6 +375,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
   if (cancelled_) return Error{Errc::cancelled, "the wait was interrupted"};
   if (outage_ && machine::is_store_full(*outage_)) return *outage_;
   if (outage_) return Error{Errc::unavailable, outage_->message, outage_->reason};
+  if (done_) return RolloutAdmission{.refusal = *done_};
   if (refusal_) return RolloutAdmission{.refusal = *refusal_};
   if (raced_) return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
   return Error{Errc::unavailable, "no answer from the store in time"};

@@ -1,7 +1,7 @@
 #pragma once
 
-#include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -11,6 +11,8 @@
 #include "conclave/base/random.h"
 #include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
+#include "conclave/machine/store_timer.h"
+#include "conclave/rollout/capacity.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/rollout/windows.h"
 
@@ -26,6 +28,10 @@ namespace conclave::rollout {
 //   first in a zone that is full      the permits of the zone
 //   first at the gate                 all that admission depends on
 //   held, or the window is closed     nothing: it is in no queue, and has no lease
+//   done, and owes a recheck          the soak's timer; it is in no queue either
+//
+// Under keep_up only the next host reads the services every time. The others read them once, and
+// then watch one instance of their own: a host with none up is exempt, and moves ahead.
 //
 // The queues only give order, and keep hosts from racing. The admission's own compares keep the
 // promises, so the machine need not know whether its lease is still valid.
@@ -70,6 +76,7 @@ class AcquireMachine {
     Place gate;
     Place zone;
     std::vector<RolloutRefusal> obstacles{};
+    std::optional<Capacity> capacity{};  // if the read had the plan's services
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -78,14 +85,18 @@ class AcquireMachine {
   void send(machine::Clocks clocks, Request sent, Txn txn);
   void on_read(machine::Clocks clocks, const TxnResult& answer);
   void decide(machine::Clocks clocks, Reading& reading);
-  void stay_outside(machine::Clocks clocks, const Reading& reading);
+  void notice_restore(const Snapshot& snapshot);
+  void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
+  bool learn_place(machine::Clocks clocks, const Reading& reading);
+  bool leave_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void enter(machine::Clocks clocks, const Snapshot& snapshot, const std::string& queue,
              std::string& key);
-  void admit(machine::Clocks clocks, const Snapshot& snapshot);
+  void admit(machine::Clocks clocks, const Reading& reading);
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
   void watch(std::size_t slot, const std::string& key, std::int64_t revision);
+  void watch_instances(const Reading& reading);
   void report_waiting(machine::Clocks clocks, const Reading& reading);
   void on_error(machine::Clocks clocks, const Error& error);
   void end_outage();
@@ -98,7 +109,8 @@ class AcquireMachine {
   bool waits_;
   Random random_;
   std::string token_;
-  std::string zone_queue_;  // empty: the host has no zone
+  std::string own_zone_;      // the list of hosts may replace it in `request_`
+  std::string zone_queue_{};  // empty: the host has no zone
   std::int64_t since_ms_ = 0;
 
   Request pending_ = Request::none;
@@ -110,25 +122,44 @@ class AcquireMachine {
   std::int64_t admission_tally_revision_ = 0;
   bool in_doubt_ = false;  // an unanswered admission may still take effect
   std::optional<RolloutRefusal> refusal_{};
+  std::optional<RolloutRefusal>
+      done_{};  // the answer, if the host gives up waiting for its recheck
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
   // Since the latest read the store was unreachable or has lost our lease, and perhaps permits.
   bool had_outage_ = false;
   Instant grace_until_ = Instant::min();  // see kReinstatementGrace
 
+  // What the latest read has shown, by which the next one tells whether the store has gone back.
+  struct Seen {
+    std::int64_t revision = 0;
+    std::int64_t latest_change = 0;  // of the plan, the tally or the failures
+    std::int64_t approval = 0;
+  } seen_{};
+  // The store has gone back from a plan with this approval, and does not show the pause yet.
+  std::optional<std::int64_t> lost_approval_{};
+  machine::TimerWatch timers_{};
+
+  std::vector<RolloutPlan::KeepUp> services_to_read_{};
+  std::vector<RolloutPlan::KeepUp> services_read_{};   // by the latest read
+  std::vector<RolloutPlan::KeepUp> services_known_{};  // those that `own_instance_` is from
+  std::string own_instance_{};
+  std::int64_t own_instance_revision_ = 0;
+
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;
   int revoking_ = 0;
-  char rank_ = '0';  // the first character of the tickets: higher ones go first
+  std::string rank_ = "0";  // what the tickets begin with: higher ones go first
   std::string gate_key_{};
   std::string zone_key_{};
-  std::array<std::string, 2> watched_{};
-  std::vector<std::string> zone_permits_{};  // the keys that fill the host's zone
+  std::map<std::size_t, std::string> watched_{};  // by slot
+  std::vector<std::string> zone_permits_{};       // the keys that fill the host's zone
 
   Instant read_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
   Instant clock_check_at_ = Instant::max();
   std::int64_t wake_ms_ = 0;  // by the wall clock
+  machine::Clocks wait_began_{};
   Instant give_up_at_ = Instant::max();
   bool cancelled_ = false;
   bool ended_ = false;

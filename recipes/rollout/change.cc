@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "conclave/machine/store_timer.h"
+#include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
+#include "conclave/session/fields.h"
 
 namespace conclave::rollout {
 namespace {
@@ -11,6 +14,7 @@ using HostState = RolloutHost::State;
 using ResultKind = RolloutResult::Kind;
 
 constexpr const char* kOverdueReason = "it has passed its deadline";
+constexpr std::size_t kMostFormerMachines = 8;
 
 }  // namespace
 
@@ -48,6 +52,33 @@ void Change::write(const std::string& id, const Record& record) {
   put(Keys::of(keys_.records, id), record.encode(round_));
   // A canary that was skipped, and is to run after all, goes first again.
   if (record.state < HostState::skipped) std::erase(tally_.canaries_passed, id);
+  if (id == snapshot_.id && snapshot_.rechecks.contains(id)) owes_recheck_ = false;
+}
+
+void Change::reopen(Record record) {
+  if (!tally_.past_first && tally_.first > 0) --tally_.first;
+  write(snapshot_.id, record);
+}
+
+void Change::start_deadline(Holder& holder, std::chrono::milliseconds length) {
+  const bool has_deadline = length.count() != 0;
+  holder.deadline_ms = has_deadline ? now_ms_ + length.count() : 0;
+  holder.timer = has_deadline ? Keys::of(keys_.deadline_timers, holder.id) : "";
+  holder.timer_ms = length.count();
+  holder.timer_running = has_deadline;
+  if (has_deadline) txn_.success.emplace_back(machine::start_timer(holder.timer, length));
+}
+
+void Change::start_soak(const RolloutPlan& plan) {
+  session::Fields ended;
+  ended.set("ended_ms", now_ms_);
+  if (const std::chrono::milliseconds length = soak_of(plan); length.count() != 0) {
+    // A transaction that is late must not replace the timer of a host that has ended after it.
+    txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
+    ended.set("timer", keys_.soak_timer);
+    txn_.success.emplace_back(machine::start_timer(keys_.soak_timer, length));
+  }
+  put(keys_.ended, ended.encode());
 }
 
 void Change::pass_canary(const std::string& id) {
@@ -59,6 +90,9 @@ void Change::pass_canary(const std::string& id) {
 // Permits appear only together with a put of the tally, so comparing that compares their number.
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
+  if (holder.serial > snapshot_.latest_serial) {
+    put(Keys::of(keys_.marks, holder.id), "serial=" + std::to_string(holder.serial) + "\n");
+  }
   if (!is_current(holder)) return;
   holder.fresh = !snapshot_.record.begun;
   if (holder.fresh) ++tally_.begun;
@@ -68,7 +102,18 @@ void Change::count_begun(Holder& holder) {
 Holder Change::admit(const RolloutRequest& request, const std::string& token) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
-  if (sizes.empty() || tally_.first >= sizes.front()) tally_.past_first = true;
+  // A new machine takes the place of the one that it replaces, so it opens no wave.
+  if (snapshot_.record.state == HostState::done) {
+    Record record = snapshot_.record;
+    std::vector<std::string>& former = record.former_machines;
+    if (former.size() >= kMostFormerMachines) former.erase(former.begin());
+    former.push_back(record.machine);
+    record.state = HostState::due;
+    record.reason = "it is a new machine";
+    reopen(std::move(record));
+  } else if (sizes.empty() || tally_.first >= sizes.front()) {
+    tally_.past_first = true;
+  }
   Holder holder{.id = request.id,
                 .zone = request.zone,
                 .version = plan.version,
@@ -77,13 +122,17 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token) {
                 .round = round_,
                 .attempt = snapshot_.record.attempts + 1,
                 .since_ms = now_ms_,
-                .deadline_ms = plan.deadline.count() == 0 ? 0 : now_ms_ + plan.deadline.count(),
-                .first_wave = !tally_.past_first};
+                .first_wave = !tally_.past_first,
+                .approval = snapshot_.plan.value().approval(),
+                .drain_host = request.drain_host,
+                .address = request.address};
+  if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
+  start_deadline(holder, plan.deadline);
   admits_ = true;
   count_begun(holder);
   write(holder);
   if (!holder.machine.empty()) put(keys_.receipt(holder.id, token), "");
-  if (snapshot_.noted_until_ms != 0) erase(Keys::of(keys_.notes, holder.id));
+  if (snapshot_.noted) erase(Keys::of(keys_.notes, holder.id));
   return holder;
 }
 
@@ -117,21 +166,32 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
   }
   const bool begun = state != HostState::due || !holder.fresh;
   if (!begun) tally_.begun = std::max<std::int64_t>(tally_.begun - 1, 0);
-  write(holder.id, Record{.state = state,
-                          .begun = begun,
-                          .attempts = holder.attempt,
-                          .zone = holder.zone,
-                          .machine = holder.machine,
-                          .reason = reason,
-                          .ended_ms = now_ms_,
-                          .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0)});
-  if (state != HostState::due) put(keys_.ended, "ended_ms=" + std::to_string(now_ms_) + "\n");
+  write(holder.id,
+        Record{.state = state,
+               .begun = begun,
+               .attempts = holder.attempt,
+               .zone = holder.zone,
+               .machine = holder.machine,
+               .reason = reason,
+               .ended_ms = now_ms_,
+               .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0),
+               .address = holder.address,
+               .former_machines = holder.id == snapshot_.id ? snapshot_.record.former_machines
+                                                            : std::vector<std::string>()});
+  if (state == HostState::due) return;
+  const RolloutPlan& plan = snapshot_.plan.value().terms;
+  start_soak(plan);
+  // A host without a machine asks through a bridge, which cannot check it.
+  if (state == HostState::done && !holder.machine.empty() && wave_needs_rechecks(plan, tally_)) {
+    owes_recheck_ = true;
+  }
 }
 
 void Change::free_permit(const Holder& holder, HostState state, const std::string& reason) {
   const std::string key = Keys::of(keys_.holders, holder.id);
   txn_.compares.push_back(modified_at(key, holder.mod_revision));
   erase(key);
+  if (!holder.timer.empty()) erase(Keys::of(keys_.deadline_timers, holder.id));
   if (!is_current(holder) && !CONCLAVE_PLANTED(old_result_counts)) return;
   if (state != HostState::done && holder.first_wave && tally_.first > 0) --tally_.first;
   record(holder, state, reason);
@@ -168,19 +228,47 @@ void Change::settle_overdue(const Holder& holder) {
   write(counted);
 }
 
-// The store may have forgotten a stop as well, so a plan that is missing or older is paused.
-void Change::reinstate(const SavedPermit& permit) {
-  if (!snapshot_.plan || round_ < permit.holder.round) {
+void Change::pause_after_restore(std::int64_t known_approval, const std::string& reason) {
+  if (snapshot_.plan && snapshot_.plan->approval() > known_approval) return;
+  session::Fields fields;
+  fields.set("reason", reason);
+  put(keys_.restored, fields.encode());
+  announce({"pause", "", snapshot_.plan ? snapshot_.plan->terms.version : "", reason});
+}
+
+void Change::end_recheck(const std::string& failure) {
+  const std::string& version = snapshot_.plan.value().terms.version;
+  txn_.compares.push_back(exists(Keys::of(keys_.rechecks, snapshot_.id)));
+  if (failure.empty()) {
+    // If another host has ended meanwhile, the soak has begun again.
+    txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
+    owes_recheck_ = false;
+    return announce({"recheck", snapshot_.id, version, ""});
+  }
+  Record record = snapshot_.record;
+  record.state = HostState::failed;
+  record.reason = "its recheck has failed: " + failure;
+  count_failure(
+      {.id = snapshot_.id, .version = version, .round = round_, .first_wave = !tally_.past_first},
+      record.reason);
+  reopen(std::move(record));
+}
+
+void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
+  const std::string reason = "the store had lost what " + permit.holder.id + " was admitted for";
+  // Hosts of release 0.2.0 see only a pause in the plan itself.
+  if (may_write_plan && (!snapshot_.plan || round_ < permit.holder.round)) {
     StoredPlan plan = snapshot_.plan.value_or(permit.plan);
     round_ = plan.round;
-    if (!std::exchange(plan.paused, true)) {
-      plan.pause_reason = "the store had lost what " + permit.holder.id + " was admitted for";
-    }
+    if (!std::exchange(plan.paused, true)) plan.pause_reason = reason;
     write(plan);
     announce({"pause", "", plan.terms.version, plan.pause_reason});
+  } else {
+    pause_after_restore(std::max(permit.plan.approval(), permit.holder.approval), reason);
   }
   Holder holder = permit.holder;
   holder.mod_revision = 0;
+  if (!holder.timer.empty()) start_deadline(holder, std::chrono::milliseconds(holder.timer_ms));
   count_begun(holder);
   write(holder);
   put(keys_.receipt(holder.id, holder.token), "");
@@ -189,6 +277,11 @@ void Change::reinstate(const SavedPermit& permit) {
 void Change::record_late(const Holder& holder, const RolloutResult& result) {
   txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
   const bool good = result.kind == ResultKind::success;
+  // A pinned permit that was only taken away has left its receipt, or its attempt in the record.
+  if (!holder.machine.empty() && !snapshot_.receipt && snapshot_.record.attempts < holder.attempt) {
+    pause_after_restore(std::max(holder.round, holder.approval),
+                        "the store had lost the result of " + holder.id);
+  }
   Holder late = holder;
   if (!good) count_failure(late, result.reason);
   late.first_wave = late.first_wave && good;
@@ -220,8 +313,19 @@ Txn Change::txn() {
             CONCLAVE_PLANTED(failures_not_compared));
   }
   if (failures_ != snapshot_.failures) put(keys_.failures, failures_.encode(round_));
+  if (admits_) txn_.compares.push_back(modified_at(keys_.restored, snapshot_.restored_revision));
+  if (owes_recheck_ == true) put(Keys::of(keys_.rechecks, snapshot_.id), "");
+  if (owes_recheck_ == false) erase(Keys::of(keys_.rechecks, snapshot_.id));
   if (news_) put(keys_.news, encode_news(*news_));
   return std::move(txn_);
+}
+
+Failures failures_with_overdue(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms) {
+  Change counting(keys, snapshot, now_ms);
+  for (const Holder& holder : snapshot.holders) {
+    if (holder.is_late(now_ms) && !holder.is_counted()) counting.settle_overdue(holder);
+  }
+  return counting.failures();
 }
 
 }  // namespace conclave::rollout

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,9 +28,23 @@ class Change {
   // Leaves the receipt, by which the holder learns that its permit was taken away.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
   // Puts a permit back that the store has lost, even above the limits, since the host is at work.
-  void reinstate(const SavedPermit& permit);
+  // It pauses the rollout. A missing plan comes back too, if the host's role `may_write_plan`.
+  void reinstate(const SavedPermit& permit, bool may_write_plan = true);
   // Records the result of a permit that the store does not show.
   void record_late(const Holder& holder, const RolloutResult& result);
+  // Pauses the rollout until `resume`, because the store has gone back. It needs no right to write
+  // the plan. It does nothing if an operator has started or resumed the plan since
+  // `known_approval`.
+  void pause_after_restore(std::int64_t known_approval, const std::string& reason);
+  // Ends the recheck that the snapshot's host owes. `failure` is empty if the host has passed.
+  void end_recheck(const std::string& failure);
+  void waive_recheck() { owes_recheck_ = false; }
+  // Makes the snapshot's host, which is done, due again. `record` is its new record.
+  void reopen(Record record);
+  // Begins the holder's deadline, or removes it if `length` is 0. The caller writes the holder.
+  void start_deadline(Holder& holder, std::chrono::milliseconds length);
+  // Notes that a host has ended now, and begins the soak that `plan` asks for.
+  void start_soak(const RolloutPlan& plan);
 
   void write(const Holder& holder);
   void write(const std::string& id, const Record& record);
@@ -59,8 +74,12 @@ class Change {
   Failures failures_;
   bool rewrites_tally_ = false;
   bool admits_ = false;
+  std::optional<bool> owes_recheck_{};  // for the snapshot's host; nullopt: unchanged
   std::optional<RolloutEvent> news_{};
   Txn txn_{};
 };
+
+// The failures as they will be once somebody has counted the holders that are late.
+Failures failures_with_overdue(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

@@ -1,10 +1,11 @@
 #include "conclave/rollout/entries.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
-#include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -15,8 +16,10 @@ using session::Fields;
 
 namespace {
 
-// A later release raises it if a plan has a rule that this one would not keep.
-constexpr std::int64_t kPlanFormat = 1;
+// A host refuses a plan whose format it does not know. So a plan has the lowest format whose
+// readers keep all of its rules: 2 adds keep_up, recheck and the list of hosts.
+constexpr std::int64_t kFirstPlanFormat = 1;
+constexpr std::int64_t kPlanFormat = 2;
 
 std::string as_lines(const std::vector<std::string>& items) {
   std::string text;
@@ -33,56 +36,19 @@ std::vector<std::string> lines_in(std::string_view text) {
   return items;
 }
 
-Fields fields_in(std::string_view value) {
-  return Fields::decode(value).value_or(Fields());
-}
-
-// Bounded, so that sums of stored numbers cannot overflow.
-std::int64_t number_in(const Fields& fields, std::string_view name) {
-  return std::clamp<std::int64_t>(fields.number(name).value_or(0), 0, std::int64_t{1} << 48);
-}
-
 void set_unless_empty(Fields& fields, const char* name, const std::string& text) {
   if (!text.empty()) fields.set(name, text);
 }
 
-Tally tally_in(std::string_view value, std::int64_t round) {
-  const Fields fields = fields_in(value);
-  if (number_in(fields, "round") != round) return {};
-  return {number_in(fields, "begun"), number_in(fields, "first"), fields.has("past_first"),
-          lines_in(fields.text("canaries_passed"))};
-}
-
-// The plan must have been taken.
-void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
-  if (kv.key.starts_with(keys.holders)) {
-    snapshot.holders.push_back(
-        Holder::decode(Keys::id_in(keys.holders, kv.key), kv.value, kv.mod_revision));
-  } else if (kv.key == keys.tally) {
-    snapshot.tally = tally_in(kv.value, snapshot.round());
-    snapshot.tally_revision = kv.mod_revision;
-    snapshot.tally_value = kv.value;
-  } else if (kv.key == keys.failures) {
-    snapshot.failures = Failures::decode(kv.value, snapshot.round());
-    snapshot.failures_revision = kv.mod_revision;
-    snapshot.failures_value = kv.value;
-  } else if (kv.key == keys.ended) {
-    snapshot.ended_ms = number_in(fields_in(kv.value), "ended_ms");
-  } else if (snapshot.id.empty()) {
-    return;
-  } else if (kv.key.starts_with(keys.records)) {
-    snapshot.record = Record::decode(kv.value, snapshot.round());
-    snapshot.record_revision = kv.mod_revision;
-  } else if (kv.key.starts_with(keys.holds)) {
-    snapshot.hold = kv.value;
-  } else if (kv.key.starts_with(keys.notes)) {
-    snapshot.noted_until_ms = Waiter::decode(kv.value).until_ms;
-  } else if (kv.key.starts_with(keys.receipts)) {
-    snapshot.receipt = true;
-  }
-}
-
 }  // namespace
+
+Fields fields_in(std::string_view value) {
+  return Fields::decode(value).value_or(Fields());
+}
+
+std::int64_t number_in(const Fields& fields, std::string_view name) {
+  return std::clamp<std::int64_t>(fields.number(name).value_or(0), 0, std::int64_t{1} << 48);
+}
 
 Keys::Keys(std::string_view rollout)
     : name(rollout),
@@ -99,7 +65,15 @@ Keys::Keys(std::string_view rollout)
       holds(root + "x/"),
       notes(root + "n/"),
       zones(root + "z/"),
-      gate(root + "g/") {}
+      gate(root + "g/"),
+      restored(shared + "restored"),
+      timers(shared + "t/"),
+      deadline_timers(timers + "h/"),
+      soak_timer(timers + "soak"),
+      rechecks(root + "k/"),
+      marks(root + "m/"),
+      list(root + "y/"),
+      deleted(root + "deleted") {}
 
 std::string Keys::of(const std::string& prefix, std::string_view id) {
   return prefix + session::encode_part(id);
@@ -113,9 +87,18 @@ std::string Keys::receipt(std::string_view id, const std::string& token) const {
   return of(receipts, id) + "+" + token;
 }
 
+std::string Keys::zone_queue(std::string_view zone) const {
+  return zone.empty() ? "" : of(zones, zone) + "/";
+}
+
+std::vector<std::pair<std::string, std::string>> Keys::host_ranges() const {
+  return {{root + "e", shared + "p"}, {shared + "q", root + "x"}, {zones, prefix_end(zones)}};
+}
+
 std::string StoredPlan::encode() const {
   Fields fields;
-  fields.set("format", kPlanFormat);
+  const bool is_plain = terms.keep_up.empty() && !terms.recheck && !has_list;
+  fields.set("format", is_plain ? kFirstPlanFormat : kPlanFormat);
   fields.set("round", round);
   fields.set("version", terms.version);
   fields.set("fleet", terms.fleet);
@@ -133,12 +116,24 @@ std::string StoredPlan::encode() const {
   if (terms.release_overdue) fields.set("release_overdue", 1);
   if (paused) fields.set("paused", pause_reason);
   if (aborted) fields.set("aborted", abort_reason);
+  std::string kept;
+  for (const auto& [service, instances] : terms.keep_up) {
+    kept.append(std::to_string(instances)).append(" ").append(service).append("\n");
+  }
+  set_unless_empty(fields, "keep_up", kept);
+  if (terms.recheck) fields.set("recheck", 1);
+  if (has_list) fields.set("has_list", 1);
+  if (inherited) fields.set("inherited", 1);
+  set_unless_empty(fields, "local_zone", local_zone);
+  if (cluster) fields.set("cluster", hex(*cluster));
+  if (resumed_ms != 0) fields.set("resumed_ms", resumed_ms);
   return fields.encode();
 }
 
 std::optional<StoredPlan> StoredPlan::decode(std::string_view value) {
   const Fields fields = fields_in(value);
-  if (number_in(fields, "format") != kPlanFormat) return std::nullopt;
+  const std::int64_t format = number_in(fields, "format");
+  if (format < kFirstPlanFormat || format > kPlanFormat) return std::nullopt;
   bool readable = true;
   const auto share = [&readable](std::string_view text) {
     const Result<Share> parsed = Share::parse("", text);
@@ -150,7 +145,14 @@ std::optional<StoredPlan> StoredPlan::decode(std::string_view value) {
                   .paused = fields.has("paused"),
                   .pause_reason = fields.text("paused"),
                   .aborted = fields.has("aborted"),
-                  .abort_reason = fields.text("aborted")};
+                  .abort_reason = fields.text("aborted"),
+                  .has_list = fields.has("has_list"),
+                  .inherited = fields.has("inherited"),
+                  .local_zone = fields.text("local_zone"),
+                  .resumed_ms = number_in(fields, "resumed_ms")};
+  if (const std::string text = fields.text("cluster"); !text.empty()) {
+    std::from_chars(text.data(), text.data() + text.size(), plan.cluster.emplace(), 16);
+  }
   RolloutPlan& terms = plan.terms;
   terms.version = fields.text("version");
   terms.fleet = number_in(fields, "fleet");
@@ -164,6 +166,12 @@ std::optional<StoredPlan> StoredPlan::decode(std::string_view value) {
   terms.failure_budget = number_in(fields, "failure_budget");
   terms.deadline = std::chrono::milliseconds(number_in(fields, "deadline_ms"));
   terms.release_overdue = fields.has("release_overdue");
+  terms.recheck = fields.has("recheck");
+  for (const std::string& line : lines_in(fields.text("keep_up"))) {
+    const std::size_t blank = line.find(' ');
+    if (blank == std::string::npos) return std::nullopt;
+    terms.keep_up.push_back({line.substr(blank + 1), share(line.substr(0, blank)).value});
+  }
   if (!readable || plan.round == 0) return std::nullopt;
   return plan;
 }
@@ -176,6 +184,13 @@ std::string Tally::encode(std::int64_t round) const {
   if (past_first) fields.set("past_first", 1);
   set_unless_empty(fields, "canaries_passed", as_lines(canaries_passed));
   return fields.encode();
+}
+
+Tally Tally::decode(std::string_view value, std::int64_t round) {
+  const Fields fields = fields_in(value);
+  if (number_in(fields, "round") != round) return {};
+  return {number_in(fields, "begun"), number_in(fields, "first"), fields.has("past_first"),
+          lines_in(fields.text("canaries_passed"))};
 }
 
 std::string Failures::encode(std::int64_t round) const {
@@ -193,6 +208,11 @@ Failures Failures::decode(std::string_view value, std::int64_t round) {
   return {number_in(fields, "count"), fields.text("stop")};
 }
 
+bool Holder::is_late(std::int64_t now_ms) const {
+  if (!timer.empty() && !CONCLAVE_PLANTED(deadline_by_wall_clock)) return overdue || !timer_running;
+  return deadline_ms != 0 && deadline_ms <= now_ms;
+}
+
 std::string Holder::encode() const {
   Fields fields;
   set_unless_empty(fields, "zone", zone);
@@ -207,6 +227,12 @@ std::string Holder::encode() const {
   if (fresh) fields.set("fresh", 1);
   if (first_wave) fields.set("first_wave", 1);
   if (overdue) fields.set("overdue", 1);
+  if (approval != 0) fields.set("approval", approval);
+  if (serial != 0) fields.set("serial", serial);
+  set_unless_empty(fields, "drain_host", drain_host);
+  set_unless_empty(fields, "address", address);
+  set_unless_empty(fields, "timer", timer);
+  if (timer_ms != 0) fields.set("timer_ms", timer_ms);
   return fields.encode();
 }
 
@@ -225,7 +251,13 @@ Holder Holder::decode(std::string id, std::string_view value, std::int64_t mod_r
           .first_wave = fields.has("first_wave"),
           .overdue = fields.has("overdue"),
           .failure = fields.text("failure"),
-          .mod_revision = mod_revision};
+          .mod_revision = mod_revision,
+          .approval = number_in(fields, "approval"),
+          .serial = number_in(fields, "serial"),
+          .drain_host = fields.text("drain_host"),
+          .address = fields.text("address"),
+          .timer = fields.text("timer"),
+          .timer_ms = number_in(fields, "timer_ms")};
 }
 
 std::string Record::encode(std::int64_t round) const {
@@ -239,6 +271,8 @@ std::string Record::encode(std::int64_t round) const {
   set_unless_empty(fields, "reason", reason);
   fields.set("ended_ms", ended_ms);
   fields.set("took_ms", took_ms);
+  set_unless_empty(fields, "address", address);
+  set_unless_empty(fields, "former_machines", as_lines(former_machines));
   return fields.encode();
 }
 
@@ -254,12 +288,18 @@ Record Record::decode(std::string_view value, std::int64_t round) {
                 .machine = fields.text("machine"),
                 .reason = fields.text("reason"),
                 .ended_ms = number_in(fields, "ended_ms"),
-                .took_ms = number_in(fields, "took_ms")};
+                .took_ms = number_in(fields, "took_ms"),
+                .address = fields.text("address"),
+                .former_machines = lines_in(fields.text("former_machines"))};
   const std::string name = fields.text("state");
   for (const State state : {State::due, State::skipped, State::done}) {
     if (name == name_of(state)) record.state = state;
   }
   return record;
+}
+
+bool is_same_machine(std::string_view one, std::string_view other) {
+  return one == other;
 }
 
 std::string Waiter::encode() const {
@@ -268,13 +308,14 @@ std::string Waiter::encode() const {
   set_unless_empty(fields, "zone", zone);
   fields.set("since_ms", since_ms);
   if (until_ms != 0) fields.set("until_ms", until_ms);
+  set_unless_empty(fields, "drain_host", drain_host);
   return fields.encode();
 }
 
 Waiter Waiter::decode(std::string_view value) {
   const Fields fields = fields_in(value);
   return {fields.text("id"), fields.text("zone"), number_in(fields, "since_ms"),
-          number_in(fields, "until_ms")};
+          number_in(fields, "until_ms"), fields.text("drain_host")};
 }
 
 std::string encode_news(const RolloutEvent& event) {
@@ -309,54 +350,6 @@ Result<SavedPermit> SavedPermit::decode(std::string_view saved) {
   return SavedPermit{std::move(holder), *std::move(plan)};
 }
 
-const Holder* Snapshot::own() const {
-  const auto found = std::ranges::find(holders, id, &Holder::id);
-  return found == holders.end() ? nullptr : &*found;
-}
-
-Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string& token) {
-  Txn txn;
-  const auto read = [&txn](std::string key, std::string end = "") {
-    txn.success.emplace_back(Get{.key = std::move(key), .range_end = std::move(end)});
-  };
-  if (token.empty()) {
-    read(keys.shared, prefix_end(keys.shared));
-  } else {
-    for (const std::string& key : {keys.plan, keys.tally, keys.failures}) read(key);
-    read(Keys::of(keys.holders, id));
-    read(keys.receipt(id, token));
-  }
-  if (id.empty()) return txn;
-  read(Keys::of(keys.records, id));
-  if (!token.empty()) return txn;
-  read(Keys::of(keys.holds, id));
-  read(Keys::of(keys.notes, id));
-  return txn;
-}
-
-Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer) {
-  std::vector<const KeyValue*> entries;
-  for (const OpResult& result : answer.results) {
-    const auto* got = std::get_if<GetResult>(&result);
-    if (got == nullptr) return Error{Errc::corrupt, "the store's answer does not fit"};
-    for (const KeyValue& kv : got->kvs) entries.push_back(&kv);
-  }
-  Snapshot snapshot{.revision = answer.revision, .id = id};
-  for (const KeyValue* kv : entries) {
-    if (kv->key != keys.plan) continue;
-    snapshot.plan = StoredPlan::decode(kv->value);
-    snapshot.plan_revision = kv->mod_revision;
-    snapshot.plan_value = kv->value;
-    if (!snapshot.plan) {
-      return Error{Errc::corrupt, "the plan in " + keys.plan +
-                                      " cannot be read: it is of a later release, or it is "
-                                      "damaged and has to be deleted by force"};
-    }
-  }
-  for (const KeyValue* kv : entries) take_entry(snapshot, keys, *kv);
-  return snapshot;
-}
-
 Error no_such_rollout(const Keys& keys) {
   return {Errc::not_found, "there is no rollout " + keys.name};
 }
@@ -375,7 +368,8 @@ bool RolloutPermit::repeats(const RolloutPermit& earlier) const {
   const Result<rollout::SavedPermit> permit = rollout::SavedPermit::decode(saved);
   const Result<rollout::SavedPermit> before = rollout::SavedPermit::decode(earlier.saved);
   return permit && before && !version.empty() && version == earlier.version &&
-         permit->holder.round == before->holder.round;
+         permit->holder.round == before->holder.round &&
+         permit->holder.attempt <= before->holder.attempt;
 }
 
 bool RolloutPermit::is_in_window(std::int64_t time_ms) const {

@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/machine/store_timer.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/session/fields.h"
 #include "conclave/store/types.h"
 
 namespace conclave::rollout {
@@ -20,35 +24,64 @@ namespace conclave::rollout {
 //   s/failures          their number, and the stop
 //   s/ended             when the latest host has ended, for the soak
 //   s/news              the latest event that the other keys do not tell
+//   s/restored          a pause by a host that has seen the store go back
 //   s/h/<id>            a permit
+//   s/t/h/<id>, s/t/soak  the timers of a permit's deadline and of the soak (machine/store_timer.h)
 //   e/<id>+<token>      the receipt for a pinned permit, which only its holder deletes
 //   r/<id>              a host's result
-//   x/<id>              a hold
-//   n/<id>              a note that the host waits for a window
+//   k/<id>              a host that is done, and still owes its recheck
+//   m/<id>              the serial of the host's latest pinned admission, which outlasts the round
+//   n/<id>              a note that the host has asked, and for which window it waits
 //   z/<zone>/<t>, g/<t> the queues of the zones and the gate, as in a semaphore (with leases)
+//   x/<id>              a hold
+//   y/<number>          a part of the list of hosts (host_list.h)
+//   deleted             the round of the last plan that was deleted, which a wiped store lacks
+//
+// Only operators write s/plan, x/, y/ and deleted. A new key for hosts must lie in host_ranges().
 //
 // Each version that is started is a *round*. Values of another round count as absent, but permits.
 inline constexpr std::string_view kAllRollouts = "+rollout/";
+
+// A value of another form has no fields.
+session::Fields fields_in(std::string_view value);
+// 0 if it is absent. It is bounded, so that sums of stored numbers cannot overflow.
+std::int64_t number_in(const session::Fields& fields, std::string_view name);
 
 struct Keys {
   explicit Keys(std::string_view rollout);
 
   std::string name, root, shared, plan, tally, failures, ended, news, holders;
   std::string receipts, records, holds, notes, zones, gate;
+  std::string restored, timers, deadline_timers, soak_timer, rechecks, marks, list, deleted;
 
   // The key of `id` below one of the prefixes above, and the way back.
   static std::string of(const std::string& prefix, std::string_view id);
   static std::string id_in(const std::string& prefix, std::string_view key);
   std::string receipt(std::string_view id, const std::string& token) const;
+  // Empty for a host without a zone.
+  std::string zone_queue(std::string_view zone) const;
+  // The ranges of keys that a host writes, each from its first key up to but without its second.
+  std::vector<std::pair<std::string, std::string>> host_ranges() const;
 };
 
 struct StoredPlan {
-  RolloutPlan terms{};
+  RolloutPlan terms{};     // without `hosts`, which have keys of their own
   std::int64_t round = 0;  // the time of the start, but above every round before it
   bool paused = false;
   std::string pause_reason{};
   bool aborted = false;
   std::string abort_reason{};
+  bool has_list = false;
+  bool inherited = false;
+  std::string local_zone{};
+  // The cluster in which the plan was started or last resumed; 0 if that store has no id. Release
+  // 0.2.0 drops the field whenever it writes the plan.
+  std::optional<std::uint64_t> cluster{};
+  std::int64_t resumed_ms = 0;  // the time of the last resume, but above every one before it
+
+  // Rises with each start and resume. A restore can only lower it, so a higher value than a host
+  // knows shows that an operator has decided since.
+  std::int64_t approval() const { return std::max(round, resumed_ms); }
 
   std::string encode() const;
   static std::optional<StoredPlan> decode(std::string_view value);
@@ -62,6 +95,7 @@ struct Tally {
   std::vector<std::string> canaries_passed{};
 
   std::string encode(std::int64_t round) const;
+  static Tally decode(std::string_view value, std::int64_t round);
   friend bool operator==(const Tally&, const Tally&) = default;
 };
 
@@ -89,9 +123,17 @@ struct Holder {
   bool overdue = false;   // and counted as a failure
   std::string failure{};  // it has broken off, and is counted
   std::int64_t mod_revision = 0;
+  std::int64_t approval = 0;  // of the plan at the admission
+  std::int64_t serial = 0;    // rises with each pinned admission of this id, in all rounds
+  std::string drain_host{};
+  std::string address{};
+  std::string timer{};         // the key of the deadline's timer; empty: `deadline_ms` counts
+  std::int64_t timer_ms = 0;   // its length
+  bool timer_running = false;  // not stored: Snapshot::read() finds it out
 
   bool is_counted() const { return overdue || !failure.empty(); }
-  bool is_late(std::int64_t now_ms) const { return deadline_ms != 0 && deadline_ms <= now_ms; }
+  // `now_ms` counts only for a permit without a timer, which release 0.2.0 has written.
+  bool is_late(std::int64_t now_ms) const;
   std::string encode() const;
   // A value that cannot be read still takes a permit.
   static Holder decode(std::string id, std::string_view value, std::int64_t mod_revision);
@@ -106,11 +148,18 @@ struct Record {
   std::string reason{};
   std::int64_t ended_ms = 0;
   std::int64_t took_ms = 0;
+  std::string address{};
+  // The machines that were done under this id before `machine` asked. Without them, two machines
+  // with one id would take each other for new installations, and upgrade in turns for ever.
+  std::vector<std::string> former_machines{};
 
   std::string encode(std::int64_t round) const;
   // A value that cannot be read is a failure.
   static Record decode(std::string_view value, std::int64_t round);
 };
+
+// Whether two values of RolloutRequest::machine stand for the same installation.
+bool is_same_machine(std::string_view one, std::string_view other);
 
 // A waiting host, in a queue or in a note.
 struct Waiter {
@@ -118,6 +167,7 @@ struct Waiter {
   std::string zone{};
   std::int64_t since_ms = 0;
   std::int64_t until_ms = 0;  // of a note: when the window opens
+  std::string drain_host{};
 
   std::string encode() const;
   static Waiter decode(std::string_view value);
@@ -134,6 +184,9 @@ struct SavedPermit {
   RolloutPermit permit(bool resumed) const;
   static Result<SavedPermit> decode(std::string_view saved);
 };
+
+// An obstacle names this many of the hosts that owe a recheck.
+inline constexpr std::int64_t kRechecksNamed = 5;
 
 // A rollout at one revision, as far as it concerns one host.
 struct Snapshot {
@@ -152,6 +205,17 @@ struct Snapshot {
   std::int64_t plan_revision = 0, tally_revision = 0, failures_revision = 0, record_revision = 0;
   // As they are stored. A restored store may give a revision a second time, to another value.
   std::string plan_value{}, tally_value{}, failures_value{};
+  std::int64_t latest_serial = 0;  // of the host's admissions
+  std::int64_t deleted_round = 0;
+  std::int64_t ended_revision = 0, restored_revision = 0;
+  bool soak_has_timer = false;
+  bool soak_timer_running = false;
+  bool noted = false;  // the host has a note
+  // Hosts that owe a recheck: the first few, and the snapshot's own if it does.
+  std::set<std::string> rechecks{};
+  std::string list{};         // the parts of the list of hosts that were read
+  std::uint64_t cluster = 0;  // that has answered; 0: unknown
+  std::string restored{};     // why the plan counts as paused after a restore; empty: it does not
 
   const Holder* own() const;
   std::int64_t round() const { return plan ? plan->round : 0; }
@@ -161,8 +225,13 @@ struct Snapshot {
   // The reads for a snapshot; the answers to further ones may follow theirs. With a `token` it has
   // the receipt, and no holder but the host itself.
   static Txn request(const Keys& keys, const std::string& id, const std::string& token = "");
+  // `timers` is what this process has seen of the timers so far, and `cluster` has answered.
   // Errors: corrupt.
-  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer);
+  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer,
+                               machine::TimerWatch& timers, Instant now, std::uint64_t cluster = 0);
+  // For a process that reads only once.
+  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer,
+                               std::uint64_t cluster = 0);
 };
 
 Error no_such_rollout(const Keys& keys);

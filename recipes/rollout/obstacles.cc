@@ -4,15 +4,18 @@
 #include <array>
 #include <utility>
 
+#include "conclave/rollout/host_list.h"
 #include "conclave/rollout/planted_bugs.h"
 
 namespace conclave {
 
 std::string_view name_of(RolloutReason reason) {
-  static constexpr std::array<std::string_view, 18> kNames{
-      "no_plan",      "not_standing", "other_machine", "done", "skipped",       "failed",
-      "aborted",      "stopped",      "paused",        "held", "window_closed", "canaries_first",
-      "wave_at_work", "soaking",      "waves_over",    "full", "zone_full",     "queued"};
+  static constexpr std::array<std::string_view, 22> kNames{
+      "no_plan",       "not_standing",   "other_machine", "done",       "skipped",
+      "failed",        "aborted",        "stopped",       "paused",     "held",
+      "window_closed", "canaries_first", "wave_at_work",  "soaking",    "waves_over",
+      "full",          "zone_full",      "queued",        "rechecking", "keep_up",
+      "not_listed",    "no_drain_host"};
   return kNames.at(static_cast<std::size_t>(reason));
 }
 
@@ -35,20 +38,50 @@ RolloutRefusal failed_host(const std::string& id, const std::string& why) {
   return {Reason::failed, id + " has failed (" + why + "), and waits for an operator's retry"};
 }
 
+bool is_wave_full(const std::vector<std::int64_t>& sizes, const Tally& tally) {
+  if (sizes.empty()) return false;
+  // In the first wave, a failure gives its place back.
+  return tally.past_first ? tally.begun >= sizes[present_wave(sizes, tally)]
+                          : tally.first >= sizes[0];
+}
+
+bool is_wave_at_work(const Snapshot& snapshot) {
+  return std::ranges::count(snapshot.holders, snapshot.round(), &Holder::round) > 0;
+}
+
+bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t now_ms) {
+  if (soak_of(plan).count() == 0 || CONCLAVE_PLANTED(soak_skipped)) return false;
+  if (snapshot.soak_has_timer && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
+    return snapshot.soak_timer_running;
+  }
+  return now_ms < snapshot.ended_ms + plan.soak.count();
+}
+
+RolloutRefusal recheck_obstacle(const Snapshot& snapshot, const std::string& wave) {
+  std::string text = wave + " waits for the recheck of:";
+  std::int64_t named = 0;
+  for (const std::string& id : snapshot.rechecks) {
+    if (named++ == kRechecksNamed) return {Reason::rechecking, text + " and others"};
+    text.append(" ").append(id);
+  }
+  return {Reason::rechecking, std::move(text)};
+}
+
+// Whether the host is done only on another machine, which the one that asks has replaced.
+bool is_new_machine(const Record& record, const std::string& machine) {
+  return !machine.empty() && !record.machine.empty() && !is_same_machine(record.machine, machine);
+}
+
 std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const RolloutPlan& plan,
                                             const Windows& windows, std::int64_t now_ms) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
-  if (sizes.empty()) return std::nullopt;
   const Tally& tally = snapshot.tally;
-  const std::size_t wave = present_wave(sizes, tally);
-  // A host that tries again has begun already. In the first wave, a failure gives its place back.
-  if (tally.past_first ? snapshot.record.begun || tally.begun < sizes[wave]
-                       : tally.first < sizes[0]) {
-    return std::nullopt;
-  }
-  const std::string name = "wave " + std::to_string(wave + 1);
-  if (std::ranges::count(snapshot.holders, snapshot.round(), &Holder::round) > 0 &&
-      !CONCLAVE_PLANTED(wave_opens_early)) {
+  // A host that tries again has a place in its wave already, unless it has given that back.
+  const bool has_place =
+      tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
+  if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;
+  const std::string name = "wave " + std::to_string(present_wave(sizes, tally) + 1);
+  if (is_wave_at_work(snapshot) && !CONCLAVE_PLANTED(wave_opens_early)) {
     return RolloutRefusal{Reason::wave_at_work, name + " is full, and still at work"};
   }
   if (!snapshot.record.begun && tally.begun >= sizes.back()) {
@@ -56,12 +89,17 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
                                                   std::to_string(sizes.back()) +
                                                   " hosts; more waves have to be set"};
   }
-  const std::int64_t soaked_ms = snapshot.ended_ms + plan.soak.count();
-  if (plan.soak.count() == 0 || now_ms >= soaked_ms || CONCLAVE_PLANTED(soak_skipped)) {
+  if (is_soaking(snapshot, plan, now_ms)) {
+    const std::int64_t soaked_ms = snapshot.ended_ms + plan.soak.count();
+    // That time comes from another machine's clock, so it is only a hint.
+    if (soaked_ms <= now_ms) return RolloutRefusal{Reason::soaking, name + " still soaks"};
+    return RolloutRefusal{Reason::soaking, name + " soaks until " + windows.text(soaked_ms),
+                          soaked_ms};
+  }
+  if (!plan.recheck || snapshot.rechecks.empty()) {
     return std::nullopt;
   }
-  return RolloutRefusal{Reason::soaking, name + " soaks until " + windows.text(soaked_ms),
-                        soaked_ms};
+  return recheck_obstacle(snapshot, name);
 }
 
 void add_limits(const Snapshot& snapshot, const RolloutPlan& plan, const std::string& zone,
@@ -94,6 +132,14 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
     return RolloutRefusal{Reason::not_standing,
                           keys.name + " is no standing plan: it has the version " + version};
   }
+  const Record& record = snapshot.record;
+  const auto is_this_machine = [&request](const std::string& former) {
+    return is_same_machine(former, request.machine);
+  };
+  if (std::ranges::any_of(record.former_machines, is_this_machine)) {
+    return RolloutRefusal{Reason::done, snapshot.id + " is done with " + version +
+                                            ", but another machine uses its id too"};
+  }
   if (own != nullptr) {
     if (own->machine != request.machine && !CONCLAVE_PLANTED(any_machine_resumes)) {
       return RolloutRefusal{
@@ -103,12 +149,8 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
     if (own->failure.empty()) return std::nullopt;
     return failed_host(snapshot.id, own->failure);
   }
-  const Record& record = snapshot.record;
-  if (record.state == RolloutHost::State::done) {
-    const bool twin = record.machine != request.machine && !record.machine.empty();
-    return RolloutRefusal{Reason::done,
-                          snapshot.id + " is done with " + version +
-                              (twin ? ", but on another machine: " + record.machine : "")};
+  if (record.state == RolloutHost::State::done && !is_new_machine(record, request.machine)) {
+    return RolloutRefusal{Reason::done, snapshot.id + " is done with " + version};
   }
   if (record.state == RolloutHost::State::skipped) {
     return RolloutRefusal{Reason::skipped, with_reason(snapshot.id + " is skipped", record.reason)};
@@ -118,6 +160,18 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
                           with_reason(keys.name + " was aborted", snapshot.plan->abort_reason)};
   }
   if (record.state == RolloutHost::State::failed) return failed_host(snapshot.id, record.reason);
+  if (snapshot.plan->has_list && !listed_zone(snapshot.list, snapshot.id) &&
+      !CONCLAVE_PLANTED(list_ignored)) {
+    return RolloutRefusal{Reason::not_listed, snapshot.id + " is not in the list of hosts of " +
+                                                  keys.name +
+                                                  ": check the host's id, or set another list"};
+  }
+  if (!snapshot.plan->terms.keep_up.empty() && request.drain_host.empty()) {
+    return RolloutRefusal{
+        Reason::no_drain_host,
+        keys.name + " keeps " + snapshot.plan->terms.keep_up.front().service +
+            " up, so it admits only hosts that name their machine with --drain-host"};
+  }
   return std::nullopt;
 }
 
@@ -128,7 +182,10 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   if (!snapshot.failures.stop.empty()) {
     found.push_back({Reason::stopped, "stopped: " + snapshot.failures.stop});
   }
-  if (plan.paused) found.push_back({Reason::paused, with_reason("paused", plan.pause_reason)});
+  if (plan.paused || !snapshot.restored.empty()) {
+    found.push_back({Reason::paused,
+                     with_reason("paused", plan.paused ? plan.pause_reason : snapshot.restored)});
+  }
   if (snapshot.hold)
     found.push_back({Reason::held, with_reason(snapshot.id + " is held", *snapshot.hold)});
   const Windows::Span span = windows.at(now_ms);
@@ -150,6 +207,27 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   }
   add_limits(snapshot, plan.terms, zone, found);
   return found;
+}
+
+std::chrono::milliseconds soak_of(const RolloutPlan& plan) {
+  return std::max(plan.soak, std::chrono::milliseconds(plan.recheck ? 1000 : 0));
+}
+
+bool wave_needs_rechecks(const RolloutPlan& plan, const Tally& tally) {
+  const std::vector<std::int64_t> sizes = plan.wave_sizes();
+  return plan.recheck && !sizes.empty() &&
+         sizes[present_wave(sizes, tally)] != RolloutPlan::kEverybody;
+}
+
+bool owes_recheck(const Snapshot& snapshot) {
+  return snapshot.plan && !snapshot.plan->aborted && snapshot.rechecks.contains(snapshot.id) &&
+         wave_needs_rechecks(snapshot.plan->terms, snapshot.tally);
+}
+
+bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms) {
+  const RolloutPlan& plan = snapshot.plan.value().terms;
+  return is_wave_full(plan.wave_sizes(), snapshot.tally) && !is_wave_at_work(snapshot) &&
+         !is_soaking(snapshot, plan, now_ms);
 }
 
 std::vector<std::string> canaries_due(const Snapshot& snapshot) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -18,9 +19,19 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
                                             const RolloutRequest& request);
 
 // Every reason that may pass for which the snapshot's host is not admitted now, in the order of
-// RolloutReason. The snapshot must have a plan.
+// RolloutReason, apart from those of capacity.h. The snapshot must have a plan.
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms);
+
+// The soak that is measured. Hosts that owe a recheck wait for the end of the soak's timer, so a
+// plan with rechecks always has one.
+std::chrono::milliseconds soak_of(const RolloutPlan& plan);
+// Whether a host that succeeds now has to pass its check again before the next wave.
+bool wave_needs_rechecks(const RolloutPlan& plan, const Tally& tally);
+// Whether the snapshot's host is done, and the next wave waits for its recheck.
+bool owes_recheck(const Snapshot& snapshot);
+// Whether the present wave is full, has ended, and has soaked. The snapshot must have a plan.
+bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms);
 
 // The canaries that have neither succeeded nor been skipped.
 std::vector<std::string> canaries_due(const Snapshot& snapshot);

@@ -6,6 +6,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/rollout/change.h"
+#include "conclave/rollout/host_list.h"
+#include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/session/key_part.h"
 
@@ -28,19 +30,39 @@ Result<Txn> erase_txn(const Keys& keys, const Snapshot& snapshot, bool force) {
     return does_not_fit(snapshot.holders.front().id + " still holds a permit of " + keys.name +
                         ": wait for it, release it, or force the deletion");
   }
-  Txn txn = forced_erase_txn(keys);
+  Txn txn = forced_erase_txn(keys, std::max(snapshot.round(), snapshot.deleted_round));
   txn.compares = {modified_at(keys.plan, snapshot.plan_revision),
                   modified_at(keys.tally, snapshot.tally_revision)};
   return txn;
 }
 
-Result<void> replace_terms(StoredPlan& plan, const RolloutPlan& terms, Change& change) {
+// As terms_of() returns the terms once they are stored.
+RolloutPlan in_stored_form(RolloutPlan terms) {
+  std::ranges::sort(terms.hosts, {}, &RolloutPlan::Host::id);
+  if (!terms.hosts.empty()) terms.fleet = std::ssize(terms.hosts);
+  return terms;
+}
+
+void store_terms(const Keys& keys, const RolloutOrder& order, StoredPlan& plan, Change& change) {
+  plan.terms = in_stored_form(order.plan);
+  const std::vector<RolloutPlan::Host> hosts = std::exchange(plan.terms.hosts, {});
+  if (plan.has_list && hosts.empty()) change.erase(keys.list, prefix_end(keys.list));
+  plan.has_list = !hosts.empty();
+  for (auto& [key, value] : list_parts(keys.list, hosts)) change.put(key, std::move(value));
+  if (!order.local_zone.empty()) plan.local_zone = order.local_zone;
+}
+
+Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
+                           StoredPlan& plan, Change& change) {
+  const RolloutPlan& terms = order.plan;
   if (terms.version != plan.terms.version || terms.canaries != plan.terms.canaries) {
     return does_not_fit(
         "the version and the canaries cannot be changed: skip a canary, or start "
         "another version");
   }
-  plan.terms = terms;
+  if (soak_of(terms) != soak_of(plan.terms) && snapshot.tally.begun > 0) change.start_soak(terms);
+  if (plan.terms.recheck && !terms.recheck) change.erase(keys.rechecks, prefix_end(keys.rechecks));
+  store_terms(keys, order, plan, change);
   change.apply_budget(terms.failure_budget, "");
   return {};
 }
@@ -51,8 +73,11 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
     return does_not_fit("a standing plan has no version to skip: hold " + snapshot.id +
                         ", or release its permit");
   }
-  if (snapshot.record.state == RolloutHost::State::done)
-    return does_not_fit(snapshot.id + " is done");
+  if (snapshot.record.state == RolloutHost::State::done) {
+    if (!snapshot.rechecks.contains(snapshot.id)) return does_not_fit(snapshot.id + " is done");
+    change.waive_recheck();
+    return {};
+  }
   if (own != nullptr) change.free_permit(*own, RolloutHost::State::skipped, order.reason);
   if (own != nullptr && own->round == snapshot.round()) return {};
   Record record = snapshot.record;
@@ -65,27 +90,40 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
   return {};
 }
 
-Result<void> retry_host(const Snapshot& snapshot, std::int64_t now_ms, Change& change) {
+Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   using State = RolloutHost::State;
   if (const Holder* own = snapshot.own()) {
     if (!own->is_counted()) return does_not_fit(snapshot.id + " is at work");
-    const std::int64_t time_ms = snapshot.plan.value().terms.deadline.count();
     Holder holder = *own;
     holder.overdue = false;
     holder.failure.clear();
-    holder.deadline_ms = time_ms == 0 ? 0 : now_ms + time_ms;
+    change.start_deadline(holder, snapshot.plan.value().terms.deadline);
     change.write(holder);
     return {};
   }
   Record record = snapshot.record;
-  if (record.state == State::done) return does_not_fit(snapshot.id + " is done");
   if (record.state == State::due) {
-    return Error{Errc::not_found, snapshot.id + " has neither failed nor been skipped"};
+    return Error{Errc::not_found,
+                 snapshot.id + " has neither failed nor been skipped, and is not done"};
   }
   record.state = State::due;
   record.reason = "to be tried again";
-  change.write(snapshot.id, record);
+  record.former_machines.clear();
+  if (snapshot.record.state == State::done) {
+    change.reopen(record);
+  } else {
+    change.write(snapshot.id, record);
+  }
   return {};
+}
+
+// Turns the signs of a restore into an ordinary pause, which hosts of every release see.
+void adopt_restore(const Keys& keys, const Snapshot& snapshot, StoredPlan& plan, Change& change) {
+  if (snapshot.restored_revision != 0) change.erase(keys.restored);
+  if (!snapshot.restored.empty() && !std::exchange(plan.paused, true)) {
+    plan.pause_reason = snapshot.restored;
+  }
+  if (snapshot.cluster != 0 || !plan.cluster) plan.cluster = snapshot.cluster;
 }
 
 Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
@@ -96,15 +134,16 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
         return does_not_fit(keys.name + " runs already with other terms: change them with set");
       }
       plan.aborted = false;
-      return replace_terms(plan, order.plan, change);
+      return replace_terms(keys, snapshot, order, plan, change);
     case OrderKind::set:
-      return replace_terms(plan, order.plan, change);
+      return replace_terms(keys, snapshot, order, plan, change);
     case OrderKind::pause:
       plan.paused = true;
       plan.pause_reason = order.reason;
       break;
     case OrderKind::resume:
       plan.paused = false;
+      plan.resumed_ms = std::max(now_ms, plan.approval() + 1);
       if (CONCLAVE_PLANTED(resume_forgives)) change.failures() = {};
       break;
     case OrderKind::forgive:
@@ -120,7 +159,7 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
     case OrderKind::skip:
       return skip_host(snapshot, order, change);
     case OrderKind::retry:
-      return retry_host(snapshot, now_ms, change);
+      return retry_host(snapshot, change);
     case OrderKind::release:
       if (snapshot.own() == nullptr)
         return Error{Errc::not_found, snapshot.id + " holds no permit"};
@@ -139,13 +178,28 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
 
 }  // namespace
 
-// It only deletes, so that a full store takes it. Receipts stay: without its receipt, a host whose
-// permit was taken away would put the rollout back.
-Txn forced_erase_txn(const Keys& keys) {
+// Receipts stay: they tell a host that its permit was taken away, also if a full store has refused
+// the put.
+Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   Txn txn;
-  txn.success = {Delete{.key = keys.root, .range_end = keys.receipts},
-                 Delete{.key = prefix_end(keys.receipts), .range_end = prefix_end(keys.root)}};
+  txn.success = {Delete{.key = keys.root, .range_end = keys.deleted},
+                 Delete{.key = prefix_end(keys.receipts), .range_end = prefix_end(keys.root)},
+                 Put{.key = keys.deleted, .value = "round=" + std::to_string(round) + "\n"}};
   return txn;
+}
+
+Txn order_request(const Keys& keys, const RolloutOrder& order) {
+  Txn txn = Snapshot::request(keys, order.host);
+  if (order.kind == OrderKind::start) {
+    txn.success.emplace_back(Get{.key = keys.list, .range_end = prefix_end(keys.list)});
+  }
+  return txn;
+}
+
+RolloutPlan terms_of(const Snapshot& snapshot) {
+  RolloutPlan terms = snapshot.plan.value().terms;
+  if (snapshot.plan.value().has_list) terms.hosts = listed_hosts(snapshot.list);
+  return terms;
 }
 
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
@@ -165,7 +219,10 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   if (!snapshot.plan && !starts) return no_such_rollout(keys);
   if (order.kind == OrderKind::erase) return erase_txn(keys, snapshot, order.force);
   StoredPlan plan = snapshot.plan.value_or(StoredPlan{});
-  if (starts && snapshot.plan && !plan.aborted && plan.terms == order.plan) return Txn{};
+  if (starts && snapshot.plan && !plan.aborted &&
+      terms_of(snapshot) == in_stored_form(order.plan)) {
+    return Txn{};
+  }
   // A forgotten version would make every host run again at each of its timers, without a wave.
   if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
     return does_not_fit(keys.name + " has the version " + plan.terms.version +
@@ -173,9 +230,12 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
                         "standing plan");
   }
   Change change(keys, snapshot, now_ms);
+  adopt_restore(keys, snapshot, plan, change);
   if (starts && (!snapshot.plan || plan.terms.version != order.plan.version)) {
-    plan.terms = order.plan;
-    plan.round = std::max(now_ms, plan.round + 1);
+    store_terms(keys, order, plan, change);
+    plan.round = std::max({now_ms, plan.approval() + 1, snapshot.deleted_round + 1});
+    plan.inherited = order.inherited;
+    change.erase(keys.rechecks, prefix_end(keys.rechecks));
     plan.aborted = false;
     change.erase(keys.records, prefix_end(keys.records));
     change.erase(keys.notes, prefix_end(keys.notes));
@@ -188,6 +248,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
                    plan.terms.version, order.reason});
   Txn txn = change.txn();
+  txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
   // A new budget was held against the failures of the snapshot.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));

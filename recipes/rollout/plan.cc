@@ -1,6 +1,7 @@
 #include "conclave/rollout/plan.h"
 
 #include <set>
+#include <string_view>
 #include <utility>
 
 #include "conclave/rollout/windows.h"
@@ -11,6 +12,10 @@ namespace {
 
 // Every host reads the plan, and evaluates its windows.
 constexpr std::size_t kLongestPlanList = 100;
+// A host that waits at the head of the queue watches each of these services.
+constexpr std::size_t kMostKeptServices = 10;
+// The list is written in one transaction, and etcd takes requests of 1.5 MiB by default.
+constexpr std::size_t kLargestHostListBytes = 1'400'000;
 constexpr std::int64_t kLargestWave = 1'000'000'000;
 constexpr std::chrono::hours kLongestPlanTime(100 * 8760);
 
@@ -53,6 +58,37 @@ Result<void> check_canaries(const RolloutPlan& plan) {
   return {};
 }
 
+Result<void> check_keep_up(const RolloutPlan& plan) {
+  if (plan.keep_up.size() > kMostKeptServices) {
+    return bad_plan("a plan keeps up at most " + std::to_string(kMostKeptServices) + " services");
+  }
+  std::set<std::string_view> seen;
+  for (const auto& [service, instances] : plan.keep_up) {
+    if (Result<void> good = session::check_part("a service to keep up", service); !good)
+      return good;
+    if (!seen.insert(service).second) return bad_plan("the service " + service + " is named twice");
+    if (instances < 1 || instances > kLargestWave) {
+      return bad_plan("the instances of " + service + " to keep up must be from 1 to a billion");
+    }
+  }
+  return {};
+}
+
+Result<void> check_listed_hosts(const RolloutPlan& plan) {
+  std::set<std::string_view> seen;
+  std::size_t bytes = 0;
+  for (const auto& [id, zone] : plan.hosts) {
+    Result<void> good = session::check_part("a listed host", id);
+    if (good && !zone.empty()) good = session::check_part("the zone of " + id, zone);
+    if (!good) return good;
+    if (!seen.insert(id).second) return bad_plan("the host " + id + " is listed twice");
+    bytes += id.size() + zone.size() + 2;
+  }
+  if (bytes <= kLargestHostListBytes) return {};
+  return bad_plan("the list of hosts has " + std::to_string(bytes) + " bytes, but at most " +
+                  std::to_string(kLargestHostListBytes) + " fit: split the fleet into rollouts");
+}
+
 }  // namespace
 
 std::vector<std::int64_t> RolloutPlan::wave_sizes() const {
@@ -67,6 +103,11 @@ std::vector<std::int64_t> RolloutPlan::wave_sizes() const {
 }
 
 Result<void> RolloutPlan::check(std::int64_t now_ms) const {
+  if (!hosts.empty() && fleet != std::ssize(hosts)) {
+    RolloutPlan counted = *this;
+    counted.fleet = std::ssize(hosts);
+    return counted.check(now_ms);
+  }
   if (!is_standing()) {
     if (Result<void> good = session::check_part("version", version); !good) return good;
   } else if (!waves.empty() || !canaries.empty() || soak.count() != 0) {
@@ -80,6 +121,9 @@ Result<void> RolloutPlan::check(std::int64_t now_ms) const {
       return bad_plan(std::string(what) + " must be from 0 to a hundred years");
     }
   }
+  if (recheck && waves.empty() && canaries.empty()) {
+    return bad_plan("a recheck lies between waves: it needs waves or canaries");
+  }
   if (release_overdue && deadline.count() == 0) {
     return bad_plan("overdue permits can be released only if there is a deadline");
   }
@@ -92,6 +136,8 @@ Result<void> RolloutPlan::check(std::int64_t now_ms) const {
   }
   if (Result<void> good = check_waves(*this); !good) return good;
   if (Result<void> good = check_canaries(*this); !good) return good;
+  if (Result<void> good = check_keep_up(*this); !good) return good;
+  if (Result<void> good = check_listed_hosts(*this); !good) return good;
   return rollout::Windows::check(windows, blackouts, now_ms);
 }
 

@@ -14,14 +14,28 @@ namespace conclave {
 
 // What an operator asks of a rollout. The store has it, so hosts need only the rollout's name.
 //
-// Caveat: windows, soaks and deadlines go by the wall clock of the host that asks, and time zones
-// by its tzdata.
+// Caveats: windows go by the wall clock and the tzdata of the host that asks. The store measures
+// soaks and deadlines, so they can end a few seconds late, but never early. Hosts of release 0.2.0
+// refuse a plan with `keep_up`, `recheck` or `hosts`.
 //
 //   RolloutPlan{.version = "2026-12", .fleet = 40, .limit = {10, true},
 //               .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),
 //               .windows = {"Mon-Thu 02:00-05:00 Europe/Berlin"}}
 struct RolloutPlan {
   static constexpr std::int64_t kEverybody = std::numeric_limits<std::int64_t>::max();
+
+  struct KeepUp {
+    std::string service{};  // of the registry
+    std::int64_t instances = 1;
+
+    friend bool operator==(const KeepUp&, const KeepUp&) = default;
+  };
+  struct Host {
+    std::string id{};
+    std::string zone{};  // replaces RolloutRequest::zone, unless it is empty
+
+    friend bool operator==(const Host&, const Host&) = default;
+  };
 
   // Each host runs until it has succeeded once. Empty: the plan is standing, each request is a new
   // run, and there are no waves, soak or canaries.
@@ -50,6 +64,16 @@ struct RolloutPlan {
   // "2026-12-24[..2027-01-02] [ZONE]": days on which no window is open. Without a ZONE they are
   // days of each window's zone.
   std::vector<std::string> blackouts{};
+  // A host is admitted only if this many instances of each service are up on machines other than
+  // its own and those that hold a permit. A host with no instance of a service up is exempt from
+  // that service's rule, so that it can be repaired. Every request needs a `drain_host`.
+  std::vector<KeepUp> keep_up{};
+  // The next wave opens only when each host of the last one has passed its check again after the
+  // soak; see RolloutRequest::rechecks. A failed check counts as a failure of that wave.
+  bool recheck = false;
+  // If there are any, only these hosts are admitted, and their number replaces `fleet`. The ids and
+  // zones may have 1.4 MB together. The store returns them sorted by id.
+  std::vector<Host> hosts{};
 
   // invalid_argument, naming what is wrong. `now_ms`, since 1970, is for windows that never open.
   Result<void> check(std::int64_t now_ms) const;

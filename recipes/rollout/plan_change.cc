@@ -1,5 +1,7 @@
 #include "conclave/rollout/plan_change.h"
 
+#include "conclave/rollout/windows.h"
+
 namespace conclave::rollout {
 
 RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
@@ -7,38 +9,94 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
   return plan;
 }
 
+// The same command line must give the same plan when it is repeated, although the stop is gone
+// then.
+bool PlanChange::inherits_from(const RolloutTerms& stored) const {
+  const std::string version = named().version;
+  if (resets_ || version.empty() || stored.plan.is_standing()) return false;
+  return version == stored.plan.version ? stored.inherited : stored.stopped;
+}
+
 // A `set` changes only the terms that are named. A `start` replaces them all but the windows and
 // blackouts: those say when the fleet may be touched, whatever the version, and a line that does
-// not name them must not let hosts begin at noon.
+// not name them must not let hosts begin at noon. After a stop it also keeps the safeguards, since
+// the hosts that they have held back are still waiting.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
-                                           const RolloutPlan& stored) const {
-  RolloutPlan plan =
-      applied_to(kind == RolloutOrder::Kind::set
-                     ? stored
-                     : RolloutPlan{.windows = stored.windows, .blackouts = stored.blackouts});
+                                           const RolloutTerms& stored) const {
+  const bool starts = kind == RolloutOrder::Kind::start;
+  RolloutPlan plan = stored.plan;
+  if (starts && inherits_from(stored)) {
+    // Their defaults are the safest values.
+    plan.limit = RolloutPlan().limit;
+    plan.failure_budget = RolloutPlan().failure_budget;
+  } else if (starts) {
+    plan = {.windows = stored.plan.windows, .blackouts = stored.plan.blackouts};
+  }
+  plan = applied_to(std::move(plan));
+  const RolloutPlan own = named();
+  if (starts && plan.deadline.count() == 0) plan.release_overdue = own.release_overdue;
+  if (starts && plan.wave_sizes().empty()) plan.recheck = own.recheck;
+  if (!plan.hosts.empty()) plan.fleet = std::ssize(plan.hosts);
+  if (own.fleet != 0 && own.fleet != plan.fleet) {
+    return Error{Errc::invalid_argument,
+                 "--fleet is " + std::to_string(own.fleet) + ", but the list has " +
+                     std::to_string(plan.fleet) +
+                     " hosts: leave --fleet out, or change the list with --hosts"};
+  }
   // Without a version, the plan's own check says more.
-  const bool names_soak = applied_to({}).soak.count() != 0;
-  if (names_soak && !plan.is_standing() && plan.wave_sizes().empty()) {
+  if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }
   return plan;
 }
 
-Result<void> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kind kind) const {
+Result<PlanChange::Committed> PlanChange::commit(const Rollout& rollout,
+                                                 RolloutOrder::Kind kind) const {
   constexpr int kMostTries = 20;
-  Result<void> done;
-  for (int tries = 0; tries < kMostTries; ++tries) {
+  const bool starts = kind == RolloutOrder::Kind::start;
+  const bool names_times = !named().windows.empty() || !named().blackouts.empty();
+  for (int tries = 1;; ++tries) {
     Result<RolloutTerms> stored = rollout.terms();
-    if (!stored && kind == RolloutOrder::Kind::start && stored.error().code == Errc::not_found) {
-      stored = RolloutTerms{};
-    }
+    if (!stored && starts && stored.error().code == Errc::not_found) stored = RolloutTerms{};
     if (!stored) return stored.error();
-    const Result<RolloutPlan> plan = plan_after(kind, stored->plan);
+    const Result<RolloutPlan> plan = plan_after(kind, *stored);
     if (!plan) return plan.error();
-    done = rollout.order({.kind = kind, .plan = *plan, .if_revision = stored->revision});
-    if (done || done.error().code != Errc::mismatch) break;
+    const bool inherited = starts && inherits_from(*stored);
+    const Result<void> done =
+        rollout.order({.kind = kind,
+                       .plan = *plan,
+                       .if_revision = stored->revision,
+                       .inherited = inherited,
+                       .local_zone = names_times ? Windows::local_zone_name() : ""});
+    if (done) return Committed{stored->plan, *plan, inherited};
+    Error error = done.error();
+    if (inherited && error.code == Errc::invalid_argument) {
+      error.message += " (terms of the stopped version stay unless you name them or add --reset)";
+    }
+    if (error.code != Errc::mismatch || tries == kMostTries) return error;
   }
-  return done;
+}
+
+std::vector<std::string> lost_safeguards(const RolloutPlan& before, const RolloutPlan& after) {
+  const auto safeguards = [](const RolloutPlan& plan) {
+    std::vector<std::string> flags;
+    for (const auto& [flag, is_set] :
+         {std::pair("--canary", !plan.canaries.empty()), std::pair("--waves", !plan.waves.empty()),
+          std::pair("--soak", plan.soak.count() != 0 && !plan.wave_sizes().empty()),
+          std::pair("--recheck", plan.recheck),
+          std::pair("--zone-limit", plan.zone_limit.has_value()),
+          std::pair("--deadline", plan.deadline.count() != 0),
+          std::pair("--hosts", !plan.hosts.empty()), std::pair("--window", !plan.windows.empty()),
+          std::pair("--blackout", !plan.blackouts.empty())}) {
+      if (is_set) flags.emplace_back(flag);
+    }
+    for (const RolloutPlan::KeepUp& term : plan.keep_up)
+      flags.push_back("--keep-up " + term.service);
+    return flags;
+  };
+  std::vector<std::string> lost = safeguards(before);
+  for (const std::string& kept : safeguards(after)) std::erase(lost, kept);
+  return lost;
 }
 
 }  // namespace conclave::rollout

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -19,16 +20,33 @@ class PlanChange {
   }
   bool empty() const { return edits_.empty(); }
 
+  // Makes `start` forget the terms of a version that failures have stopped.
+  void reset() { resets_ = true; }
+
+  // Whether a `start` with these terms keeps the safeguards of `stored` that they do not name.
+  bool inherits_from(const RolloutTerms& stored) const;
   // The plan after a `start` or `set` with these terms. Errors: invalid_argument.
-  Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutPlan& stored) const;
+  Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutTerms& stored) const;
+  // The named terms alone; all others have their defaults.
+  RolloutPlan named() const { return applied_to({}); }
+
+  struct Committed {
+    RolloutPlan before{};  // empty if there was none
+    RolloutPlan after{};
+    bool inherited = false;
+  };
   // Stores that plan, and makes it anew if another operator changes the stored one meanwhile.
   // Blocks. Errors: those of Rollout::order().
-  Result<void> commit(const Rollout& rollout, RolloutOrder::Kind kind) const;
+  Result<Committed> commit(const Rollout& rollout, RolloutOrder::Kind kind) const;
 
  private:
   RolloutPlan applied_to(RolloutPlan plan) const;
 
   std::vector<std::function<void(RolloutPlan&)>> edits_;
+  bool resets_ = false;
 };
+
+// The flags of the safeguards that `before` has and `after` lacks, such as "--soak".
+std::vector<std::string> lost_safeguards(const RolloutPlan& before, const RolloutPlan& after);
 
 }  // namespace conclave::rollout

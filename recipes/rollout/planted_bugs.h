@@ -26,6 +26,14 @@ struct PlantedBugs {
   bool waiter_goes_first = false;         // a waiter does not leave it the time for that
   bool any_machine_resumes = false;       // a second machine with the same id gets the permit
   bool held_host_blocks = false;          // a host that is held keeps its place in the queue
+  bool deadline_by_wall_clock = false;    // a host whose clock is ahead finds others overdue
+  bool soak_by_wall_clock = false;        // a host whose clock is behind shortens the soak
+  bool closed_window_blocks = false;      // a host that finds the window closed keeps its place
+  bool other_cluster_ignored = false;     // a plan that was restored into another cluster runs on
+  bool going_back_ignored = false;        // a waiter that sees the store go back does not pause it
+  bool holders_count_as_up = false;       // instances of hosts at work count towards keep_up
+  bool instances_not_compared = false;    // an admission under way passes the death of an instance
+  bool list_ignored = false;              // a host that is not listed is admitted
 };
 
 inline thread_local PlantedBugs planted_bugs;

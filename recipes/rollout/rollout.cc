@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/rollout/acquire_machine.h"
+#include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
@@ -31,7 +32,12 @@ Result<RolloutAdmission> ask(Store& store, const std::string& name, const Rollou
   if (good) good = session::check_part("the id", request.id);
   if (good && !request.zone.empty()) good = session::check_part("the zone", request.zone);
   if (good && !request.machine.empty()) good = session::check_part("the machine", request.machine);
+  if (good && !request.address.empty()) good = session::check_part("the address", request.address);
   if (!good) return good.error();
+  if (!request.drain_host.empty() && rollout::machine_named(request.drain_host).empty()) {
+    return Error{Errc::invalid_argument,
+                 "the drain host must be an IP address or a name, without a port"};
+  }
   if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
     return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
   }
@@ -70,18 +76,19 @@ Edit settling(const rollout::Keys& keys, const rollout::Snapshot& snapshot,
   return {change.txn(), false};
 }
 
-// Reads, and commits what `make(keys, snapshot, now_ms)` makes of it, until nothing has come
-// between. `counted` gets the revision of each edit but the last.
-Result<void> edit(Store& store, const std::string& name, const std::string& id,
+// Reads what `order` needs, and commits what `make(keys, snapshot, now_ms)` makes of it, until
+// nothing has come between. `counted` gets the revision of each edit but the last.
+Result<void> edit(Store& store, const std::string& name, const RolloutOrder& order,
                   const std::function<Result<Edit>(const rollout::Keys&, const rollout::Snapshot&,
                                                    std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
   if (Result<void> good = session::check_part("the rollout's name", name); !good) return good;
   const rollout::Keys keys(name);
   for (int conflicts = 0; conflicts < kMostConflicts;) {
-    const Result<TxnResult> read = session::commit(store, rollout::Snapshot::request(keys, id));
+    const Result<TxnResult> read = session::commit(store, rollout::order_request(keys, order));
     if (!read) return read.error();
-    const Result<rollout::Snapshot> snapshot = rollout::Snapshot::read(keys, id, *read);
+    const Result<rollout::Snapshot> snapshot =
+        rollout::Snapshot::read(keys, order.host, *read, store.cluster_id());
     if (!snapshot) return snapshot.error();
     Result<Edit> made = make(keys, *snapshot, store.executor().wall_clock_ms());
     if (!made) return made.error();
@@ -93,6 +100,50 @@ Result<void> edit(Store& store, const std::string& name, const std::string& id,
     if (!written->succeeded) ++conflicts;
   }
   return Error{Errc::unavailable, name + " changes too often; nothing was done, try again"};
+}
+
+RolloutOrder with_local_zone(RolloutOrder order, const rollout::Snapshot& snapshot) {
+  const bool keeps_zone = order.kind != RolloutOrder::Kind::start && snapshot.plan &&
+                          snapshot.plan->terms.windows == order.plan.windows &&
+                          snapshot.plan->terms.blackouts == order.plan.blackouts;
+  if (order.kind <= RolloutOrder::Kind::set && order.local_zone.empty() && !keeps_zone) {
+    order.local_zone = rollout::Windows::local_zone_name();
+  }
+  return order;
+}
+
+// Overdue hosts are counted first, so that the order applies to what a status has shown. In a full
+// store, a deletion does without its one put.
+Result<void> carry_out(Store& store, const std::string& name, const RolloutOrder& order,
+                       bool is_store_full) {
+  std::int64_t counted = 0;
+  Result<void> done = edit(
+      store, name, order,
+      [&](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
+          std::int64_t now_ms) -> Result<Edit> {
+        const std::int64_t revision = snapshot.order_revision();
+        if (snapshot.plan && order.if_revision != 0 && revision != order.if_revision &&
+            (revision > counted || snapshot.plan_revision > order.if_revision)) {
+          return Error{Errc::mismatch, name + " has changed meanwhile: look at it again"};
+        }
+        const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
+        if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
+          return settling(keys, snapshot, *overdue, now_ms);
+        }
+        Result<Txn> txn =
+            rollout::order_txn(keys, snapshot, with_local_zone(order, snapshot), now_ms);
+        if (!txn) return txn.error();
+        if (is_store_full) txn->success.pop_back();
+        return Edit{*std::move(txn)};
+      },
+      &counted);
+  const bool is_forced =
+      order.kind == RolloutOrder::Kind::erase && order.force && order.if_revision == 0;
+  if (done || done.error().code != Errc::corrupt || !is_forced) return done;
+  Txn txn = rollout::forced_erase_txn(rollout::Keys(name), store.executor().wall_clock_ms());
+  if (is_store_full) txn.success.pop_back();
+  const Result<TxnResult> erased = session::commit(store, std::move(txn));
+  return erased ? Result<void>() : erased.error();
 }
 
 }  // namespace
@@ -123,7 +174,7 @@ Result<bool> Rollout::release(const std::string& id) const {
   if (Result<void> good = session::check_part("the id", id); !good) return good.error();
   bool freed = false;
   const Result<void> done =
-      edit(*store_, name_, id,
+      edit(*store_, name_, {.kind = RolloutOrder::Kind::release, .host = id},
            [&freed](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
                     std::int64_t now_ms) -> Result<Edit> {
              if (!snapshot.plan) return rollout::no_such_rollout(keys);
@@ -142,52 +193,37 @@ Result<bool> Rollout::release(const std::string& id) const {
 
 Result<RolloutTerms> Rollout::terms() const {
   RolloutTerms terms;
-  const Result<void> read =
-      edit(*store_, name_, "",
-           [&terms](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-                    std::int64_t) -> Result<Edit> {
-             if (!snapshot.plan) return rollout::no_such_rollout(keys);
-             terms = {snapshot.plan->terms, snapshot.order_revision()};
-             return Edit{};
-           });
+  const Result<void> read = edit(
+      *store_, name_, {.kind = RolloutOrder::Kind::start},
+      [&terms](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
+               std::int64_t now_ms) -> Result<Edit> {
+        if (!snapshot.plan) return rollout::no_such_rollout(keys);
+        terms = {.plan = rollout::terms_of(snapshot),
+                 .revision = snapshot.order_revision(),
+                 .stopped = !rollout::failures_with_overdue(keys, snapshot, now_ms).stop.empty(),
+                 .inherited = snapshot.plan->inherited,
+                 .local_zone = snapshot.plan->local_zone};
+        return Edit{};
+      });
   if (!read) return read.error();
   return terms;
 }
 
-// Overdue hosts are counted first, so that the order applies to what a status has shown.
 Result<void> Rollout::order(const RolloutOrder& order) const {
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;
   }
-  std::int64_t counted = 0;
-  Result<void> done = edit(
-      *store_, name_, order.host,
-      [&](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-          std::int64_t now_ms) -> Result<Edit> {
-        const std::int64_t revision = snapshot.order_revision();
-        if (snapshot.plan && order.if_revision != 0 && revision != order.if_revision &&
-            (revision > counted || snapshot.plan_revision > order.if_revision)) {
-          return Error{Errc::mismatch, name_ + " has changed meanwhile: look at it again"};
-        }
-        const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
-        if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
-          return settling(keys, snapshot, *overdue, now_ms);
-        }
-        Result<Txn> txn = rollout::order_txn(keys, snapshot, order, now_ms);
-        if (!txn) return txn.error();
-        return Edit{*std::move(txn)};
-      },
-      &counted);
-  const bool is_forced =
-      order.kind == RolloutOrder::Kind::erase && order.force && order.if_revision == 0;
-  if (done || done.error().code != Errc::corrupt || !is_forced) return done;
-  const Result<TxnResult> erased =
-      session::commit(*store_, rollout::forced_erase_txn(rollout::Keys(name_)));
-  return erased ? Result<void>() : erased.error();
+  Result<void> done = carry_out(*store_, name_, order, /*is_store_full=*/false);
+  if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
+    return done;
+  }
+  // etcd may have carried out the request that it has refused.
+  done = carry_out(*store_, name_, order, /*is_store_full=*/true);
+  return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }
 
 Result<void> Rollout::count_overdue() const {
-  return edit(*store_, name_, "",
+  return edit(*store_, name_, {},
               [](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
                  std::int64_t now_ms) -> Result<Edit> {
                 const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
@@ -209,7 +245,7 @@ Result<std::vector<std::string>> Rollout::names(Store& store) {
       from = key + '\0';
       continue;
     }
-    // A rollout that was deleted may have left receipts, which sort before the plan.
+    // A rollout that was deleted may have left some keys, which sort before the plan.
     const std::string root = key.substr(0, slash + 1);
     const rollout::Keys keys(rollout::Keys::id_in(all, key.substr(0, slash)));
     const bool ours = keys.root == root;

@@ -27,15 +27,36 @@ struct RolloutWait {
   std::function<void(const std::string&)> on_note{};
 };
 
+// The result of a host's second check; see RolloutRequest::rechecks.
+struct RolloutRecheck {
+  std::int64_t ticket = 0;  // from RolloutAdmission::recheck
+  std::string failure{};    // why the check has failed; empty: it has passed
+};
+
 struct RolloutRequest {
   std::string id{};    // the host's name, the same in every request
   std::string zone{};  // counts towards the limit for each zone; empty: towards none
   // Pins the permit: a text that only this machine has, also after a reboot. Others with the same
-  // id are refused. Empty: whoever names the id has the permit, and may release() it.
+  // id are refused while it is held. Once the host is done, another machine with its id counts as
+  // a new installation, and is due. Empty: whoever names the id has the permit, and may release()
+  // it.
   std::string machine{};
   bool standing_only = false;
   // While it waits in the queue, the host has a lease; if it dies, it delays others for this long.
   std::chrono::seconds ttl{10};
+  // The host in the addresses of this machine's instances in the registry, such as "10.0.0.7".
+  // RolloutPlan::keep_up needs it. The caller drains the instances itself; see decide_host().
+  std::string drain_host{};
+  // Under RolloutPlan::recheck, a pinned host that is done has to ask again, or the next wave stays
+  // closed. With `rechecks`, acquire() waits until the host's wave has ended and soaked, and then
+  // returns a ticket in RolloutAdmission::recheck. Check the host, and ask again with `rechecked`.
+  bool rechecks = false;
+  bool rechecks_only = false;  // a host that is due again is refused as `done`, not admitted
+  std::optional<RolloutRecheck> rechecked{};
+  // For a caller that asks on behalf of other machines. Windows in the zone "local" then go by
+  // RolloutTerms::local_zone, if the plan has one.
+  bool use_plan_zone = false;
+  std::string address{};  // only shown, beside the id; at most 256 bytes
 };
 
 // A durable permit: a plain value, whose destruction releases nothing.
@@ -51,8 +72,9 @@ struct RolloutPermit {
   static Result<RolloutPermit> restore(const std::string& saved);
   // Whether a window of the plan, as it was at the admission, is open at this time since 1970.
   bool is_in_window(std::int64_t time_ms) const;
-  // Whether both are for the same start of a version. If the earlier one ended in success, the
-  // store was restored and has forgotten that: finish() this one as a success, and do no work.
+  // Whether both are for the same start of a version, and this one is no later attempt. If the
+  // earlier one ended in success, the store was restored and has forgotten that: finish() this one
+  // as a success, and do no work.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
@@ -60,6 +82,7 @@ struct RolloutPermit {
 struct RolloutAdmission {
   std::optional<RolloutPermit> permit{};
   RolloutRefusal refusal{};  // if there is no permit
+  std::int64_t recheck = 0;  // not 0: the host is done, and its recheck is due now
 };
 
 struct RolloutResult {
@@ -79,6 +102,10 @@ struct RolloutResult {
 struct RolloutTerms {
   RolloutPlan plan{};
   std::int64_t revision = 0;  // as RolloutState::revision
+  bool stopped = false;       // by failures
+  bool inherited = false;     // as RolloutOrder::inherited, at the start of this version
+  // The time zone of the machine that started the plan or last set its windows. Empty: unknown.
+  std::string local_zone{};
 };
 
 // An operator's action.
@@ -90,12 +117,12 @@ struct RolloutOrder {
     start,
     set,      // replaces the plan; its version and its canaries must stay
     pause,    // admits nobody until `resume`
-    resume,   // ends the pause, and nothing else
+    resume,   // ends the pause, also that after a restore, and nothing else
     forgive,  // clears the failures and their stop, and nothing else
     hold,     // does not admit the host, in any version, until `unhold`
     unhold,
-    skip,     // the host does without this version; frees its permit
-    retry,    // a host that has failed, is overdue or was skipped may run again
+    skip,     // the host does without this version, or without its recheck; frees its permit
+    retry,    // a host that has failed, is overdue, was skipped or is done may run again
     release,  // frees the host's permit; the host waits for `retry`
     abort,    // admits nobody any more, and sends the waiting hosts away
     erase,    // removes the rollout; refused while a host has a permit, unless `force`
@@ -107,15 +134,25 @@ struct RolloutOrder {
   bool force = false;
   // Not 0: Errc::mismatch unless this is still RolloutState::revision.
   std::int64_t if_revision = 0;
+  // For start: the plan has terms of the former version that the operator has not named again. It
+  // is only recorded, so that `conclave rollout start` can tell a repeated command line.
+  bool inherited = false;
+  // For start and set: the time zone to record. Empty: this machine's, but a `set` that leaves
+  // windows and blackouts as they are keeps the recorded one.
+  std::string local_zone{};
 };
 
 // Takes a fleet through an upgrade, or through its reboots, by a plan that the store has.
 //
 // Caveats. A permit has no lease: it is held until finish() or release(), an operator, or the
-// plan's release_overdue frees it. No stop interrupts a host that is at work. Windows and soaks go
-// by each host's own clock. Two processes with the same id and machine get the same permit: let
-// only one run. Unless keep() runs beside the work, a host does not learn that its permit was taken
-// away, and a wiped or restored store admits others in its place.
+// plan's release_overdue frees it. No stop interrupts a host that is at work. Windows go by each
+// host's own clock. Two processes with the same id and machine get the same permit: let only one
+// run. Unless keep() runs beside the work, a host does not learn that its permit was taken away.
+//
+// A backup may predate a failure or a pause. So a plan is paused until `resume` if it is found in
+// another cluster than the one in which it was started or last resumed, or if a host sees the store
+// go back. A restore that keeps the cluster's id, as etcd's may, goes unnoticed if no host is
+// waiting or at work: pause the rollout yourself then.
 //
 // Promises: at no revision does an admission exceed the limits or the wave, or pass a pause, a
 // failure stop or a hold; a host that is done with a version is not admitted for it again. Only a
@@ -123,7 +160,8 @@ struct RolloutOrder {
 //
 // Errors of all calls: invalid_argument: a name, id or zone that is empty, too long or has control
 // characters; corrupt: the stored plan cannot be read; those of the store. With authentication,
-// the user needs to read and write the keys that begin with "+rollout/<name>/".
+// an operator needs to read and write the keys that begin with "+rollout/<name>/". A host needs to
+// read them, and the services of `keep_up`, but writes only some; docs/security.md has its role.
 //
 // Threads: any, and several at once, but not the client's own. The object has no state, and needs
 // no session. Lifetime: the store, which may be a Client, must outlive it.

@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
+#include "conclave/rollout/orders.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
 
@@ -23,12 +25,21 @@ constexpr int kMostWindowsAhead = 2000;
 
 struct Census {
   std::map<std::string, RolloutHost> hosts;
-  std::int64_t took_ms = 0;  // the sum, of the hosts that are done
+  std::int64_t took_ms = 0;                // the sum, of the hosts that are done
+  std::set<std::string> waiting_machines;  // the drain hosts of those in a queue
 
+  // Of a host that has asked.
   RolloutHost& of(const std::string& id) {
     RolloutHost& host = hosts[id];
     host.id = id;
+    host.never_asked = false;
     return host;
+  }
+  void hold(const std::string& id, const std::string& reason) {
+    RolloutHost& host = hosts[id];
+    host.id = id;
+    host.held = true;
+    if (host.state != ShownState::failed) host.note = reason;
   }
 };
 
@@ -39,37 +50,42 @@ void take_records(Census& census, const rollout::Keys& keys, const rollout::Snap
     rollout::Record record = rollout::Record::decode(kv.value, snapshot.round());
     RolloutHost& host = census.of(rollout::Keys::id_in(keys.records, kv.key));
     host.state = record.state;
-    host.zone = std::move(record.zone);
+    if (!record.zone.empty()) host.zone = std::move(record.zone);
     host.note = std::move(record.reason);
     host.since_ms = record.ended_ms;
+    host.address = std::move(record.address);
+    if (snapshot.rechecks.contains(host.id)) host.note = "its recheck is still to come";
     if (record.state == ShownState::done) census.took_ms += record.took_ms;
   }
 }
 
-// A note has no lease, so it counts only until the window for which it was written. If that goes by
-// local time, or by a zone that this computer lacks, only the host knows when it opens.
+// A note has no lease, so its host counts as waiting only until the window for which it was
+// written, and as due afterwards. If that goes by local time, or by a zone that this computer
+// lacks, only the host knows when it opens.
 void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<KeyValue>& kvs,
-                  const Result<rollout::Windows>& windows, std::int64_t now_ms, bool aborted) {
+                  const Result<rollout::Windows>& windows, std::int64_t now_ms,
+                  const rollout::StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
   const rollout::Windows::Span span = windows ? windows->at(now_ms) : rollout::Windows::Span{};
   const auto is_awaited = [&](std::int64_t opens_ms) {
-    if (aborted) return false;
+    if (plan.aborted || opens_ms == 0) return false;
     return hosts_know ? opens_ms > now_ms : !span.open && opens_ms == span.until_ms;
   };
   for (const KeyValue& kv : kvs) {
     if (kv.key.starts_with(keys.holds)) {
-      RolloutHost& host = census.of(rollout::Keys::id_in(keys.holds, kv.key));
-      host.held = true;
-      if (host.state != ShownState::failed) host.note = kv.value;
+      census.hold(rollout::Keys::id_in(keys.holds, kv.key), kv.value);
     }
     const bool note = kv.key.starts_with(keys.notes);
     if (!note && !kv.key.starts_with(keys.gate) && !kv.key.starts_with(keys.zones)) continue;
     rollout::Waiter waiter = rollout::Waiter::decode(kv.value);
-    if (waiter.id.empty() || (note && !is_awaited(waiter.until_ms))) continue;
+    const bool waits = !note || is_awaited(waiter.until_ms);
+    if (waiter.id.empty() || (!waits && plan.terms.is_standing())) continue;
     RolloutHost& host = census.of(waiter.id);
     if (host.state != ShownState::due) continue;
-    host.state = ShownState::waiting;
     host.zone = std::move(waiter.zone);
+    if (!waits) continue;
+    if (!note) census.waiting_machines.insert(std::move(waiter.drain_host));
+    host.state = ShownState::waiting;
     host.since_ms = waiter.since_ms;
     if (!host.held) host.note = note ? "for the window" : "";
   }
@@ -87,6 +103,7 @@ void take_holders(Census& census, const rollout::Snapshot& snapshot, std::int64_
     host.note = holder.failure;
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
+    host.address = holder.address;
   }
 }
 
@@ -162,8 +179,14 @@ std::int64_t estimate_end(const RolloutState& state, const rollout::Snapshot& sn
 
 RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::Snapshot& snapshot) {
   using Outcome = RolloutState::Outcome;
+  // A host that is not listed will never run, whatever the store has of it.
+  const auto is_due = [&listed = state.plan.hosts](const RolloutHost& host) {
+    return host.state == ShownState::due &&
+           (listed.empty() ||
+            std::ranges::binary_search(listed, host.id, {}, &RolloutPlan::Host::id));
+  };
   const bool all_ended = !state.plan.is_standing() && state.plan.fleet > 0 && state.running == 0 &&
-                         state.waiting == 0 &&
+                         state.waiting == 0 && std::ranges::none_of(state.hosts, is_due) &&
                          state.done + state.skipped + state.failed >= state.plan.fleet;
   if (all_ended && state.failed == 0) return Outcome::succeeded;
   if (snapshot.plan.value().aborted) return Outcome::aborted;
@@ -184,31 +207,47 @@ std::vector<RolloutRefusal> shown_obstacles(const rollout::Snapshot& snapshot,
   return found;
 }
 
+// `services` is the answer to Capacity::request(). An operator's role may lack the right to it.
+void explain_capacity(RolloutState& state, const rollout::Snapshot& snapshot, const Census& census,
+                      const Result<TxnResult>& services) {
+  if (!services) return;
+  const rollout::Capacity capacity(state.plan.keep_up, snapshot.holders, *services);
+  state.instances_up = capacity.instances_up();
+  std::optional<RolloutRefusal> lack = capacity.obstacle_for_all();
+  for (const std::string& machine : census.waiting_machines) {
+    if (!lack) lack = capacity.obstacle(machine);
+  }
+  if (lack) state.obstacles.push_back(*std::move(lack));
+}
+
 RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
-                      const std::vector<KeyValue>& kvs, std::int64_t now_ms) {
+                      const std::vector<KeyValue>& kvs, const Result<TxnResult>& services,
+                      std::int64_t now_ms) {
   const rollout::StoredPlan& plan = snapshot.plan.value();
   const auto windows = rollout::Windows::parse(plan.terms.windows, plan.terms.blackouts);
-  // Whoever writes next counts these, too.
-  rollout::Change counting(keys, snapshot, now_ms);
-  for (const rollout::Holder& holder : snapshot.holders) {
-    if (holder.is_late(now_ms) && !holder.is_counted()) counting.settle_overdue(holder);
-  }
-  snapshot.failures = counting.failures();
+  snapshot.failures = rollout::failures_with_overdue(keys, snapshot, now_ms);
   RolloutState state{.name = keys.name,
-                     .plan = plan.terms,
+                     .plan = rollout::terms_of(snapshot),
                      .revision = snapshot.order_revision(),
                      .started_ms = plan.round,
-                     .paused = plan.paused,
+                     .paused = plan.paused || !snapshot.restored.empty(),
                      .failures = snapshot.failures.count,
-                     .obstacles = shown_obstacles(snapshot, windows, now_ms)};
-  if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, snapshot, {}).value()};
+                     .obstacles = shown_obstacles(snapshot, windows, now_ms),
+                     .local_zone = plan.local_zone};
   if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
     state.wave = static_cast<int>(rollout::present_wave(sizes, snapshot.tally)) + 1;
   }
   Census census;
+  // A standing plan keeps no record of who has asked.
+  if (!plan.terms.is_standing()) {
+    for (const auto& [id, zone] : state.plan.hosts)
+      census.hosts[id] = {.id = id, .zone = zone, .never_asked = true};
+  }
   take_records(census, keys, snapshot, kvs);
-  take_waiters(census, keys, kvs, windows, now_ms, plan.aborted);
+  take_waiters(census, keys, kvs, windows, now_ms, plan);
   take_holders(census, snapshot, now_ms);
+  explain_capacity(state, snapshot, census, services);
+  if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, snapshot, {}).value()};
   state.hosts.reserve(census.hosts.size());
   for (auto& [id, host] : census.hosts) {
     state.running += host.state <= ShownState::overdue ? 1 : 0;
@@ -247,11 +286,18 @@ Result<RolloutState> Rollout::status() const {
   txn.success.emplace_back(Get{.key = keys.root, .range_end = prefix_end(keys.root)});
   const Result<TxnResult> read = session::commit(*store_, std::move(txn));
   if (!read) return read.error();
-  Result<rollout::Snapshot> snapshot = rollout::Snapshot::read(keys, "", *read);
+  Result<rollout::Snapshot> snapshot =
+      rollout::Snapshot::read(keys, "", *read, store_->cluster_id());
   if (!snapshot) return snapshot.error();
   if (!snapshot->plan) return rollout::no_such_rollout(keys);
+  Txn reads;
+  rollout::Capacity::request(snapshot->plan->terms.keep_up, reads);
+  const Result<TxnResult> services = reads.success.empty()
+                                         ? Result<TxnResult>(TxnResult{})
+                                         : session::commit(*store_, std::move(reads));
+  if (!services && services.error().code != Errc::permission_denied) return services.error();
   return state_in(keys, *std::move(snapshot), std::get<GetResult>(read->results.front()).kvs,
-                  store_->executor().wall_clock_ms());
+                  services, store_->executor().wall_clock_ms());
 }
 
 }  // namespace conclave

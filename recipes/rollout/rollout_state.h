@@ -33,7 +33,12 @@ enum class RolloutReason : std::uint8_t {
   waves_over,  // the last wave is smaller than the fleet
   full,
   zone_full,
-  queued,  // others wait, and come first
+  queued,      // others wait, and come first
+  rechecking,  // hosts of the last wave have not passed their check again yet
+  keep_up,     // too few instances of a service would stay up
+  // Waiting does not help against these either.
+  not_listed,     // the plan has a list of hosts, and this one is not in it
+  no_drain_host,  // the plan keeps services up, and the request names no drain_host
 };
 // The enumerator's name: "window_closed".
 std::string_view name_of(RolloutReason reason);
@@ -43,7 +48,9 @@ struct RolloutRefusal {
   std::string text{};         // for people
   std::int64_t until_ms = 0;  // when the window opens, or the soak ends
 
-  bool is_final() const { return reason <= RolloutReason::aborted; }
+  bool is_final() const {
+    return reason <= RolloutReason::aborted || reason >= RolloutReason::not_listed;
+  }
   friend bool operator==(const RolloutRefusal&, const RolloutRefusal&) = default;
 };
 
@@ -66,13 +73,15 @@ struct RolloutHost {
   std::string note{};     // why it has failed, is held or was skipped; what it waits for
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
+  std::string address{};     // RolloutRequest::address
+  bool never_asked = false;  // the plan lists it, and it has not asked for this version
 };
 std::string_view name_of(RolloutHost::State state);
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
     under_way,  // always, if the plan is standing or has no fleet, unless it is stopped or aborted
-    succeeded,  // the whole fleet is done or skipped
+    succeeded,  // the whole fleet is done or skipped, and no known host is due
     some_failed,  // the whole fleet has ended, with failures
     stopped,
     aborted,
@@ -83,7 +92,7 @@ struct RolloutState {
   std::int64_t revision = 0;
   std::int64_t started_ms = 0;
   Outcome outcome = Outcome::under_way;
-  bool paused = false;
+  bool paused = false;        // by an operator, or because the store was restored
   std::int64_t failures = 0;  // since they were last forgiven
   int wave = 0;               // from 1; 0: the plan has none
   std::int64_t done = 0;
@@ -97,13 +106,17 @@ struct RolloutState {
   std::int64_t estimated_end_ms = 0;
   // All that the store knows of, by state; waiting ones by the time for which they have waited.
   std::vector<RolloutHost> hosts{};
+  std::string local_zone{};  // as RolloutTerms::local_zone
+  // For each of `plan.keep_up`. Empty: the user may not read those services.
+  std::vector<std::int64_t> instances_up{};
 };
 std::string_view name_of(RolloutState::Outcome outcome);
 
 struct RolloutEvent {
-  // Of a host: "start", "success", "failure", "postponed". Of the rollout: "stop", "plan", and the
-  // operator's "set", "pause", "resume", "forgive", "hold", "unhold", "skip", "retry", "release",
-  // "abort", "delete". "gap": events are missing, since the store has compacted or lost them.
+  // Of a host: "start", "success", "failure", "postponed", "recheck" (it has passed). Of the
+  // rollout: "stop", "plan", and the operator's "set", "pause", "resume", "forgive", "hold",
+  // "unhold", "skip", "retry", "release", "abort", "delete". "gap": events are missing, since the
+  // store has compacted or lost them.
   std::string kind{};
   std::string host{};
   std::string version{};

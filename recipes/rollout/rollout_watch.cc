@@ -2,6 +2,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -20,6 +21,7 @@ class EventReader {
 
   std::vector<RolloutEvent> take(const machine::Loaded& loaded) {
     holders_.clear();
+    timers_.clear();
     plan_ = {};
     failures_.clear();
     for (const KeyValue& kv : loaded.kvs) note(kv);
@@ -45,6 +47,8 @@ class EventReader {
         news = {"delete", "", plan_.terms.version};
       } else if (kv.key == keys_.failures) {
         failures_.clear();
+      } else if (kv.key.starts_with(keys_.timers)) {
+        timers_.erase(kv.key);
       } else if (const auto gone = holders_.extract(kv.key)) {
         events.push_back({"success", gone.mapped().id, gone.mapped().version});
       }
@@ -59,8 +63,9 @@ class EventReader {
 
   bool has_unsettled_holder(std::int64_t now_ms) const {
     return std::ranges::any_of(holders_, [&](const auto& entry) {
-      return entry.second.is_late(now_ms) &&
-             (plan_.terms.release_overdue || !entry.second.is_counted());
+      rollout::Holder holder = entry.second;
+      holder.timer_running = timers_.contains(holder.timer);
+      return holder.is_late(now_ms) && (plan_.terms.release_overdue || !holder.is_counted());
     });
   }
 
@@ -71,6 +76,7 @@ class EventReader {
   void note(const KeyValue& kv) {
     if (kv.key == keys_.plan) plan_ = rollout::StoredPlan::decode(kv.value).value_or(plan_);
     if (kv.key == keys_.failures) failures_ = kv.value;
+    if (kv.key.starts_with(keys_.timers)) timers_.insert(kv.key);
     if (!kv.key.starts_with(keys_.holders)) return;
     holders_[kv.key] = rollout::Holder::decode(rollout::Keys::id_in(keys_.holders, kv.key),
                                                kv.value, kv.mod_revision);
@@ -80,6 +86,7 @@ class EventReader {
   rollout::StoredPlan plan_{};
   std::string failures_{};
   std::map<std::string, rollout::Holder> holders_{};
+  std::set<std::string> timers_{};
 };
 
 }  // namespace

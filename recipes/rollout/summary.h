@@ -24,6 +24,10 @@ struct RolloutRecord {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);
   }
 
+  std::int64_t never_asked() const {
+    return std::ranges::count(state.hosts, true, &RolloutHost::never_asked);
+  }
+
   // Fills in the windows. Returns when one opens or closes next; 0: not soon.
   std::int64_t find_windows(std::int64_t now_ms) {
     const auto windows = rollout::Windows::parse(state.plan.windows, state.plan.blackouts);
@@ -64,6 +68,11 @@ inline void add_rollout_findings(summary::Summary& out, const RolloutRecord& rol
     out.problem("failed", first_and_more(failed->id, state.failed, "has failed", "have failed"),
                 failed->since_ms);
   }
+  const auto silent = std::ranges::find(state.hosts, true, &RolloutHost::never_asked);
+  if (silent != state.hosts.end()) {
+    out.notice("never_asked", first_and_more(silent->id, rollout.never_asked(), "has never asked",
+                                             "have never asked"));
+  }
 }
 
 inline summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
@@ -89,7 +98,8 @@ inline summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                  {"overdue", rollout.overdue()}},
       .gauges = {rollout.overdue(), state.outcome == Outcome::stopped ? 1 : 0, state.paused ? 1 : 0,
                  state.failed, state.done},
-      .next_change_ms = now_ms + 60'000};  // the estimate of the end moves with the time
+      // The estimate of the end moves with the time, and keep_up with the keys of other recipes.
+      .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
   if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout);
   out.changes_at(rollout.find_windows(now_ms), now_ms);
   for (const RolloutHost& host : state.hosts) out.changes_at(host.deadline_ms, now_ms);
@@ -109,7 +119,7 @@ inline Result<summary::Summary> read_rollout_summary(Store& store, const std::st
 inline constexpr summary::Gauge kRolloutGauges[] = {
     {"conclave_rollout_overdue_holders", "Hosts past their deadline."},
     {"conclave_rollout_stopped", "1 while failures stop it."},
-    {"conclave_rollout_paused", "1 while an operator pauses it."},
+    {"conclave_rollout_paused", "1 while an operator or a restore pauses it."},
     {"conclave_rollout_failed_hosts", "Hosts that wait for a retry."},
     {"conclave_rollout_done_hosts", "Hosts that have the version."}};
 

@@ -27,6 +27,7 @@ conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_faults_test.F
 conclave_python_test(elect_hooks_faults long elect_faults_test.FaultsOnConclaved)
 conclave_python_test(rollout_command processes rollout_test.OnConclaved)
 conclave_python_test(rollout_units processes rollout_test.Units)
-conclave_python_test(rollout_command_etcd long rollout_test.OnEtcd)
+conclave_python_test(rollout_plan processes rollout_plan_test.OnConclaved)
+conclave_python_test(rollout_command_etcd long rollout_test.OnEtcd rollout_plan_test.OnEtcd)
 conclave_python_test(moving processes moving_test.Files moving_test.WithCurrentEtcd)
 conclave_python_test(moving_old_etcd long moving_test.WithDebiansEtcd)

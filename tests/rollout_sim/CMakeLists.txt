@@ -5,11 +5,12 @@ conclave_test(rollout_sim_test
   SOURCES rare_orders_test.cc rollout_checker.cc rollout_process.cc rollout_sim_test.cc
           rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
+          ${rollout}/acquire_waiting.cc ${rollout}/capacity.cc ${rollout}/host_list.cc ${rollout}/snapshot.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/run_end.cc
-  LINKS recipe_process conclave_semaphore absl::time
+  LINKS recipe_process conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)

@@ -99,11 +99,50 @@ TEST_F(RareRolloutOrders, AWaiterLetsHostsAtWorkPutTheirPermitsBackAfterARestore
   serve(waiter, {start, kNowMs});
 
   store_ = backup;
+  ASSERT_TRUE(commit(made({.kind = Kind::resume})));
   serve(waiter, {start + seconds(10), kNowMs});
   serve(waiter, {start + seconds(14), kNowMs});
   EXPECT_TRUE(snapshot().holders.empty());
   serve(waiter, {start + seconds(15), kNowMs});
   EXPECT_EQ(snapshot().holders.size(), 1U);
+}
+
+TEST_F(RareRolloutOrders, AWaiterPausesAStoreWhoseRevisionWasRaisedByTheRestore) {
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+  const sim::ModelStore backup = store_;
+  ASSERT_TRUE(commit(made({.kind = Kind::pause})));
+  AcquireMachine waiter("r", {.id = "b"}, true, 1);
+  waiter.start({Instant(), kNowMs});
+  serve(waiter, {Instant(), kNowMs});
+
+  store_ = backup;
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(commit({.success = {Put{.key = "other"}}}));
+  serve(waiter, {Instant(std::chrono::seconds(10)), kNowMs});
+  EXPECT_TRUE(snapshot().holders.empty());
+  EXPECT_NE(snapshot().restored, "");
+
+  // The resume of release 0.2.0 writes the plan without the fields that it does not know.
+  StoredPlan plan = snapshot().plan.value();
+  plan.cluster.reset();
+  ASSERT_TRUE(commit({.success = {Put{.key = keys_.plan, .value = plan.encode()}}}));
+  EXPECT_EQ(snapshot().restored, "");
+}
+
+TEST_F(RareRolloutOrders, AHostThatFindsTheWindowClosedHoldsNobodyUp) {
+  constexpr std::int64_t kHourMs = 3'600'000;
+  ASSERT_TRUE(commit(made(
+      {.kind = Kind::start, .plan = {.version = "1", .limit = {2}, .windows = {"00:00-01:00"}}})));
+  AcquireMachine wrong("r", {.id = "a"}, true, 1);
+  wrong.start({Instant(), 2 * kHourMs});
+  serve(wrong, {Instant(), 2 * kHourMs});
+  AcquireMachine right("r", {.id = "b"}, false, 2);
+  right.start({Instant(), kNowMs});
+  serve(right, {Instant(), kNowMs});
+  EXPECT_EQ(snapshot().holders.size(), 1U);
+
+  // Its clock is set right.
+  serve(wrong, {Instant(std::chrono::seconds(5)), kNowMs + 5000});
+  EXPECT_EQ(snapshot().holders.size(), 2U);
 }
 
 }  // namespace

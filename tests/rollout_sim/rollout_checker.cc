@@ -1,8 +1,18 @@
 #include "tests/rollout_sim/rollout_checker.h"
 
 #include <algorithm>
+#include <chrono>
+
+#include "conclave/registry/entries.h"
+#include "conclave/rollout/host_list.h"
 
 namespace conclave::sim {
+namespace {
+
+// A transaction may arrive this long after the read from which it was made.
+constexpr Duration kLatestArrival = std::chrono::seconds(20);
+
+}  // namespace
 
 RolloutChecker::RolloutChecker(Simulation& simulation, RolloutCalendar calendar)
     : simulation_(simulation), calendar_(std::move(calendar)) {
@@ -19,13 +29,17 @@ RolloutHost::State RolloutChecker::state_of(const std::string& id) const {
   return found == known_.round.records.end() ? RolloutHost::State::due : found->second.state;
 }
 
-void RolloutChecker::restored(State backup) {
+void RolloutChecker::restored(State backup, bool same_id, std::set<std::string> witnesses) {
+  is_other_cluster_ = !same_id && backup.plan;
+  witnesses_ = std::move(witnesses);
+  restored_at_ = simulation_.world.now();
   ++restores_;
   known_ = std::move(backup);
   known_.round.restored = true;
 }
 
 void RolloutChecker::changed(const std::vector<Event>& events) {
+  is_new_machine_ = false;
   RolloutEvent news;
   for (const Event& event : events) {
     if (event.kv.key == keys_.news) news = rollout::decode_news(event.kv.value);
@@ -33,11 +47,25 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
   for (const Event& event : events) {
     if (event.kv.key == keys_.plan) take_plan(event, news);
   }
+  if (!known_.plan || news.kind == "resume") is_other_cluster_ = false;
+  if (!known_.plan || news.kind == "resume" || news.kind == "plan") witnesses_.clear();
   take_news(news);
   for (const Event& event : events) {
     const std::string& key = event.kv.key;
     if (key.starts_with(keys_.holders)) take_holder(event, news);
-    if (key.starts_with(keys_.records)) take_record(event);
+    if (key.starts_with(keys_.records))
+      take_record(event, news, timer_began(events, keys_.soak_timer));
+    if (key.starts_with(keys_.deadline_timers) && event.type == Event::Type::put) {
+      const std::string id = rollout::Keys::id_in(keys_.deadline_timers, key);
+      known_.deadlines[id] = timer_began(events, key) + kRolloutDeadline;
+    }
+    if (const auto name = registry::parse_key(key))
+      instance_changes_[name->id] = simulation_.world.now();
+    if (key == keys_.restored) {
+      known_.marked_as_restored = event.type == Event::Type::put;
+      simulation_.count("paused by a host");
+      if (restores_ == 0) fail("a host has paused a store that never went back");
+    }
     if (key == keys_.failures) known_.stored_failures = event.kv.value;
     if (!key.starts_with(keys_.holds)) continue;
     const std::string id = rollout::Keys::id_in(keys_.holds, key);
@@ -47,10 +75,34 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
   check_stop();
 }
 
+// A duration counts from the grant of its lease, which precedes the transaction.
+Instant RolloutChecker::timer_began(const std::vector<Event>& events,
+                                    const std::string& key) const {
+  const Instant now = simulation_.world.now();
+  for (const Event& event : events) {
+    if (event.kv.key != key || event.type != Event::Type::put) continue;
+    const std::chrono::milliseconds length(
+        rollout::number_in(rollout::fields_in(event.kv.value), "length_ms"));
+    const Instant granted = simulation_.server.store().expires_at(event.kv.lease) - length;
+    return std::clamp(granted, now - kLatestArrival, now);
+  }
+  return now;
+}
+
+bool RolloutChecker::is_past_deadline(const std::string& id) const {
+  const auto found = known_.deadlines.find(id);
+  return found != known_.deadlines.end() && found->second <= simulation_.world.now();
+}
+
 void RolloutChecker::take_plan(const Event& event, const RolloutEvent& news) {
   const auto before = std::exchange(known_.plan, rollout::StoredPlan::decode(event.kv.value));
   if (!before || !known_.plan || before->round != known_.plan->round) {
     known_.round = {.restored = news.kind != "plan"};
+  }
+  known_.listed.clear();
+  for (const auto& [key, kv] : simulation_.server.store().keys()) {
+    if (!key.starts_with(keys_.list)) continue;
+    for (const auto& [id, zone] : rollout::listed_hosts(kv.value)) known_.listed[id] = zone;
   }
 }
 
@@ -63,6 +115,12 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
     round.failures = 0;
     round.stopped = false;
   }
+  if (news.kind == "recheck") check_soak(news.host + " has passed its recheck");
+  if (news.kind == "recheck" || news.kind == "skip") round.unchecked.erase(news.host);
+  if (news.kind == "retry") {
+    std::erase_if(round.done_machines,
+                  [&news](const auto& done) { return done.first == news.host; });
+  }
   const auto holder = known_.holders.find(news.host);
   if (news.kind == "failure" &&
       (holder == known_.holders.end() ||
@@ -71,7 +129,7 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
     const bool first =
         !plan.terms.wave_sizes().empty() && !round.past_first_wave && !round.restored;
     if (std::ranges::count(plan.terms.canaries, news.host) > 0 ||
-        (first && holder != known_.holders.end())) {
+        (first && (holder != known_.holders.end() || round.unchecked.contains(news.host)))) {
       round.stopped = true;
     }
   }
@@ -94,13 +152,16 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
     freed_.insert(gone.token);
     if (news.kind != "release" || news.reason == "order") return;
     simulation_.count("released at the deadline");
-    if (!gone.is_late(now_ms()) || !known_.plan || !known_.plan->terms.release_overdue) {
+    if (!(gone.overdue || is_past_deadline(id)) || !known_.plan ||
+        !known_.plan->terms.release_overdue) {
       fail(id + " has lost its permit without cause");
     }
     return;
   }
   const rollout::Holder holder = rollout::Holder::decode(id, event.kv.value, 0);
-  if (holder.overdue && !holder.is_late(now_ms())) fail(id + " is overdue before its deadline");
+  if (holder.overdue && event.kv.version > 1 && !known_.holders[id].overdue &&
+      !is_past_deadline(id))
+    fail(id + " is overdue before its deadline");
   if (tokens_.insert(holder.token).second) {
     check_admission(holder);
   } else if (event.kv.version == 1) {
@@ -110,7 +171,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
   known_.holders[id] = holder;
 }
 
-void RolloutChecker::take_record(const Event& event) {
+void RolloutChecker::take_record(const Event& event, const RolloutEvent& news, Instant ended) {
   const std::string id = rollout::Keys::id_in(keys_.records, event.kv.key);
   const bool was_done = state_of(id) == RolloutHost::State::done;
   State::Round& round = known_.round;
@@ -122,11 +183,24 @@ void RolloutChecker::take_record(const Event& event) {
       fail(id + " counts as done with a version that it has not installed");
     }
     if (record.state != RolloutHost::State::due && record.ended_ms != round.records[id].ended_ms) {
-      round.last_end_ms = record.ended_ms;
+      round.last_end = std::max(round.last_end, ended);
     }
     round.records[id] = record;
+    round.unchecked.erase(id);
+    if (record.state == RolloutHost::State::done) {
+      round.done_machines.emplace(id, record.machine);
+      if (known_.plan->terms.recheck && !record.machine.empty()) round.unchecked.insert(id);
+    }
+    // check_admission() makes sure that it is another machine.
+    if (was_done && !record.former_machines.empty()) {
+      is_new_machine_ = true;
+      return simulation_.count("a new machine");
+    }
   }
-  if (was_done && state_of(id) != RolloutHost::State::done) fail(id + " is not done any more");
+  if (was_done && state_of(id) != RolloutHost::State::done && news.kind != "retry" &&
+      news.reason.find("recheck") == std::string::npos) {
+    fail(id + " is not done any more");
+  }
 }
 
 void RolloutChecker::check_admission(const rollout::Holder& holder) {
@@ -139,11 +213,25 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
   const RolloutPlan& plan = stored.terms;
   forbid(holder.version != plan.version, "for another version");
   forbid(stored.paused || stored.aborted, "under a pause or an abort");
+  forbid(known_.marked_as_restored || witnesses_.contains(holder.id),
+         "although the store had gone back");
+  // The model lets a request that was sent to the former cluster reach the new one.
+  forbid(is_other_cluster_ && simulation_.world.now() > restored_at_ + kLatestArrival,
+         "in another cluster");
+  forbid(known_.round.done_machines.contains({holder.id, holder.machine}),
+         "on a machine that is done");
+  const auto listed = known_.listed.find(holder.id);
+  forbid(stored.has_list && listed == known_.listed.end(), "although it is not listed");
+  forbid(listed != known_.listed.end() && !listed->second.empty() && listed->second != holder.zone,
+         "outside its listed zone");
+  for (const RolloutPlan::KeepUp& term : plan.keep_up) check_capacity(holder, term);
   forbid(known_.round.stopped, "under a failure stop");
   forbid(known_.held.contains(holder.id), "under a hold");
   forbid(known_.holders.contains(holder.id), "while it had a permit");
   forbid(state_of(holder.id) != RolloutHost::State::due, "though done, failed or skipped");
-  forbid(!calendar_.is_open(holder.since_ms), "outside the windows");
+  // A host goes by its own clock, and the calendar says nothing about the time before the run.
+  forbid(holder.since_ms >= calendar_.start.count() && !calendar_.is_open(holder.since_ms),
+         "outside the windows");
   forbid(std::ssize(known_.holders) >= plan.limit.of(plan.fleet), "above the limit");
   const auto in_zone = std::ranges::count_if(
       known_.holders, [&](const auto& other) { return other.second.zone == holder.zone; });
@@ -156,7 +244,7 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
              "before a canary");
     }
   }
-  if (!known_.round.restored) check_wave(holder, plan);
+  if (!known_.round.restored && !is_new_machine_) check_wave(holder, plan);
 }
 
 void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan& plan) {
@@ -173,7 +261,7 @@ void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan
     if (record.begun) begun.insert(id);
     if (record.state == RolloutHost::State::done) ++done;
   }
-  if (done < sizes.front()) {
+  if (!round.past_first_wave && done < sizes.front()) {
     if (done + at_work >= sizes.front()) fail(holder.id + " has overfilled the first wave");
     return;
   }
@@ -183,9 +271,36 @@ void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan
   if (!opens_second && !opens_later) return;
   simulation_.count("waves opened");
   if (at_work > 0) fail(holder.id + " has opened a wave while the one before was at work");
-  if (plan.soak.count() != 0 && holder.since_ms < round.last_end_ms + plan.soak.count()) {
-    fail(holder.id + " has opened a wave before the soak had passed");
+  check_soak(holder.id + " has opened a wave");
+  if (!round.unchecked.empty()) {
+    fail(holder.id + " has opened a wave before the recheck of " + *round.unchecked.begin());
   }
+}
+
+void RolloutChecker::check_soak(const std::string& what) {
+  if (simulation_.world.now() < known_.round.last_end + known_.plan.value().terms.soak) {
+    fail(what + " before the soak had passed");
+  }
+}
+
+// Each host has one instance, which has the host's id.
+void RolloutChecker::check_capacity(const rollout::Holder& holder,
+                                    const RolloutPlan::KeepUp& term) {
+  const ModelStore& store = simulation_.server.store();
+  const auto is_up = [&](const std::string& id) {
+    const KeyValue* instance = store.find(registry::instance_key(term.service, id));
+    const KeyValue* decided = store.find(registry::override_key(term.service, id));
+    return instance != nullptr && instance->value.find("status=down") == std::string::npos &&
+           (decided == nullptr || decided->value.find("status=") == std::string::npos);
+  };
+  // A host whose instance has only just come up was exempt when it read the service.
+  if (!is_up(holder.id) || simulation_.world.now() < instance_changes_[holder.id] + kLatestArrival)
+    return;
+  const auto staying = std::ranges::count_if(instance_changes_, [&](const auto& other) {
+    return other.first != holder.id && !known_.holders.contains(other.first) && is_up(other.first);
+  });
+  simulation_.count("capacity checked");
+  if (staying < term.instances) fail(holder.id + " was admitted with too few instances up");
 }
 
 }  // namespace conclave::sim

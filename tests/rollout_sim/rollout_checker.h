@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -15,6 +16,9 @@
 
 namespace conclave::sim {
 
+// Of every plan that has a deadline.
+inline constexpr std::chrono::seconds kRolloutDeadline{15};
+
 // Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of
 // its rules, and counts hosts and failures itself.
 class RolloutChecker {
@@ -25,14 +29,19 @@ class RolloutChecker {
     std::map<std::string, rollout::Holder> holders{};
     std::set<std::string> held{};
     std::string stored_failures{};
+    std::map<std::string, Instant> deadlines{};   // of the holders, in true time
+    std::map<std::string, std::string> listed{};  // the zones, by host
+    bool marked_as_restored = false;
     // Of the present version.
     struct Round {
       std::map<std::string, rollout::Record> records{};
       std::int64_t failures = 0;
       bool stopped = false;
       bool past_first_wave = false;
-      std::int64_t last_end_ms = 0;
-      bool restored = false;  // permits that were put back may overfill a wave
+      Instant last_end{};
+      std::set<std::pair<std::string, std::string>> done_machines{};  // id and machine
+      std::set<std::string> unchecked{};  // done, and not checked again since
+      bool restored = false;              // permits that were put back may overfill a wave
     } round{};
   };
 
@@ -44,7 +53,8 @@ class RolloutChecker {
   std::int64_t now_ms() const;
   RolloutHost::State state_of(const std::string& id) const;
 
-  void restored(State backup);
+  // `same_id`: the cluster keeps its id. Then only the `witnesses` can tell that it has gone back.
+  void restored(State backup, bool same_id, std::set<std::string> witnesses);
   int restores() const { return restores_; }
   // The host has in fact installed the version.
   void worked(const rollout::Holder& holder) { worked_.emplace(holder.id, holder.round); }
@@ -56,7 +66,11 @@ class RolloutChecker {
   void take_plan(const Event& event, const RolloutEvent& news);
   void take_news(const RolloutEvent& news);
   void take_holder(const Event& event, const RolloutEvent& news);
-  void take_record(const Event& event);
+  Instant timer_began(const std::vector<Event>& events, const std::string& key) const;
+  void take_record(const Event& event, const RolloutEvent& news, Instant ended);
+  bool is_past_deadline(const std::string& id) const;
+  void check_soak(const std::string& what);
+  void check_capacity(const rollout::Holder& holder, const RolloutPlan::KeepUp& term);
   void check_admission(const rollout::Holder& holder);
   void check_wave(const rollout::Holder& holder, const RolloutPlan& plan);
   void check_stop();
@@ -66,6 +80,12 @@ class RolloutChecker {
   const RolloutCalendar calendar_;
   State known_;
   int restores_ = 0;
+  bool is_new_machine_ = false;  // the present revision admits one
+  // Since the latest restore, until an operator resumes.
+  bool is_other_cluster_ = false;
+  std::set<std::string> witnesses_;
+  Instant restored_at_{};
+  std::map<std::string, Instant> instance_changes_;  // the latest, by instance
   std::set<std::string> tokens_;
   std::set<std::string> freed_;
   std::set<std::pair<std::string, std::int64_t>> worked_;  // host and round

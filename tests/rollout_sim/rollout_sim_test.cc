@@ -48,30 +48,47 @@ TEST(RolloutSimulation, HoldsUnderFaults) {
                        "refused: soaking",
                        "refused: window_closed",
                        "refused: canaries_first",
-                       "refused: other_machine"});
+                       "refused: other_machine",
+                       "refused: keep_up",
+                       "refused: not_listed",
+                       "capacity checked",
+                       "a new machine",
+                       "paused by a host"});
 }
 
 TEST(RolloutSimulation, FindsEachPlantedBug) {
-  const std::vector<PlantedBug> bugs{{PLANTED_BUG(rollout, tally_not_compared)},
-                                     {PLANTED_BUG(rollout, plan_not_compared)},
-                                     {PLANTED_BUG(rollout, failures_not_compared)},
-                                     {PLANTED_BUG(rollout, zone_ignored)},
-                                     {PLANTED_BUG(rollout, old_permits_ignored)},
-                                     {PLANTED_BUG(rollout, wave_opens_early)},
-                                     {PLANTED_BUG(rollout, soak_skipped)},
-                                     {PLANTED_BUG(rollout, canaries_ignored)},
-                                     {PLANTED_BUG(rollout, first_wave_bears_failure)},
-                                     {PLANTED_BUG(rollout, resume_forgives)},
-                                     {PLANTED_BUG(rollout, window_ignored)},
-                                     {PLANTED_BUG(rollout, night_goes_by_next_day)},
-                                     {PLANTED_BUG(rollout, old_result_counts)},
-                                     {PLANTED_BUG(rollout, forgotten_success)},
-                                     {PLANTED_BUG(rollout, forgotten_permit)},
-                                     {PLANTED_BUG(rollout, any_machine_resumes)},
-                                     {PLANTED_BUG(rollout, held_host_blocks)}};
-  const std::vector<PlantedBug> after_restores{{PLANTED_BUG(rollout, waiter_goes_first)}};
-  ASSERT_EQ(bugs.size() + after_restores.size(), sizeof(rollout::PlantedBugs) / sizeof(bool));
+  const std::vector<PlantedBug> bugs{
+      {PLANTED_BUG(rollout, tally_not_compared)},
+      {PLANTED_BUG(rollout, plan_not_compared)},
+      {PLANTED_BUG(rollout, failures_not_compared)},
+      {PLANTED_BUG(rollout, zone_ignored)},
+      {PLANTED_BUG(rollout, old_permits_ignored)},
+      {PLANTED_BUG(rollout, wave_opens_early)},
+      {PLANTED_BUG(rollout, soak_skipped)},
+      {PLANTED_BUG(rollout, canaries_ignored)},
+      {PLANTED_BUG(rollout, first_wave_bears_failure)},
+      {PLANTED_BUG(rollout, resume_forgives)},
+      {PLANTED_BUG(rollout, window_ignored)},
+      {PLANTED_BUG(rollout, night_goes_by_next_day)},
+      {PLANTED_BUG(rollout, old_result_counts)},
+      {PLANTED_BUG(rollout, forgotten_success)},
+      {PLANTED_BUG(rollout, forgotten_permit)},
+      {PLANTED_BUG(rollout, any_machine_resumes)},
+      {PLANTED_BUG(rollout, held_host_blocks)},
+      {PLANTED_BUG(rollout, deadline_by_wall_clock), "deadline"},
+      {PLANTED_BUG(rollout, soak_by_wall_clock), "soak"},
+      {PLANTED_BUG(rollout, holders_count_as_up), "too few instances"},
+      {PLANTED_BUG(rollout, instances_not_compared), "too few instances"},
+      {PLANTED_BUG(rollout, list_ignored), "not listed"}};
+  const std::vector<PlantedBug> on_calm_days{{PLANTED_BUG(rollout, closed_window_blocks)}};
+  const std::vector<PlantedBug> after_restores{
+      {PLANTED_BUG(rollout, waiter_goes_first)},
+      {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
+      {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
+  ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size(),
+            sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);
+  expect_bugs_found(1000, rollout_on(RolloutDay::calm), on_calm_days);
   expect_bugs_found(1000, rollout_on(RolloutDay::restores), after_restores);
   expect_bugs_found(1000, rollout_on(RolloutDay::faults),
                     {{PLANTED_BUG(runner, resumes_unconfirmed), "a permit that was freed"},

@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <set>
 #include <utility>
 
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
 
 #include "tests/recipes_sim/store_faults.h"
+#include "tests/rollout_sim/direct_commit.h"
 #include "tests/rollout_sim/rollout_process.h"
 
 namespace conclave::sim {
@@ -17,6 +20,8 @@ namespace {
 
 using namespace std::chrono_literals;
 using Order = RolloutOrder::Kind;
+
+constexpr const char* kService = "web";
 
 class RolloutSimulation final : public Simulation {
  public:
@@ -33,16 +38,19 @@ class RolloutSimulation final : public Simulation {
       const std::string zone = i % 3 == 2 ? "" : "zone-" + std::to_string(i % 3);
       // A permit that is not pinned does not outlast a restore.
       const bool pinned = forgets_ || world.chance(4, 5);
-      computers_.push_back(
-          {{.rollout = checker_.keys().name,
-            .request = {.id = host(i), .zone = zone, .machine = pinned ? "machine" : ""},
-            .reboots = !setting_.calm && world.chance(1, 4)}});
+      computers_.push_back({{.rollout = checker_.keys().name,
+                             .request = {.id = host(i),
+                                         .zone = zone,
+                                         .machine = pinned ? "machine" : "",
+                                         .drain_host = address(i)},
+                             .reboots = !setting_.calm && world.chance(1, 4)}});
     }
     if (!setting_.calm && !forgets_ && world.chance(1, 4)) {
       computers_.front().shares_id = true;
       computers_.push_back(computers_.front());
       computers_.back().options.request.machine = "clone";
     }
+    for (std::int64_t i = 0; i < fleet_; ++i) announce(i, "up");
     for (RolloutComputer& computer : computers_) boot(computer);
     start_version(false);
   }
@@ -57,6 +65,7 @@ class RolloutSimulation final : public Simulation {
       repeat(10ms, 8s, [this] { fault(); });
       repeat(10ms, 10s, [this] { whim(); });
       repeat(10ms, 30s, [this] { pause_while_hosts_ask(); });
+      repeat(10ms, 30s, [this] { disturb_instance(); });
       advance(3min);
       heal();
     }
@@ -72,19 +81,48 @@ class RolloutSimulation final : public Simulation {
 
  private:
   static std::string host(std::int64_t number) { return "host-" + std::to_string(number); }
+  static std::string address(std::int64_t number) { return "10.0.0." + std::to_string(number); }
   std::int64_t draw(std::int64_t end) {
     return static_cast<std::int64_t>(below(static_cast<std::uint64_t>(end)));
   }
 
   void boot(RolloutComputer& computer) {
     processes_.push_back(std::make_unique<RolloutProcess>(setting_, weather_, computer));
+    if (!setting_.calm) set_clock(*processes_.back());
     processes_.back()->run_later();
+  }
+
+  void set_clock(RolloutProcess& process) {
+    const Duration error = world.chance(1, 2) ? 2h : world.between(1s, 2min);
+    process.executor().set_wall_clock_error(world.chance(2, 3)   ? 0s
+                                            : world.chance(1, 2) ? error
+                                                                 : -error);
+  }
+
+  void announce(std::int64_t number, const std::string& status) {
+    static_cast<void>(commit({.success = {Put{.key = registry::instance_key(kService, host(number)),
+                                              .value = "address=" + address(number) +
+                                                       ":80\nstatus=" + status + "\n"}}}));
+  }
+
+  // At the moment when hosts ask, so that an admission is under way.
+  void disturb_instance() {
+    const Duration wait = std::chrono::milliseconds(8000 - checker_.now_ms() % 8000);
+    world.after(wait + world.between(2ms, 30ms), [this, number = draw(fleet_)] {
+      if (ending) return;
+      if (world.chance(1, 2)) {
+        announce(number, "down");
+      } else {
+        apply(Delete{.key = registry::instance_key(kService, host(number))});
+      }
+      world.after(world.between(1s, 40s), [this, number] { announce(number, "up"); });
+    });
   }
 
   void fault() {
     RolloutProcess& process = *processes_[processes_.size() - 1 - world.random().below(3)];
     RolloutProcess& any = *processes_[world.random().below(processes_.size())];
-    switch (draw(12)) {
+    switch (draw(13)) {
       case 0:
         return process.strike();
       case 1:
@@ -106,6 +144,8 @@ class RolloutSimulation final : public Simulation {
       case 10:
         if (forgets_) forget();
         return;
+      case 11:
+        return set_clock(any);
       default:
         return restart_store(server, world.between(50ms, 4s));
     }
@@ -118,13 +158,25 @@ class RolloutSimulation final : public Simulation {
                 [this, &process] { boot(process.computer()); });
   }
 
-  void forget() {
+  // The `witnesses` have seen a change that the backup lacks, and are still waiting.
+  void forget(std::set<std::string> witnesses = {}) {
+    const bool same_id = world.chance(1, 2);
     if (backup_ && world.chance(4, 5)) {
-      checker_.restored(backup_->second);
-      return restore_store(server, backup_->first, world.chance(1, 2));
+      checker_.restored(backup_->second, same_id, std::move(witnesses));
+      return restore_store(server, backup_->first, same_id);
     }
-    checker_.restored({});
-    wipe_store(server, world.chance(1, 2));
+    checker_.restored({}, same_id, {});
+    wipe_store(server, same_id);
+  }
+
+  std::set<std::string> queued_hosts() {
+    std::set<std::string> ids;
+    for (const auto& [key, kv] : server.store().keys()) {
+      if (key.starts_with(checker_.keys().gate) || key.starts_with(checker_.keys().zones)) {
+        ids.insert(rollout::Waiter::decode(kv.value).id);
+      }
+    }
+    return ids;
   }
 
   void restore_after_outage() {
@@ -132,19 +184,27 @@ class RolloutSimulation final : public Simulation {
     help();
     backup_ = {server.store(), checker_.known()};
     advance(world.between(1s, 30s));
+    std::set<std::string> witnesses;
+    if (world.chance(1, 3)) {
+      order({.kind = Order::pause});
+      advance(1s);
+      witnesses = queued_hosts();
+    }
     setting_.outage_began = world.now();
     const Duration length = world.between(500ms, world.chance(1, 2) ? 3s : 30s);
     server.go_away(length);
     advance(length - 1ms);
-    forget();
-    advance(15s);
+    forget(std::move(witnesses));
+    // An operator who is this quick must not let waiters pass the hosts at work.
+    if (world.chance(1, 2)) order({.kind = Order::resume});
+    advance(30s);
   }
 
   void draw_limits(RolloutPlan& plan) {
     plan.limit = world.chance(1, 4) ? Share{50, true} : Share{1 + draw(4)};
     plan.zone_limit = world.chance(1, 2) ? std::optional(Share{1}) : std::nullopt;
     plan.failure_budget = 1 + draw(3);
-    plan.deadline = world.chance(1, 2) ? 15s : 0s;
+    plan.deadline = world.chance(1, 2) ? kRolloutDeadline : 0s;
     plan.release_overdue = plan.deadline != 0s && world.chance(1, 2);
   }
 
@@ -161,7 +221,30 @@ class RolloutSimulation final : public Simulation {
       if (world.chance(1, 8)) plan.canaries = {host(2), host(0)};
       if (world.chance(1, 2)) plan.soak = 7s;
     }
+    if (world.chance(1, 3))
+      plan.keep_up = {{kService, std::max<std::int64_t>(fleet_ - 2 - draw(2), 1)}};
+    if (fleet_ > 3 && world.chance(1, 4)) {
+      // The last host is not listed.
+      for (std::int64_t i = 0; i + 1 < fleet_; ++i)
+        plan.hosts.push_back({host(i), i % 2 == 0 ? "zone-1" : ""});
+    }
     order({.kind = Order::start, .plan = plan});
+  }
+
+  Result<TxnResult> commit(Txn txn) {
+    const auto ready =
+        with_timer_leases(std::move(txn), [this](Duration ttl) { return server.grant(ttl, 0); });
+    return ready ? server.store().txn(*ready) : ready.error();
+  }
+
+  // With the whole list of hosts, unless `id` is given.
+  rollout::Snapshot look(const std::string& id = "") {
+    const rollout::Keys& keys = checker_.keys();
+    const Txn request =
+        rollout::order_request(keys, {.kind = id.empty() ? Order::start : Order::hold, .host = id});
+    return rollout::Snapshot::read(keys, id, server.store().txn(request).value(),
+                                   server.identity().cluster_id)
+        .value();
   }
 
   // As Rollout::order(), but it tries once, and its transaction may be late.
@@ -172,22 +255,20 @@ class RolloutSimulation final : public Simulation {
     if (const Result<void> good = rollout::check_order(order, now_ms); !good) {
       return fail(good.error().message);
     }
-    const auto read = server.store().txn(rollout::Snapshot::request(keys, order.host));
-    const auto snapshot = read ? rollout::Snapshot::read(keys, order.host, *read) : read.error();
-    if (!snapshot) return fail(snapshot.error().message);
-    if (const rollout::Holder* overdue = rollout::unsettled_holder(*snapshot, now_ms)) {
-      rollout::Change change(keys, *snapshot, now_ms);
+    const rollout::Snapshot snapshot = look(order.host);
+    if (const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms)) {
+      rollout::Change change(keys, snapshot, now_ms);
       change.settle_overdue(*overdue);
-      if (server.store().txn(change.txn())) this->order(order);
+      if (commit(change.txn())) this->order(order);
       return;
     }
-    const Result<Txn> txn = rollout::order_txn(keys, *snapshot, order, now_ms);
+    const Result<Txn> txn = rollout::order_txn(keys, snapshot, order, now_ms);
     if (!txn) return;
-    const auto commit = [this, txn = *txn, restores = checker_.restores()] {
-      if (restores == checker_.restores()) static_cast<void>(server.store().txn(txn));
+    const auto send = [this, txn = *txn, restores = checker_.restores()] {
+      if (restores == checker_.restores()) static_cast<void>(commit(txn));
     };
-    if (setting_.calm || world.chance(3, 4)) return commit();
-    world.after(world.between(1ms, 3s), commit);
+    if (setting_.calm || world.chance(3, 4)) return send();
+    world.after(world.between(1ms, 3s), send);
   }
 
   void whim() {
@@ -196,9 +277,11 @@ class RolloutSimulation final : public Simulation {
     if (world.chance(1, 2)) return help();
     if (world.chance(1, 8)) return start_version(false);
     const auto kind = static_cast<Order>(1 + draw(world.chance(1, 3) ? 11 : 9));
-    RolloutOrder drawn{.kind = kind, .plan = plan->terms, .force = world.chance(1, 2)};
+    RolloutOrder drawn{
+        .kind = kind, .plan = rollout::terms_of(look()), .force = world.chance(1, 2)};
     if (kind >= Order::hold && kind <= Order::release) drawn.host = host(draw(fleet_));
     draw_limits(drawn.plan);
+    if (!drawn.plan.is_standing() && world.chance(1, 3)) drawn.plan.soak = 6s * draw(3);
     order(drawn);
   }
 
@@ -216,7 +299,13 @@ class RolloutSimulation final : public Simulation {
     }
     const RolloutPlan& plan = known.plan.value().terms;
     if (ending && plan.is_standing()) return start_version(false);
-    if (known.plan.value().paused) order({.kind = Order::resume});
+    // Hosts that are held may stay down.
+    if (ending && !plan.keep_up.empty() && !known.held.empty())
+      order({.kind = Order::unhold, .host = *known.held.begin()});
+    for (std::int64_t i = 0; ending && i < fleet_; ++i) announce(i, "up");
+    // A plan that a host has put back into a wiped store lacks its list.
+    if (known.plan.value().has_list && known.listed.empty()) return start_version(false);
+    if (known.plan.value().paused || !look().restored.empty()) order({.kind = Order::resume});
     if (known.stored_failures.find("stop=") != std::string::npos) order({.kind = Order::forgive});
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string id = host(i);
@@ -235,7 +324,10 @@ class RolloutSimulation final : public Simulation {
   void heal() {
     ending = setting_.calm = true;
     weather_ = {};
-    for (const auto& process : processes_) process->heal();
+    for (const auto& process : processes_) {
+      process->heal();
+      process->executor().set_wall_clock_error(0s);
+    }
     advance(10s);
   }
 
@@ -246,7 +338,8 @@ class RolloutSimulation final : public Simulation {
     if (!known.holders.empty()) return known.holders.begin()->first + " has a permit";
     for (std::int64_t i = 0; i < fleet_; ++i) {
       if (checker_.state_of(host(i)) < RolloutHost::State::skipped &&
-          !known.held.contains(host(i))) {
+          !known.held.contains(host(i)) &&
+          (known.listed.empty() || known.listed.contains(host(i)))) {
         return host(i) + " is not done";
       }
     }

@@ -1,17 +1,23 @@
 #include "conclave/rollout/rollout.h"
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <thread>
 
 #include <gtest/gtest.h>
 
+#include "conclave/rollout/entries.h"
+#include "conclave/rollout/plan_change.h"
 #include "conclave/rollout/windows.h"
+#include "conclave/session/store_calls.h"
 
 #include "tests/support/local_store.h"
 
 namespace conclave {
 namespace {
 
+using namespace std::chrono_literals;
 using Order = RolloutOrder::Kind;
 using Reason = RolloutReason;
 
@@ -21,11 +27,36 @@ class RolloutTest : public testing::Test {
     rollout.order({.kind = Order::start, .plan = plan}).value();
   }
   RolloutAdmission ask(const std::string& id) {
-    return rollout.try_acquire({.id = id, .machine = id}).value();
+    return rollout.try_acquire({.id = id, .machine = id, .drain_host = id, .rechecks = true})
+        .value();
+  }
+  void upgrade(const std::string& id) { rollout.finish(ask(id).permit.value(), {}).value(); }
+  void order(Order kind, const std::string& host = "") {
+    rollout.order({.kind = kind, .host = host}).value();
+  }
+  void apply(Op op) { session::commit(store, {.success = {std::move(op)}}).value(); }
+  // The leases of this store do not expire by themselves.
+  void end_timer(const std::string& key) { apply(Delete{.key = key}); }
+  void announce(const std::string& id, const std::string& host, const std::string& status = "up") {
+    apply(Put{.key = "+svc/web/" + id + "/instance",
+              .value = "address=" + host + ":80\nstatus=" + status + "\n"});
+  }
+  std::string stored(const std::string& key) {
+    return session::read(store, {.key = key}).value().kvs.at(0).value;
+  }
+  RolloutAdmission report(const std::string& id, std::int64_t ticket,
+                          const std::string& failure = "") {
+    return rollout
+        .try_acquire({.id = id,
+                      .machine = id,
+                      .rechecks = true,
+                      .rechecked = RolloutRecheck{ticket, failure}})
+        .value();
   }
 
   test::LocalStore store;
   Rollout rollout{store, "r"};
+  const rollout::Keys keys{"r"};
 };
 
 TEST_F(RolloutTest, ABadReleaseStopsAtTheCanaryAndTheNextBeginsClean) {
@@ -75,6 +106,231 @@ TEST_F(RolloutTest, WaitingHostsAllFinishWithinTheLimit) {
   }
   hosts.clear();
   EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::succeeded);
+}
+
+TEST_F(RolloutTest, OnlyTimersEndASoakAndADeadline) {
+  RolloutPlan plan{
+      .version = "1", .waves = {{1}, {100, true}}, .soak = 1h, .failure_budget = 9, .deadline = 1h};
+  start(plan);
+  upgrade("a");
+  // As if the clock of that host were decades behind.
+  apply(Put{.key = keys.ended, .value = "ended_ms=1\ntimer=" + keys.soak_timer + "\n"});
+  EXPECT_EQ(ask("b").refusal.reason, Reason::soaking);
+  end_timer(keys.soak_timer);
+  plan.soak = 2h;
+  rollout.order({.kind = Order::set, .plan = plan}).value();
+  EXPECT_EQ(ask("b").refusal.reason, Reason::soaking);
+  // Release 0.2.0 names no timer, so its time counts.
+  apply(Put{.key = keys.ended, .value = "ended_ms=1\n"});
+  ASSERT_TRUE(ask("b").permit);
+  EXPECT_EQ(rollout.status().value().failures, 0);
+  end_timer(keys.deadline_timers + "b");
+  EXPECT_EQ(rollout.status().value().failures, 1);
+  order(Order::retry, "b");
+  EXPECT_EQ(rollout.status().value().hosts.at(0).state, RolloutHost::State::running);
+}
+
+TEST_F(RolloutTest, AWaiterEndsASoakWhoseLeaseTheStoreKeepsRestarting) {
+  start({.version = "1", .waves = {{1}, {100, true}}, .soak = 50ms});
+  upgrade("a");
+  EXPECT_TRUE(rollout.acquire({.id = "b"}).value().permit);
+}
+
+TEST_F(RolloutTest, AnotherClusterIsPausedUntilResume) {
+  start({.version = "1"});
+  store.set_cluster_id(0xfedc'ba98'7654'3210);
+  EXPECT_EQ(ask("a").refusal.reason, Reason::paused);
+  EXPECT_TRUE(rollout.status().value().paused);
+  order(Order::forgive);
+  start({.version = "2"});
+  EXPECT_NE(ask("a").refusal.text.find("restored"), std::string::npos);
+  order(Order::resume);
+  EXPECT_TRUE(ask("a").permit);
+}
+
+TEST_F(RolloutTest, ADoneHostRunsAgainAfterARetryOrOnANewMachine) {
+  start({.version = "1", .fleet = 2, .waves = {{1}, {100, true}}, .soak = 1h});
+  const RolloutPermit first = ask("a").permit.value();
+  rollout.finish(first, {}).value();
+  order(Order::retry, "a");
+  const RolloutPermit second = ask("a").permit.value();
+  EXPECT_FALSE(second.repeats(first));
+  rollout.finish(second, {}).value();
+
+  const RolloutRequest fresh{.id = "a", .machine = "fresh"};
+  rollout.finish(rollout.try_acquire(fresh).value().permit.value(), {}).value();
+  EXPECT_EQ(rollout.try_acquire(fresh).value().refusal.reason, Reason::done);
+  EXPECT_EQ(ask("a").refusal.reason, Reason::done);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::soaking);
+}
+
+TEST_F(RolloutTest, AHostThatIsDueKeepsTheRolloutUnderWay) {
+  start({.version = "1", .fleet = 1});
+  rollout.finish(ask("a").permit.value(), {RolloutResult::Kind::postponed}).value();
+  upgrade("b");
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::under_way);
+  order(Order::skip, "a");
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::succeeded);
+}
+
+// Has a host wait on a thread of its own, until the object is destroyed.
+class WaitingHost {
+ public:
+  WaitingHost(const Rollout& rollout, const RolloutRequest& request)
+      : thread_([&rollout, request](const std::stop_token& stop) {
+          static_cast<void>(rollout.acquire(request, {.stop = stop}));
+        }) {
+    await(rollout, request.id, RolloutHost::State::waiting);
+  }
+  static void await(const Rollout& rollout, const std::string& id, RolloutHost::State state) {
+    const auto is_it = [&](const RolloutHost& host) {
+      return host.id == id && host.state == state;
+    };
+    while (std::ranges::none_of(rollout.status().value().hosts, is_it))
+      std::this_thread::sleep_for(2ms);
+  }
+
+ private:
+  std::jthread thread_;
+};
+
+TEST_F(RolloutTest, ACanaryThatDoesNotWaitPassesThoseWhoWaitForIt) {
+  start({.version = "1", .canaries = {"a"}});
+  const WaitingHost other(rollout, {.id = "b", .zone = "z"});
+  EXPECT_TRUE(rollout.try_acquire({.id = "a", .zone = "z"}).value().permit);
+}
+
+TEST_F(RolloutTest, KeepUpCountsMachinesThatAreDownOrAtWork) {
+  for (const char* host : {"a", "b", "c", "d"}) announce(host, host);
+  announce("a2", "A.");
+  start({.version = "1", .limit = {4}, .keep_up = {{"web", 3}}});
+  EXPECT_EQ(rollout.try_acquire({.id = "a"}).value().refusal.reason, Reason::no_drain_host);
+  apply(Put{.key = "+svc/web/d/override", .value = "weight=0\n"});
+  EXPECT_EQ(ask("a").refusal.text, "keep-up web=3: only 2 instances would stay up");
+  ASSERT_TRUE(ask("b").permit);
+  EXPECT_EQ(ask("c").refusal.reason, Reason::keep_up);
+  EXPECT_EQ(rollout.status().value().obstacles.at(0).reason, Reason::keep_up);
+  EXPECT_TRUE(ask("d").permit);
+}
+
+TEST_F(RolloutTest, ABrokenHostPassesThoseWhoWaitForCapacity) {
+  for (const char* host : {"a", "b", "c"}) announce(host, host);
+  start({.version = "1", .limit = {3}, .keep_up = {{"web", 3}}});
+  const WaitingHost a(rollout, {.id = "a", .drain_host = "a"});
+  const WaitingHost b(rollout, {.id = "b", .drain_host = "b"});
+  announce("b", "b", "down");
+  WaitingHost::await(rollout, "b", RolloutHost::State::running);
+  EXPECT_EQ(rollout.status().value().running, 1);
+  for (const char* host : {"d", "e"}) announce(host, host);
+  WaitingHost::await(rollout, "a", RolloutHost::State::running);
+}
+
+TEST_F(RolloutTest, TheNextWaveWaitsForTheRechecks) {
+  start({.version = "1",
+         .limit = {2},
+         .waves = {{2}, {4}, {100, true}},
+         .soak = 1h,
+         .failure_budget = 2,
+         .recheck = true});
+  upgrade("a");
+  end_timer(keys.soak_timer);
+  EXPECT_EQ(ask("a").recheck, 0);
+  upgrade("b");
+  EXPECT_EQ(ask("a").recheck, 0);
+  end_timer(keys.soak_timer);
+  const std::int64_t ticket = ask("a").recheck;
+  EXPECT_EQ(report("a", ticket - 1).recheck, ticket);
+  EXPECT_EQ(report("a", ticket).recheck, 0);
+  EXPECT_EQ(ask("c").refusal.text, "wave 1 waits for the recheck of: b");
+  order(Order::skip, "b");
+
+  upgrade("c");
+  upgrade("d");
+  end_timer(keys.soak_timer);
+  EXPECT_EQ(report("c", ask("c").recheck, "unhealthy").refusal.reason, Reason::failed);
+  EXPECT_EQ(report("d", ask("d").recheck).refusal.reason, Reason::done);
+  EXPECT_EQ(rollout.status().value().failures, 1);
+  upgrade("e");
+  EXPECT_EQ(rollout.acquire({.id = "e", .machine = "e", .rechecks = true}).value().recheck, 0);
+}
+
+TEST_F(RolloutTest, AFailedRecheckOfACanaryStopsTheRollout) {
+  start({.version = "1", .canaries = {"a"}, .failure_budget = 9, .recheck = true});
+  upgrade("a");
+  end_timer(keys.soak_timer);
+  report("a", ask("a").recheck, "unhealthy");
+  EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
+}
+
+TEST_F(RolloutTest, AListGivesTheFleetAndTheZonesAndRefusesOthers) {
+  const RolloutPlan plan{.version = "1",
+                         .limit = {100, true},
+                         .zone_limit = Share{1},
+                         .hosts = {{"c"}, {"b", "east"}, {"a", "east"}}};
+  start(plan);
+  start(plan);
+  EXPECT_EQ(ask("ab").refusal.reason, Reason::not_listed);
+  ASSERT_TRUE(ask("a").permit);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::zone_full);
+  const RolloutState state = rollout.status().value();
+  EXPECT_EQ(state.plan.fleet, 3);
+  ASSERT_EQ(state.hosts.size(), 3U);
+  for (const RolloutHost& host : state.hosts) EXPECT_EQ(host.never_asked, host.id == "c");
+  start({.version = "2"});
+  EXPECT_TRUE(rollout.terms().value().plan.hosts.empty());
+}
+
+TEST_F(RolloutTest, OnlyTheNewTermsRaiseTheFormat) {
+  int version = 0;
+  const auto format_of = [&](RolloutPlan plan) {
+    plan.version = std::to_string(++version);
+    plan.canaries = {"a"};
+    start(plan);
+    return rollout::fields_in(stored(keys.plan)).text("format");
+  };
+  EXPECT_EQ(format_of({.keep_up = {{"web", 1}}}), "2");
+  EXPECT_EQ(format_of({.recheck = true}), "2");
+  EXPECT_EQ(format_of({.hosts = {{"a"}}}), "2");
+  EXPECT_EQ(format_of({.soak = 1h, .deadline = 1h}), "1");
+}
+
+TEST_F(RolloutTest, AFullStoreTakesADeletion) {
+  start({.version = "1"});
+  store.set_full(true);
+  order(Order::erase);
+  EXPECT_TRUE(Rollout::names(store).value().empty());
+}
+
+TEST_F(RolloutTest, TheCommandKeepsTheSafeguardsOfAStoppedVersion) {
+  const RolloutPlan bad{.version = "bad",
+                        .fleet = 10,
+                        .limit = {2},
+                        .zone_limit = Share{1},
+                        .waves = {{1}, {50, true}},
+                        .canaries = {"a"},
+                        .soak = 1h,
+                        .deadline = 1h,
+                        .release_overdue = true,
+                        .recheck = true};
+  const auto stop = [&] {
+    start(bad);
+    rollout.finish(ask("a").permit.value(), {RolloutResult::Kind::failure}).value();
+  };
+  rollout::PlanChange better;
+  better.set(&RolloutPlan::version, "better");
+  better.set(&RolloutPlan::deadline, 0ms);
+  stop();
+  const auto kept = better.commit(rollout, Order::start).value();
+  EXPECT_EQ(rollout::lost_safeguards(kept.before, kept.after),
+            std::vector<std::string>{"--deadline"});
+  EXPECT_EQ(better.commit(rollout, Order::start).value().after, kept.after);
+
+  start(bad);
+  EXPECT_EQ(better.commit(rollout, Order::start).value().after, RolloutPlan{.version = "better"});
+  stop();
+  better.reset();
+  const auto dropped = better.commit(rollout, Order::start).value();
+  EXPECT_EQ(rollout::lost_safeguards(dropped.before, dropped.after).size(), 6U);
 }
 
 TEST(RolloutWindows, FollowBothChangesOfTheClocks) {

@@ -1,0 +1,149 @@
+#include "conclave/rollout/capacity.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/host_override.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+namespace {
+
+// etcd takes 128 compares in a transaction by default.
+constexpr std::size_t kMostInstanceCompares = 112;
+
+}  // namespace
+
+std::string machine_named(const std::string& drain_host) {
+  const bool needs_brackets =
+      drain_host.find(':') != std::string::npos && !drain_host.starts_with('[');
+  return machine_of({.address = (needs_brackets ? "[" + drain_host + "]" : drain_host) + ":1"});
+}
+
+void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) {
+  for (const RolloutPlan::KeepUp& term : terms) {
+    const std::string prefix = registry::service_prefix(term.service);
+    txn.success.emplace_back(Get{.key = prefix, .range_end = prefix_end(prefix)});
+  }
+}
+
+Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
+                   const std::vector<Holder>& holders, const TxnResult& answer) {
+  for (const RolloutPlan::KeepUp& term : terms) services_.push_back({term});
+  for (const OpResult& result : answer.results) {
+    if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs);
+  }
+  for (const Holder& holder : holders) {
+    const std::string name = machine_named(holder.drain_host);
+    if (name.empty()) unknown_holder_ = holder.id;
+    for (Service& service : services_) {
+      const auto found = service.machines.find(name);
+      if (found == service.machines.end() || CONCLAVE_PLANTED(holders_count_as_up)) continue;
+      service.staying -= found->second.staying();
+      found->second.has_permit = true;
+    }
+  }
+}
+
+// The keys are sorted, so an override follows its instance.
+void Capacity::take(const std::vector<KeyValue>& kvs) {
+  for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
+    const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
+    if (!name || name->kind != registry::EntryName::Kind::instance) continue;
+    const auto service = std::ranges::find_if(
+        services_, [&name](const Service& one) { return one.term.service == name->service; });
+    Result<Instance> instance = registry::decode_instance(*name, *kv);
+    if (service == services_.end() || !instance) continue;
+    UpInstance up{name->id, kv->mod_revision};
+    if (const auto next = kv + 1;
+        next != kvs.end() && next->key == registry::override_key(name->service, name->id)) {
+      up.override_revision = next->mod_revision;
+      if (const Result<InstanceOverride> decided = registry::decode_override(*next)) {
+        instance->status = decided->status.value_or(instance->status);
+        instance->weight = decided->weight.value_or(instance->weight);
+      }
+    }
+    if (instance->status != InstanceStatus::up || instance->weight == 0) continue;
+    service->machines[machine_of(*instance)].instances.push_back(std::move(up));
+    ++service->up;
+    ++service->staying;
+  }
+}
+
+std::vector<std::int64_t> Capacity::instances_up() const {
+  std::vector<std::int64_t> counts(services_.size());
+  std::ranges::transform(services_, counts.begin(), &Service::up);
+  return counts;
+}
+
+std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
+                                                 const Machine& machine) const {
+  const std::string rule =
+      "keep-up " + service.term.service + "=" + std::to_string(service.term.instances) + ": ";
+  if (!unknown_holder_.empty()) {
+    return RolloutRefusal{RolloutReason::keep_up,
+                          rule + unknown_holder_ + " is at work, and has named no --drain-host"};
+  }
+  const std::int64_t left = service.staying - machine.staying();
+  if (left >= service.term.instances) return std::nullopt;
+  return RolloutRefusal{RolloutReason::keep_up, rule + "only " + std::to_string(left) +
+                                                    (left == 1 ? " instance" : " instances") +
+                                                    " would stay up"};
+}
+
+std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host) const {
+  const std::string name = machine_named(drain_host);
+  for (const Service& service : services_) {
+    const auto own = service.machines.find(name);
+    if (own == service.machines.end()) continue;
+    if (auto found = obstacle(service, own->second)) return found;
+  }
+  return std::nullopt;
+}
+
+std::optional<RolloutRefusal> Capacity::obstacle_for_all() const {
+  for (const Service& service : services_) {
+    const Machine* smallest = nullptr;
+    for (const auto& [name, machine] : service.machines) {
+      if (machine.has_permit) continue;
+      if (smallest == nullptr || machine.staying() < smallest->staying()) smallest = &machine;
+    }
+    if (smallest == nullptr) continue;
+    if (auto found = obstacle(service, *smallest)) return found;
+  }
+  return std::nullopt;
+}
+
+std::string Capacity::instance_on(const std::string& drain_host) const {
+  const std::string name = machine_named(drain_host);
+  for (const Service& service : services_) {
+    const auto own = service.machines.find(name);
+    if (own == service.machines.end()) continue;
+    return registry::instance_prefix(service.term.service, own->second.instances.front().id);
+  }
+  return "";
+}
+
+// One compare of the whole service would miss an instance that was deleted. It would also fail
+// whenever any instance changes, which happens all the time in a large fleet.
+void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
+  if (CONCLAVE_PLANTED(instances_not_compared)) return;
+  const std::string own = machine_named(drain_host);
+  for (const auto& [term, machines, all_up, staying] : services_) {
+    std::int64_t needed = machines.contains(own) ? term.instances : 0;
+    for (const auto& [name, machine] : machines) {
+      if (name == own || machine.has_permit) continue;
+      for (const UpInstance& up : machine.instances) {
+        if (needed-- <= 0 || compares.size() >= kMostInstanceCompares) break;
+        compares.push_back(modified_at(registry::instance_key(term.service, up.id), up.revision));
+        compares.push_back(
+            modified_at(registry::override_key(term.service, up.id), up.override_revision));
+      }
+    }
+  }
+}
+
+}  // namespace conclave::rollout

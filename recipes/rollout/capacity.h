@@ -1,0 +1,68 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/rollout/entries.h"
+
+namespace conclave::rollout {
+
+// A drain host in the form in which it is compared with the addresses of instances. Empty: it is
+// neither an IP address nor a name.
+std::string machine_named(const std::string& drain_host);
+
+// The rule of RolloutPlan::keep_up, for the instances that one read has returned. Pure. An instance
+// is up if it gets requests: with its override, it has the status `up` and a weight above 0.
+class Capacity {
+ public:
+  // Adds the reads of the services to `txn`.
+  static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
+
+  // `answer` has the services of `terms`. The machines of the `holders` count as down.
+  Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
+           const TxnResult& answer);
+
+  // How many instances of each service are up, also on machines that hold a permit.
+  std::vector<std::int64_t> instances_up() const;
+  // Why this machine may not go down now.
+  std::optional<RolloutRefusal> obstacle(const std::string& drain_host) const;
+  // Why no machine that has an instance of some service up may go down now.
+  std::optional<RolloutRefusal> obstacle_for_all() const;
+  // The prefix of the keys of one instance that is up on this machine. Empty: it has none, and so
+  // is exempt.
+  std::string instance_on(const std::string& drain_host) const;
+  // Adds compares which hold as long as the instances that allow this machine's admission are
+  // unchanged. A transaction has room for about 50 instances. Any further instances count as they
+  // were read.
+  void guard(const std::string& drain_host, std::vector<Compare>& compares) const;
+
+ private:
+  struct UpInstance {
+    std::string id;
+    std::int64_t revision = 0;
+    std::int64_t override_revision = 0;
+  };
+  struct Machine {
+    std::vector<UpInstance> instances{};
+    bool has_permit = false;
+
+    std::int64_t staying() const { return has_permit ? 0 : std::ssize(instances); }
+  };
+  struct Service {
+    RolloutPlan::KeepUp term;
+    std::map<std::string, Machine> machines{};  // those with an instance up
+    std::int64_t up = 0;
+    std::int64_t staying = 0;  // the instances on machines without a permit
+  };
+
+  void take(const std::vector<KeyValue>& kvs);
+  std::optional<RolloutRefusal> obstacle(const Service& service, const Machine& machine) const;
+
+  std::vector<Service> services_;
+  std::string unknown_holder_;  // has a permit without a drain host, so it may be any machine
+};
+
+}  // namespace conclave::rollout

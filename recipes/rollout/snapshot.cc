@@ -1,0 +1,143 @@
+// How a Snapshot (entries.h) is read from the store.
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/rollout/entries.h"
+#include "conclave/rollout/host_list.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+namespace {
+
+// The plan must have been taken.
+void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
+  if (kv.key.starts_with(keys.holders)) {
+    snapshot.holders.push_back(
+        Holder::decode(Keys::id_in(keys.holders, kv.key), kv.value, kv.mod_revision));
+  } else if (kv.key == keys.tally) {
+    snapshot.tally = Tally::decode(kv.value, snapshot.round());
+    snapshot.tally_revision = kv.mod_revision;
+    snapshot.tally_value = kv.value;
+  } else if (kv.key == keys.failures) {
+    snapshot.failures = Failures::decode(kv.value, snapshot.round());
+    snapshot.failures_revision = kv.mod_revision;
+    snapshot.failures_value = kv.value;
+  } else if (kv.key == keys.ended) {
+    const session::Fields fields = fields_in(kv.value);
+    snapshot.ended_ms = number_in(fields, "ended_ms");
+    snapshot.soak_has_timer = fields.has("timer");
+    snapshot.ended_revision = kv.mod_revision;
+  } else if (kv.key == keys.restored) {
+    snapshot.restored = fields_in(kv.value).text("reason");
+    snapshot.restored_revision = kv.mod_revision;
+  } else if (kv.key == keys.deleted) {
+    snapshot.deleted_round = number_in(fields_in(kv.value), "round");
+  } else if (kv.key.starts_with(keys.rechecks)) {
+    snapshot.rechecks.insert(Keys::id_in(keys.rechecks, kv.key));
+  } else if (kv.key.starts_with(keys.list)) {
+    snapshot.list += kv.value;
+  } else if (snapshot.id.empty()) {
+    return;
+  } else if (kv.key.starts_with(keys.records)) {
+    snapshot.record = Record::decode(kv.value, snapshot.round());
+    snapshot.record_revision = kv.mod_revision;
+  } else if (kv.key.starts_with(keys.marks)) {
+    snapshot.latest_serial = number_in(fields_in(kv.value), "serial");
+  } else if (kv.key.starts_with(keys.holds)) {
+    snapshot.hold = kv.value;
+  } else if (kv.key.starts_with(keys.notes)) {
+    snapshot.noted_until_ms = Waiter::decode(kv.value).until_ms;
+    snapshot.noted = true;
+  } else if (kv.key.starts_with(keys.receipts)) {
+    snapshot.receipt = true;
+  }
+}
+
+std::string why_restored(const Snapshot& snapshot) {
+  if (!snapshot.plan) return "";
+  const std::optional<std::uint64_t>& recorded = snapshot.plan->cluster;
+  // The `resume` of release 0.2.0 leaves the key s/restored, but drops the cluster.
+  if (!recorded)
+    return snapshot.restored_revision >= snapshot.plan_revision ? snapshot.restored : "";
+  if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster ||
+      CONCLAVE_PLANTED(other_cluster_ignored)) {
+    return snapshot.restored;
+  }
+  return "the store was restored into another cluster, and may have forgotten a stop or a pause";
+}
+
+}  // namespace
+
+const Holder* Snapshot::own() const {
+  const auto found = std::ranges::find(holders, id, &Holder::id);
+  return found == holders.end() ? nullptr : &*found;
+}
+
+Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string& token) {
+  Txn txn;
+  const auto read = [&txn](std::string key, std::string end = "") {
+    txn.success.emplace_back(Get{.key = std::move(key), .range_end = std::move(end)});
+  };
+  read(keys.deleted);
+  if (token.empty()) {
+    read(keys.shared, prefix_end(keys.shared));
+    txn.success.emplace_back(Get{
+        .key = keys.rechecks, .range_end = prefix_end(keys.rechecks), .limit = kRechecksNamed + 1});
+  } else {
+    for (const std::string& key : {keys.plan, keys.tally, keys.failures, keys.ended}) read(key);
+    read(Keys::of(keys.holders, id));
+    read(Keys::of(keys.deadline_timers, id));
+    read(keys.receipt(id, token));
+  }
+  if (id.empty()) return txn;
+  read(Keys::of(keys.records, id));
+  read(Keys::of(keys.marks, id));
+  if (!token.empty()) return txn;
+  read(Keys::of(keys.holds, id));
+  read(Keys::of(keys.notes, id));
+  read(Keys::of(keys.rechecks, id));
+  read(list_part_of(keys.list, id));
+  return txn;
+}
+
+Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer,
+                                std::uint64_t cluster) {
+  machine::TimerWatch timers;
+  return read(keys, id, answer, timers, Instant(), cluster);
+}
+
+Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer,
+                                machine::TimerWatch& timers, Instant now, std::uint64_t cluster) {
+  std::vector<const KeyValue*> entries;
+  for (const OpResult& result : answer.results) {
+    const auto* got = std::get_if<GetResult>(&result);
+    if (got == nullptr) return Error{Errc::corrupt, "the store's answer does not fit"};
+    for (const KeyValue& kv : got->kvs) entries.push_back(&kv);
+  }
+  Snapshot snapshot{.revision = answer.revision, .id = id, .cluster = cluster};
+  for (const KeyValue* kv : entries) {
+    if (kv->key != keys.plan) continue;
+    snapshot.plan = StoredPlan::decode(kv->value);
+    snapshot.plan_revision = kv->mod_revision;
+    snapshot.plan_value = kv->value;
+    if (!snapshot.plan) {
+      return Error{Errc::corrupt, "the plan in " + keys.plan +
+                                      " cannot be read: it is of a later release, or it is "
+                                      "damaged and has to be deleted by force"};
+    }
+  }
+  std::vector<KeyValue> timer_keys;
+  for (const KeyValue* kv : entries) {
+    if (kv->key.starts_with(keys.timers)) timer_keys.push_back(*kv);
+    take_entry(snapshot, keys, *kv);
+  }
+  timers.observe(timer_keys, now);
+  for (Holder& holder : snapshot.holders) holder.timer_running = timers.is_running(holder.timer);
+  snapshot.soak_timer_running = timers.is_running(keys.soak_timer);
+  snapshot.restored = why_restored(snapshot);
+  return snapshot;
+}
+
+}  // namespace conclave::rollout

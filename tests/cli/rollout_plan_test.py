@@ -1,0 +1,118 @@
+"""What an operator puts into a rollout's plan, and who may change it."""
+import os
+import shlex
+import shutil
+from unittest import mock
+
+from rig import PEERS
+from rollout_test import BLOCK, NOTE, Fleet
+
+
+class OnConclaved(Fleet):
+    def file(self, text: str) -> str:
+        path = self.folder / "hosts.csv"
+        path.write_bytes(text.encode())
+        return str(path)
+
+    def announce(self, host: str, status: str = "up") -> None:
+        self.do("put", f"+svc/web/{host}/instance", f"address={host}:80\nstatus={status}\n")
+
+    def test_a_better_version_keeps_the_safeguards_of_a_stopped_one(self) -> None:
+        terms = "wave 1 of 2 (1,100%); canaries a; soak 1h\n  limit 1"
+        self.order("start", "--version", "v1", "--canary", "a", "--waves", "1,100%", "--soak", "1h", "--deadline", "1h")
+        self.ends(self.host("a", "exit 3"), 3)
+        for _ in range(2):
+            shown = self.order("start", "--version", "v2")
+            self.assertIn(terms, shown)
+            self.assertNotIn("warning", shown)
+        self.ends(self.host("a", "exit 3"), 3)
+        shown = self.order("start", "--version", "v3", "--reset", "--deadline", "2h")
+        self.assertEqual([flag for flag in ("canary", "waves", "soak", "deadline") if f"had --{flag}," in shown],
+                         ["canary", "waves", "soak"])
+        self.assertIn("warning: the former plan had --deadline", self.order("start", "--version", "v4"))
+
+    def test_a_list_of_ten_thousand_hosts(self) -> None:
+        names = [f"web-{number}.frontend.production.eu-central.datacenter.example" for number in range(10_000)]
+        rows = "".join(f"{name};rack-{number % 40}\r\n" for number, name in enumerate(names))
+        shown = self.order("start", "--version", "v1", "--hosts", self.file("\ufeffhost;zone\r\n" + rows),
+                           "--limit", "1%", "--canary", "web-7")
+        self.assertIn(f"web-7 is not in the list of hosts; the nearest name is {names[7]}", shown)
+        self.assertIn(f"the nearest name is {names[7]}", self.order("skip", "web-7"))
+        self.ends(self.host(names[41]))
+        self.ends(self.host("stranger"), 1)
+        self.assertIn("stranger is not in the list", self.recent())
+        self.assertIn("line 2", self.order("set", "--hosts", self.file("a east\na west\n"), status=123))
+        self.assertIn("the list has 10000", self.order("set", "--fleet", 7, status=123))
+        self.assertRegex(self.order("wait", "--timeout", 0, status=120), "never asked: web-0.* and 9989 more")
+        self.order("set", "--hosts", self.file(f"{names[41]}\nlate\n"))
+        self.assertIn("late, has never asked", self.order("status"))
+        self.ends(self.host("late"))
+        self.assertIn("2 of 2 done", self.order("wait"))
+        self.assertEqual([host["zone"] for host in self.state()["hosts"] if host["id"] == names[41]], ["rack-1"])
+
+    def test_keep_up_warns_refuses_and_explains(self) -> None:
+        for host in "ab":
+            self.announce(host)
+        self.assertIn("SERVICE=N", self.order("start", "--keep-up", "web", status=123))
+        shown = self.order("start", "--version", "v1", "--keep-up", "web=2", "--keep-up", "wbe=1")
+        self.assertRegex(shown, "web=2 is not below.*\n.*wbe=1.*check the name")
+        self.assertIn("nobody is admitted: keep-up web=2: only 1 instance would stay up", shown)
+        self.ends(self.host("a"), 1)
+        self.assertIn("--drain-host", self.recent())
+        self.order("set", "--keep-up", "none")
+        self.ends(self.host("a"))
+
+    def test_a_waiting_host_pauses_a_store_that_has_gone_back(self) -> None:
+        def restart(restore: bool) -> None:
+            self.member.kill()
+            self.member.wait()
+            [data] = self.folder.glob("m[0-9]*")
+            if restore:
+                shutil.rmtree(data)
+            shutil.copytree(*((self.folder / "backup", data) if restore else (data, self.folder / "backup")))
+            assert isinstance(self.member.args, list)
+            self.member = self.start(*self.member.args)
+            self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
+
+        self.order("start", "--version", "v1")
+        restart(restore=False)
+        self.order("pause")
+        host = self.host("a")
+        self.until("its wait", lambda: self.hosts() == {"a": "waiting"})
+        restart(restore=True)
+        self.until("the pause", lambda: "paused: the store has gone back" in self.order("status"))
+        self.assertEqual(self.lines(), [])
+        self.order("resume")
+        self.ends(host)
+
+    def test_a_host_runs_with_the_role_that_the_hint_names_and_gives_no_orders(self) -> None:
+        self.order("start", "--version", "v1", "--waves", "1,100%", "--soak", "1s", "--deadline", "1h",
+                   "--hosts", self.file("a east\nb east\n"))
+        for line in ("user add root:secret", "user add host:hidden", "role add ROLE", "user grant-role host ROLE",
+                     "auth enable"):
+            self.do(*line.split())
+        self.enterContext(mock.patch.dict(os.environ, CONCLAVE_USER="host:hidden"))
+        self.ends(self.host("a"), 1)
+        hint = self.recent().split("a host needs: ")[1].split(";")[0]
+        with mock.patch.dict(os.environ, CONCLAVE_USER="root:secret"):
+            for command in hint.split(" && "):
+                self.do(*shlex.split(command)[1:])
+
+        first = self.host("a", BLOCK)
+        self.until("its start", self.lines)
+        second = self.host("b", f"{NOTE}; exit 3")
+        self.until("its wait", lambda: self.hosts()["b"] == "waiting")
+        (self.folder / "go").touch()
+        self.ends(first)
+        self.ends(second, 3)
+        before = self.state()
+        for line in ("start --version evil", "set --limit 9", "resume", "forgive", "hold a", "retry b", "abort",
+                     "delete", "delete --force"):
+            self.assertIn("an operator, but no host, needs", self.order(*line.split(), status=1))
+        for key in ("s/plan", "x/a", "y/0", "deleted"):
+            self.ends(self.conclave("put", f"+rollout/up/{key}", "x"), 1)
+        self.assertEqual((self.state(), self.lines()), (before, ["a v1", "b v1"]))
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
