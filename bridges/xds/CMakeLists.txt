@@ -10,7 +10,7 @@ add_custom_command(
 # These have heavy headers that the others do without.
 set_source_files_properties(bootstrap.cc messages.cc server.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_room(xds
-  SOURCES ${envoy}.pb.cc ${envoy}.pb.h ads.cc assignments.cc bootstrap.cc messages.cc
+  SOURCES ${envoy}.pb.cc ${envoy}.pb.h ads.cc assignments.cc bootstrap.cc clusters.cc messages.cc
           peer_sockets.cc server.cc unfinished_requests.cc
   DEPENDS base registry tls listener http
   LIBRARIES protobuf::libprotobuf nlohmann_json::nlohmann_json)

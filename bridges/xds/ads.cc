@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <functional>
+#include <iterator>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/utf8.h"
@@ -16,6 +17,8 @@ constexpr Duration kStartingTime = std::chrono::seconds(10);
 constexpr Duration kAcknowledgingTime = std::chrono::seconds(2);
 // More assignments go into further responses: gRPC's clients take 4 MiB at most.
 constexpr std::size_t kResponseBytesEnough = std::size_t{1} << 20;
+// Such a response never waits, so that a change of a large service does not delay the others.
+constexpr std::size_t kSmallResponseBytes = std::size_t{8} << 10;
 // What a subscribed name takes in the sets and maps, apart from its characters.
 constexpr std::size_t kBytesOfName = 256;
 constexpr std::size_t kNotesMax = 100;
@@ -67,25 +70,21 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
   for (const std::string& name : changed) {
     if (!is_resource_name(name)) continue;
     const std::shared_ptr<const ServiceView> service = view_->service(name);
-    const bool exists = !service->instances().empty();
-    const bool is_new = exists && !clusters_.contains(name);
-    if (is_new) {
-      clusters_.emplace(name, encode_resource(Type::cluster, name));
-      clusters_digest_ += digest_of(name);
-      has_other_clusters = true;
-    } else if (!exists && clusters_.erase(name) > 0) {
-      clusters_digest_ -= digest_of(name);
-      has_other_clusters = true;
-    }
-    // Envoy does not use a new cluster until it gets its assignment, even an unchanged one.
-    if (followers_.contains(name) && (assignments_.show(name, service) || is_new)) {
+    const bool is_other = clusters_.show(name, *service);
+    has_other_clusters = has_other_clusters || is_other;
+    // Envoy does not use a new or changed cluster until it gets its assignment, even the same one.
+    if (followers_.contains(name) && (assignments_.show(name, service) || is_other)) {
       send_again(name);
     }
   }
+  for (std::string& line : clusters_.take_notes()) note(std::move(line));
   if (!has_other_clusters) return;
-  for (const StreamId id : followers_of_clusters_) {
-    streams_.at(id).of(Type::cluster).is_due = true;
-    due_.insert(id);
+  for (auto& [id, stream] : streams_) {
+    const bool has_clusters = stream.of(Type::cluster).wants_all;
+    const bool has_routes = stream.of(Type::route).names.contains(kHostRoutes);
+    if (has_clusters) stream.of(Type::cluster).is_due = true;
+    if (has_routes) stream.of(Type::route).unsent.insert(kHostRoutes);
+    if (has_clusters || has_routes) due_.insert(id);
   }
 }
 
@@ -120,7 +119,9 @@ void Ads::on_timer(Instant now) {
       due_.insert(id);
     }
     const bool waits = !stream.has_asked || stream.unread_bytes > 0;
-    if (waits && now >= stream.waits_since + limits_.patience) late.push_back(id);
+    const bool blocks = !waiting_.empty() && stream.unread_bytes > kSmallResponseBytes;
+    if (waits && now >= stream.waits_since + limits_.patience / (blocks ? 3 : 1))
+      late.push_back(id);
   }
   for (const StreamId id : late) {
     end(id, {Errc::timed_out,
@@ -154,6 +155,7 @@ void Ads::on_request(StreamId id, std::string_view bytes) {
 Result<void> Ads::take(StreamId id, Stream& stream, Request request) {
   stream.has_asked = true;
   if (stream.node.empty()) stream.node = request.node.substr(0, kNodeBytesMax);
+  if (request.user_agent.starts_with("gRPC")) stream.is_grpc = true;
   if (stream.responses == 0 && !request.zone.empty()) {
     stream.zone = request.zone.substr(0, limits_.name_bytes);
   }
@@ -189,6 +191,9 @@ Result<void> Ads::take(StreamId id, Stream& stream, Request request) {
     return {};
   }
   subscribe(id, stream, *type, std::move(request.names));
+  if (is_first && *type == Type::assignment && !request.version.empty() && !stream.is_grpc) {
+    for (const std::string& name : subscription.names) stream.held[name] = nullptr;
+  }
   if (is_first && starting_until_ && count_in(request.version) > 0) {
     if (*type == Type::assignment) stream.earlier_assignments = subscription.names;
     if (*type == Type::cluster) stream.earlier_clusters = count_in(request.version);
@@ -212,7 +217,9 @@ void Ads::subscribe(StreamId id, Stream& stream, Type type, std::vector<std::str
   for (const std::string& name : before) {
     if (subscription.names.contains(name)) continue;
     subscription.unsent.erase(name);
-    if (type == Type::assignment) unfollow(id, name);
+    if (type != Type::assignment) continue;
+    stream.held.erase(name);
+    unfollow(id, name);
   }
   Subscription& assignments = stream.of(Type::assignment);
   for (const std::string& name : subscription.names) {
@@ -227,13 +234,7 @@ void Ads::subscribe(StreamId id, Stream& stream, Type type, std::vector<std::str
     followers_[name].insert(id);
     assignments_.show(name, view_->service(name));
   }
-  if (type != Type::cluster) return;
-  if (is_widened) assignments.unsent = assignments.names;
-  if (wants_all) {
-    followers_of_clusters_.insert(id);
-  } else {
-    followers_of_clusters_.erase(id);
-  }
+  if (type == Type::cluster && is_widened) assignments.unsent = assignments.names;
 }
 
 void Ads::unfollow(StreamId id, const std::string& service) {
@@ -244,10 +245,35 @@ void Ads::unfollow(StreamId id, const std::string& service) {
   followers_.erase(service);
 }
 
+std::set<StreamId> Ads::take_due() {
+  // One turn at a time, since the size of its response decides whether there is room for another.
+  while (due_.empty() && !waiting_.empty() && unread_bytes_ < limits_.unread_bytes) {
+    if (const auto next = streams_.find(waiting_.front()); next != streams_.end()) {
+      next->second.is_waiting = false;
+      next->second.has_turn = true;
+      due_.insert(next->first);
+    }
+    waiting_.pop_front();
+  }
+  return std::exchange(due_, {});
+}
+
+bool Ads::is_waiting(StreamId id) const {
+  const auto found = streams_.find(id);
+  return found != streams_.end() && found->second.is_waiting;
+}
+
+bool Ads::may_send(const Stream& stream, std::size_t bytes) const {
+  return bytes <= kSmallResponseBytes || stream.has_turn ||
+         (waiting_.empty() && unread_bytes_ < limits_.unread_bytes);
+}
+
 std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
   const auto found = streams_.find(id);
-  if (found == streams_.end() || found->second.unread_bytes > 0) return std::nullopt;
+  if (found == streams_.end()) return std::nullopt;
   Stream& stream = found->second;
+  if (stream.unread_bytes > 0 || stream.is_waiting) return std::nullopt;
+  std::optional<std::string> response;
   for (const Type type : kTypes) {
     Subscription& subscription = stream.of(type);
     if (!subscription.is_due && subscription.unsent.empty()) continue;
@@ -256,42 +282,63 @@ std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
       subscribe(id, stream, type, std::move(*names));
     }
     const auto body = is_sent_whole(type) ? whole_body(stream, type) : partial_body(stream, type);
+    if (stream.is_waiting) {
+      waiting_.push_back(id);
+      break;
+    }
     if (!body) continue;
     subscription.is_due = false;
     subscription.nonce = std::to_string(++stream.responses);
     ++counts_.responses.at(static_cast<std::size_t>(type));
-    std::string response = encode_head(type, body->version, subscription.nonce) + body->resources;
-    stream.unread_bytes = response.size();
+    response = encode_head(type, body->version, subscription.nonce) + body->resources;
+    stream.unread_bytes = response->size();
     stream.waits_since = now;
-    memory_bytes_ += response.size();
-    keep_within_memory();
-    if (!streams_.contains(id)) break;
-    return response;
+    unread_bytes_ += stream.unread_bytes;
+    break;
   }
-  return std::nullopt;
+  stream.has_turn = false;
+  return response;
 }
 
 std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
   const Subscription& subscription = stream.of(type);
   const bool has_all = type == Type::cluster && subscription.wants_all;
+  if (has_all && clusters_.size() < stream.earlier_clusters) return std::nullopt;
   Body body;
   std::size_t count = 0;
   Digest digest = 0;
-  if (has_all) {
-    if (clusters_.size() < stream.earlier_clusters) return std::nullopt;
-    stream.earlier_clusters = 0;
-    for (const auto& [name, resource] : clusters_) body.resources += resource;
-    count = clusters_.size();
-    digest = clusters_digest_;
-  }
   for (const std::string& name : subscription.names) {
-    if (has_all && clusters_.contains(name)) continue;
+    if (has_all && clusters_.has(name)) continue;
     body.resources += encode_resource(type, name);
     ++count;
     digest += digest_of(name);
   }
+  const std::size_t bytes = body.resources.size() + (has_all ? clusters_.all().bytes.size() : 0);
+  stream.is_waiting = !may_send(stream, bytes);
+  if (stream.is_waiting) return std::nullopt;
+  if (has_all) {
+    stream.earlier_clusters = 0;
+    body.resources += clusters_.all().bytes;
+    count += clusters_.size();
+    digest += clusters_.all().digest;
+    // The clusters may differ from those of an earlier stream, and then need their assignments.
+    Subscription& assignments = stream.of(Type::assignment);
+    if (subscription.nonce.empty()) assignments.unsent = assignments.names;
+  }
   body.version = version_of(count, digest);
   return body;
+}
+
+bool Ads::holds_back(const Stream& stream, Type type, const std::string& name) const {
+  if (type == Type::route) return name == kHostRoutes && clusters_.size() < stream.earlier_clusters;
+  return assignments_.is_pending(name) ||
+         (assignments_.is_empty(name) && stream.earlier_assignments.contains(name));
+}
+
+const Encoded* Ads::assignment_with_leaving(const Stream& stream, const std::string& service) {
+  const auto held = stream.held.find(service);
+  if (held == stream.held.end()) return nullptr;
+  return assignments_.with_leaving(service, stream.zone, held->second);
 }
 
 std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
@@ -301,21 +348,33 @@ std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
   Digest digest = 0;
   auto name = subscription.unsent.begin();
   while (name != subscription.unsent.end() && body.resources.size() < kResponseBytesEnough) {
-    if (type == Type::route) {
-      body.resources += encode_resource(type, *name);
-      digest += digest_of(*name);
-    } else if (assignments_.is_pending(*name) ||
-               (assignments_.is_empty(*name) && stream.earlier_assignments.contains(*name))) {
+    if (holds_back(stream, type, *name)) {
       ++name;
       continue;
-    } else {
-      const Assignments::Encoded& encoded = assignments_.encoded(*name, stream.zone);
-      body.resources += encoded.resource;
-      digest += encoded.digest;
-      stream.earlier_assignments.erase(*name);
     }
+    const Encoded* leaving = type == Type::route ? nullptr : assignment_with_leaving(stream, *name);
+    const Encoded* encoded = leaving;
+    Encoded route;
+    if (type == Type::assignment) {
+      if (leaving == nullptr) encoded = &assignments_.encoded(*name, stream.zone, !stream.is_grpc);
+    } else if (*name == kHostRoutes && !stream.is_grpc) {
+      encoded = &clusters_.host_routes();
+    } else {
+      route = Encoded::of(encode_resource(type, *name));
+      encoded = &route;
+    }
+    if (!may_send(stream, body.resources.size() + encoded->bytes.size())) {
+      stream.is_waiting = count == 0;
+      break;
+    }
+    body.resources += encoded->bytes;
+    digest += encoded->digest;
     ++count;
-    name = subscription.unsent.erase(name);
+    if (type == Type::assignment) {
+      stream.earlier_assignments.erase(*name);
+      if (!stream.is_grpc) stream.held[*name] = assignments_.endpoints(*name);
+    }
+    name = leaving != nullptr ? std::next(name) : subscription.unsent.erase(name);
   }
   if (count == 0 && !(subscription.is_due && subscription.unsent.empty())) return std::nullopt;
   body.version = version_of(count, digest);
@@ -324,7 +383,7 @@ std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
 
 void Ads::on_written(StreamId id) {
   const auto found = streams_.find(id);
-  if (found != streams_.end()) memory_bytes_ -= std::exchange(found->second.unread_bytes, 0);
+  if (found != streams_.end()) unread_bytes_ -= std::exchange(found->second.unread_bytes, 0);
 }
 
 void Ads::count_memory(Stream& stream) {
@@ -342,10 +401,9 @@ void Ads::count_memory(Stream& stream) {
 }
 
 void Ads::keep_within_memory() {
-  while (memory_bytes_ > limits_.memory_bytes) {
-    const auto largest = std::ranges::max_element(streams_, {}, [](const auto& one) {
-      return one.second.memory_bytes + one.second.unread_bytes;
-    });
+  while (memory_bytes_ > limits_.subscription_bytes) {
+    const auto largest = std::ranges::max_element(
+        streams_, {}, [](const auto& one) { return one.second.memory_bytes; });
     end(largest->first,
         {Errc::resource_exhausted, "the bridge is short of memory, and this stream takes most"});
   }
@@ -356,8 +414,8 @@ void Ads::close(StreamId id) {
   if (found == streams_.end()) return;
   Stream& stream = found->second;
   for (const std::string& name : stream.of(Type::assignment).names) unfollow(id, name);
-  followers_of_clusters_.erase(id);
-  memory_bytes_ -= stream.memory_bytes + stream.unread_bytes;
+  memory_bytes_ -= stream.memory_bytes;
+  unread_bytes_ -= stream.unread_bytes;
   due_.erase(id);
   streams_.erase(found);
 }

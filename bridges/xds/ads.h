@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -16,6 +17,7 @@
 #include "conclave/base/result.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/xds/assignments.h"
+#include "conclave/xds/clusters.h"
 #include "conclave/xds/messages.h"
 
 namespace conclave::xds {
@@ -26,9 +28,12 @@ struct AdsLimits {
   std::size_t streams = 20'000;
   std::size_t names = 50'000;  // in one request
   std::size_t name_bytes = 1024;
-  // For the subscriptions and unread responses of all streams. Beyond it, the largest one is ended.
-  std::size_t memory_bytes = std::size_t{512} << 20;
-  // For a stream's first request, and for the client to take a response.
+  // For the subscriptions of all streams. Beyond it, the stream with the largest is ended.
+  std::size_t subscription_bytes = std::size_t{512} << 20;
+  // For the responses that are under way. Beyond it, large responses wait for their turn.
+  std::size_t unread_bytes = std::size_t{256} << 20;
+  // For a stream's first request, and for the client to take a response. While others wait for
+  // their turn, a client has only a third of it to take a large response.
   Duration patience = std::chrono::seconds(30);
 };
 
@@ -51,6 +56,12 @@ struct AdsCounts {
 //
 // Nothing is queued for a stream. It has one response under way, and the next is made from the view
 // of that moment; so a slow client skips states, and costs no more than a quick one.
+//
+// If a cluster has health checks, Envoy keeps using an endpoint that is merely left out, for as
+// long as the endpoint passes them. Envoy also keeps one that is marked as draining, and uses it in
+// panic mode. But Envoy drops an endpoint that was marked as unhealthy before it was left out. So
+// Envoy gets two responses in a row when an endpoint leaves. gRPC's clients get only the second.
+// They get no metadata either, which could exceed their limit for the size of a message.
 //
 // A bridge that starts beside a wiped store finds it empty until the instances have announced
 // themselves again. So for its first ten seconds it sends a client that comes with an earlier
@@ -75,12 +86,15 @@ class Ads {
   // The response to send now, if there is one; none follows before on_written().
   std::optional<std::string> take_response(Instant now, StreamId id);
   void on_written(StreamId id);
+  // Whether the stream has a response that waits for its turn.
+  bool is_waiting(StreamId id) const;
   void close(StreamId id);
   // For a fault that only the caller can see.
   void end(StreamId id, Error why);
 
-  // The streams for which take_response() may have something new.
-  std::set<StreamId> take_due() { return std::exchange(due_, {}); }
+  // The streams for which take_response() may have something new. Call take_response() for each,
+  // and then this again, until it returns none.
+  std::set<StreamId> take_due();
   // The streams that have to be ended. Errors: invalid_argument, resource_exhausted, timed_out.
   std::vector<std::pair<StreamId, Error>> take_ended() { return std::exchange(ended_, {}); }
   // For the operator: one line each, and at most a hundred between two calls.
@@ -107,11 +121,16 @@ class Ads {
     std::string zone{};
     std::array<Subscription, kTypes.size()> subscriptions{};
     std::uint64_t responses = 0;
+    bool is_grpc = false;  // the client is a gRPC library, not a proxy
+    bool is_waiting = false;
+    bool has_turn = false;
     bool has_asked = false;
     bool has_asked_unknown = false;
     Instant waits_since{};         // for the first request, or for the end of a write
     std::size_t unread_bytes = 0;  // of the response under way
     std::size_t memory_bytes = 0;  // of the subscriptions
+    // The endpoints that a proxy has, by service. Null: it has them from an earlier stream.
+    std::map<std::string, Assignments::Endpoints> held{};
     // What the client had before this bridge started; empty once the first seconds are over.
     Names earlier_assignments{};
     std::size_t earlier_clusters = 0;
@@ -127,10 +146,13 @@ class Ads {
   void subscribe(StreamId id, Stream& stream, Type type, std::vector<std::string> names);
   void unfollow(StreamId id, const std::string& service);
   void send_again(const std::string& service);
+  bool may_send(const Stream& stream, std::size_t bytes) const;
   void count_memory(Stream& stream);
   void keep_within_memory();
   std::optional<Body> whole_body(Stream& stream, Type type);
   std::optional<Body> partial_body(Stream& stream, Type type);
+  const Encoded* assignment_with_leaving(const Stream& stream, const std::string& service);
+  bool holds_back(const Stream& stream, Type type, const std::string& name) const;
   void note(const Stream& stream, std::string_view what);
   void note(std::string line);
 
@@ -140,10 +162,10 @@ class Ads {
   Assignments assignments_;
   std::unordered_map<StreamId, Stream> streams_;
   std::unordered_map<std::string, std::set<StreamId>> followers_;  // of each assignment
-  std::set<StreamId> followers_of_clusters_;
-  std::map<std::string, std::string> clusters_;  // of the services in view_, encoded
-  Digest clusters_digest_ = 0;
-  std::size_t memory_bytes_ = 0;
+  Clusters clusters_;
+  std::size_t memory_bytes_ = 0;  // of all subscriptions
+  std::size_t unread_bytes_ = 0;
+  std::deque<StreamId> waiting_;  // for their turn; some may be closed
   AdsCounts counts_;
 
   std::set<StreamId> due_;

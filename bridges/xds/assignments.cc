@@ -1,7 +1,10 @@
 #include "conclave/xds/assignments.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
+#include <functional>
+#include <iterator>
 #include <tuple>
 
 #include <arpa/inet.h>
@@ -34,10 +37,13 @@ HostPort split_address(std::string_view address) {
   return at;
 }
 
+std::tuple<const std::string&, const std::uint16_t&> address_of_endpoint(const Endpoint& one) {
+  return std::tie(one.ip, one.port);
+}
+
 void merge_equal_addresses(std::vector<Endpoint>& endpoints) {
   std::ranges::sort(endpoints, std::greater());
-  const auto twice = std::ranges::unique(
-      endpoints, {}, [](const Endpoint& one) { return std::tie(one.ip, one.port); });
+  const auto twice = std::ranges::unique(endpoints, {}, address_of_endpoint);
   endpoints.erase(twice.begin(), twice.end());
 }
 
@@ -78,35 +84,73 @@ bool Assignments::rebuild(const std::string& name, Service& service) {
     }
     if (ip.empty()) continue;
     endpoints.push_back({std::move(ip), at.port, static_cast<std::uint32_t>(instance.weight),
-                         as_utf8(instance.zone)});
+                         as_utf8(instance.zone), encode_metadata(instance)});
   }
   merge_equal_addresses(endpoints);
   const bool was_pending = std::exchange(service.is_pending, awaits_lookup && endpoints.empty());
-  if (endpoints == service.endpoints) return was_pending && !service.is_pending;
-  service.endpoints = std::move(endpoints);
+  service.with_leaving.clear();
+  if (endpoints == *service.endpoints) return was_pending && !service.is_pending;
+  service.endpoints = std::make_shared<const std::vector<Endpoint>>(std::move(endpoints));
   service.encoded.clear();
   service.zones.clear();
-  for (const Endpoint& one : service.endpoints) service.zones.insert(one.zone);
+  for (const Endpoint& one : *service.endpoints) service.zones.insert(one.zone);
   return true;
 }
 
 bool Assignments::is_empty(const std::string& service) const {
-  return services_.at(service).endpoints.empty();
+  return services_.at(service).endpoints->empty();
 }
 
 bool Assignments::is_pending(const std::string& service) const {
   return services_.at(service).is_pending;
 }
 
-const Assignments::Encoded& Assignments::encoded(const std::string& service,
-                                                 const std::string& zone) {
+const Assignments::Endpoints& Assignments::endpoints(const std::string& service) const {
+  return services_.at(service).endpoints;
+}
+
+const Encoded& Assignments::encoded(const std::string& service, const std::string& zone,
+                                    bool has_metadata) {
   Service& followed = services_.at(service);
-  const auto [at, is_new] = followed.encoded.try_emplace(followed.zones.contains(zone) ? zone : "");
+  const std::string near = followed.zones.contains(zone) ? zone : "";
+  const auto [at, is_new] = followed.encoded.try_emplace({near, has_metadata});
   if (is_new) {
-    at->second.resource = encode_assignment(service, followed.endpoints, at->first);
-    at->second.digest = digest_of(at->second.resource);
+    at->second = Encoded::of(encode_assignment(service, {*followed.endpoints, near, has_metadata}));
   }
   return at->second;
+}
+
+const Encoded* Assignments::with_leaving(const std::string& service, const std::string& zone,
+                                         const Endpoints& held) {
+  Service& followed = services_.at(service);
+  if (held == followed.endpoints) return nullptr;
+  const std::string near = followed.zones.contains(zone) ? zone : "";
+  const auto [at, is_new] = followed.with_leaving.try_emplace({near, held});
+  if (is_new) {
+    const auto all = held ? std::vector<Endpoint>() : addresses_of(*followed.instances);
+    std::vector<Endpoint> leaving;
+    std::ranges::set_difference(held ? *held : all, *followed.endpoints,
+                                std::back_inserter(leaving), std::greater(), address_of_endpoint,
+                                address_of_endpoint);
+    if (!leaving.empty()) {
+      at->second =
+          Encoded::of(encode_assignment(service, {*followed.endpoints, near, true, leaving}));
+    }
+  }
+  return at->second.bytes.empty() ? nullptr : &at->second;
+}
+
+// Of all instances, also of those that get no requests, as far as their addresses are known.
+std::vector<Endpoint> Assignments::addresses_of(const ServiceView& view) const {
+  std::vector<Endpoint> endpoints;
+  for (const InstancePointer& known : view.instances()) {
+    const HostPort at = split_address(known->instance.address);
+    const auto host = hosts_.find(at.host);
+    std::string ip = canonical_ip(host == hosts_.end() ? at.host : host->second.ip.value_or(""));
+    if (!ip.empty()) endpoints.push_back({.ip = std::move(ip), .port = at.port});
+  }
+  merge_equal_addresses(endpoints);
+  return endpoints;
 }
 
 std::vector<Lookup> Assignments::take_lookups(Instant now) {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/base/digest.h"
 #include "conclave/base/result.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/xds/messages.h"
@@ -36,21 +35,23 @@ struct Lookup {
 // Pure.
 class Assignments {
  public:
-  struct Encoded {
-    std::string resource;
-    Digest digest = 0;
-  };
+  using Endpoints = std::shared_ptr<const std::vector<Endpoint>>;
 
   // Follows the service from now on, if it did not. Returns whether its endpoints have changed.
   bool show(const std::string& service, std::shared_ptr<const ServiceView> instances);
   void forget(const std::string& service);
 
-  // These three take a service that is followed.
+  // These five take a service that is followed.
   bool is_empty(const std::string& service) const;
   // It is empty, but the first lookup of a host name has not ended.
   bool is_pending(const std::string& service) const;
+  const Endpoints& endpoints(const std::string& service) const;
   // For a client in `zone`. Encoded once for all that get the same.
-  const Encoded& encoded(const std::string& service, const std::string& zone);
+  const Encoded& encoded(const std::string& service, const std::string& zone, bool has_metadata);
+  // The same with metadata, and with those of `held` that have left marked as unhealthy. If `held`
+  // is null, the client may hold any instance of the service. Returns null if none has left.
+  const Encoded* with_leaving(const std::string& service, const std::string& zone,
+                              const Endpoints& held);
 
   // Each is to be answered by on_lookup().
   std::vector<Lookup> take_lookups(Instant now);
@@ -63,11 +64,13 @@ class Assignments {
  private:
   struct Service {
     std::shared_ptr<const ServiceView> instances{};
-    std::vector<Endpoint> endpoints{};
+    Endpoints endpoints = std::make_shared<const std::vector<Endpoint>>();
     std::set<std::string> zones{};
     std::set<std::string> hosts{};
     bool is_pending = false;
-    std::map<std::string, Encoded> encoded{};  // by the zone that is preferred
+    // Both by the zone that is preferred, and by the last argument of their function.
+    std::map<std::pair<std::string, bool>, Encoded> encoded{};
+    std::map<std::pair<std::string, Endpoints>, Encoded> with_leaving{};
   };
   struct Host {
     std::optional<std::string> ip{};  // nullopt: not known yet; empty: it has none
@@ -75,6 +78,7 @@ class Assignments {
   };
 
   bool rebuild(const std::string& name, Service& service);
+  std::vector<Endpoint> addresses_of(const ServiceView& view) const;
 
   std::map<std::string, Service> services_;
   std::map<std::string, Host> hosts_;  // each is in new_hosts_, in due_, or being looked up

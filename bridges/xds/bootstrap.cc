@@ -3,19 +3,14 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/text/url.h"
+#include "conclave/xds/messages.h"
 
 namespace conclave::xds {
 namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr char kBridgeCluster[] = "conclave-xds";
 constexpr char kSystemAuthorities[] = "/etc/ssl/certs/ca-certificates.crt";
-constexpr int kExamplePort = 10'000;
-constexpr int kExampleRetries = 20;
-// Enough to get past the turns of an instance with the highest weight.
-constexpr int kPicksForRetry = 256;
-constexpr int kTriesInZone = 3;
 
 std::string file_text(const Json& json) {
   return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
@@ -43,19 +38,24 @@ Json socket_address(const std::string& host, int port) {
 }
 
 Json transport_socket(const BootstrapOptions& options) {
-  const std::string& host = options.bridge.host;
-  const bool is_ip = host != "localhost" && is_bindable_host(host);
   Json tls = typed("transport_sockets.tls.v3.UpstreamTlsContext");
-  if (!is_ip) tls["sni"] = host;
+  const auto is_ip = [](const std::string& host) {
+    return host != "localhost" && is_bindable_host(host);
+  };
+  const std::string& first = options.bridges.front().host;
+  if (options.bridges.size() == 1 && !is_ip(first)) tls["sni"] = first;
   Json& common = tls["common_tls_context"];
   common["alpn_protocols"].push_back("h2");
   Json& validation = common["validation_context"];
   validation["trusted_ca"]["filename"] =
       options.ca_file.empty() ? kSystemAuthorities : options.ca_file;
   // Without this, Envoy would take any certificate of the authority.
-  Json& name = validation["match_typed_subject_alt_names"][0];
-  name["san_type"] = is_ip ? "IP_ADDRESS" : "DNS";
-  name["matcher"]["exact"] = host;
+  for (const HostPort& bridge : options.bridges) {
+    Json name;
+    name["san_type"] = is_ip(bridge.host) ? "IP_ADDRESS" : "DNS";
+    name["matcher"]["exact"] = bridge.host;
+    validation["match_typed_subject_alt_names"].push_back(name);
+  }
   if (!options.certificate_file.empty()) {
     common["tls_certificates"][0]["certificate_chain"]["filename"] = options.certificate_file;
     common["tls_certificates"][0]["private_key"]["filename"] = options.key_file;
@@ -73,8 +73,11 @@ Json bridge_cluster(const BootstrapOptions& options) {
   cluster["dns_lookup_family"] = "V4_PREFERRED";
   cluster["connect_timeout"] = "2s";
   cluster["load_assignment"]["cluster_name"] = kBridgeCluster;
-  cluster["load_assignment"]["endpoints"][0]["lb_endpoints"][0]["endpoint"]["address"] =
-      socket_address(options.bridge.host, options.bridge.port);
+  for (const HostPort& bridge : options.bridges) {
+    Json endpoint;
+    endpoint["endpoint"]["address"] = socket_address(bridge.host, bridge.port);
+    cluster["load_assignment"]["endpoints"][0]["lb_endpoints"].push_back(endpoint);
+  }
   Json http = typed("upstreams.http.v3.HttpProtocolOptions");
   Json& pings = http["explicit_http_config"]["http2_protocol_options"]["connection_keepalive"];
   pings["interval"] = "10s";
@@ -85,44 +88,30 @@ Json bridge_cluster(const BootstrapOptions& options) {
   return cluster;
 }
 
-// For an instance that has died, and is still announced. Envoy takes it for healthy: left to
-// itself, it would try the same one again, and never leave a zone of such instances.
-Json retry_policy() {
-  Json retries;
-  retries["retry_on"] = "connect-failure";
-  retries["num_retries"] = kExampleRetries;
-  Json& hosts = retries["retry_host_predicate"][0];
-  hosts["name"] = "envoy.retry_host_predicates.previous_hosts";
-  hosts["typed_config"] = typed("retry.host.previous_hosts.v3.PreviousHostsPredicate");
-  retries["host_selection_retry_max_attempts"] = kPicksForRetry;
-  Json& zones = retries["retry_priority"];
-  zones["name"] = "envoy.retry_priorities.previous_priorities";
-  zones["typed_config"] = typed("retry.priority.previous_priorities.v3.PreviousPrioritiesConfig");
-  zones["typed_config"]["update_frequency"] = kTriesInZone;
-  return retries;
+Json from_the_bridge() {
+  Json source;
+  source["ads"] = Json::object();
+  source["resource_api_version"] = "V3";
+  return source;
 }
 
-Json example_listener() {
+Json services_listener(const HostPort& address) {
   Json manager = typed("filters.network.http_connection_manager.v3.HttpConnectionManager");
   manager["stat_prefix"] = "services";
   manager["strip_any_host_port"] = true;
-  // The clusters come later than this file.
-  manager["route_config"]["validate_clusters"] = false;
-  Json& host = manager["route_config"]["virtual_hosts"][0];
-  host["name"] = "services";
-  host["domains"].push_back("*");
-  host["routes"][0]["match"]["prefix"] = "/";
-  host["routes"][0]["route"]["cluster_header"] = ":authority";
-  host["routes"][0]["route"]["retry_policy"] = retry_policy();
-  // Without routes: nobody may reach the bridge through Envoy, with Envoy's certificate.
-  Json& closed = manager["route_config"]["virtual_hosts"][1];
-  closed["name"] = kBridgeCluster;
-  closed["domains"].push_back(kBridgeCluster);
+  // Instances learn the caller's address, and callers cannot steer Envoy by x-envoy-… headers.
+  manager["use_remote_address"] = true;
+  manager["upgrade_configs"][0]["upgrade_type"] = "websocket";
+  // By default, a WebSocket or a gRPC stream that is silent for five minutes would be closed.
+  manager["stream_idle_timeout"] = "3600s";
+  manager["rds"]["route_config_name"] = kHostRoutes;
+  manager["rds"]["config_source"] = from_the_bridge();
   manager["http_filters"][0]["name"] = "envoy.filters.http.router";
   manager["http_filters"][0]["typed_config"] = typed("filters.http.router.v3.Router");
   Json listener;
   listener["name"] = "services";
-  listener["address"] = socket_address("127.0.0.1", kExamplePort);
+  listener["address"] = socket_address(address.host, address.port);
+  if (address.host == "::") listener["address"]["socket_address"]["ipv4_compat"] = true;
   Json& filter = listener["filter_chains"][0]["filters"][0];
   filter["name"] = "envoy.filters.network.http_connection_manager";
   filter["typed_config"] = manager;
@@ -140,10 +129,13 @@ std::string grpc_bootstrap(const BootstrapOptions& options) {
     credentials["config"]["private_key_file"] = options.key_file;
   }
   Json file;
-  Json& server = file["xds_servers"][0];
-  server["server_uri"] = Url{"http", options.bridge.host, options.bridge.port}.address();
-  server["channel_creds"].push_back(credentials);
-  server["server_features"].push_back("xds_v3");
+  for (const HostPort& bridge : options.bridges) {
+    Json server;
+    server["server_uri"] = Url{"http", bridge.host, bridge.port}.address();
+    server["channel_creds"].push_back(credentials);
+    server["server_features"].push_back("xds_v3");
+    file["xds_servers"].push_back(server);
+  }
   file["node"] = node_of(options);
   return file_text(file);
 }
@@ -156,10 +148,8 @@ std::string envoy_bootstrap(const BootstrapOptions& options) {
   ads["transport_api_version"] = "V3";
   ads["set_node_on_first_message_only"] = true;
   ads["grpc_services"][0]["envoy_grpc"]["cluster_name"] = kBridgeCluster;
-  Json& clusters = file["dynamic_resources"]["cds_config"];
-  clusters["ads"] = Json::object();
-  clusters["resource_api_version"] = "V3";
-  file["static_resources"]["listeners"].push_back(example_listener());
+  file["dynamic_resources"]["cds_config"] = from_the_bridge();
+  file["static_resources"]["listeners"].push_back(services_listener(options.listener));
   file["static_resources"]["clusters"].push_back(bridge_cluster(options));
   return file_text(file);
 }

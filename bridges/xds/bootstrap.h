@@ -1,13 +1,15 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "conclave/registry/instance.h"
 
 namespace conclave::xds {
 
 struct BootstrapOptions {
-  HostPort bridge{};  // where the client reaches it
+  std::vector<HostPort> bridges{};         // where the client reaches them; at least one
+  HostPort listener{"127.0.0.1", 10'000};  // of Envoy; its host is an IP address
   std::string node{};
   std::string zone{};  // empty: none
   bool has_tls = false;
@@ -19,8 +21,8 @@ struct BootstrapOptions {
 
 // The file that GRPC_XDS_BOOTSTRAP names. Pure.
 std::string grpc_bootstrap(const BootstrapOptions& options);
-// A file for `envoy -c`, with one listener on loopback that passes each request to the service
-// that its Host header names. Pure.
+// A file for `envoy -c`, with one listener that passes each request to the service that its Host
+// header names. Its clusters and routes come from the bridge. Pure.
 std::string envoy_bootstrap(const BootstrapOptions& options);
 
 }  // namespace conclave::xds

@@ -1,5 +1,6 @@
 #include "conclave/xds/messages.h"
 
+#include <algorithm>
 #include <charconv>
 #include <map>
 #include <utility>
@@ -22,16 +23,25 @@ constexpr char kManagerUrl[] =
     "type.googleapis.com/"
     "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager";
 constexpr char kRouterUrl[] = "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router";
+constexpr char kExtensionsUrl[] = "type.googleapis.com/envoy.extensions.";
 
 // Values of Envoy's enumerations.
 constexpr std::uint32_t kApiV3 = 2;
 constexpr std::uint32_t kDiscoveryByEds = 3;
 constexpr std::uint32_t kHealthy = 1;
+constexpr std::uint32_t kUnhealthy = 2;
+constexpr std::uint32_t kAnyEndpoint = 1;
 
 constexpr std::uint32_t kConnectTimeoutSeconds = 2;
 // As many as the requests that Envoy lets wait for a cluster. By default it retries three at a
 // time, and fails the others that have met a dead instance.
 constexpr std::uint32_t kRetriesAtOnce = 1024;
+// Envoy's default is 1,024, and each open WebSocket or gRPC stream counts.
+constexpr std::uint32_t kRequestsAtOnce = 65'536;
+constexpr std::uint32_t kRetriesOfRequest = 20;
+// Enough to get past the turns of an instance with the highest weight.
+constexpr std::uint32_t kPicksForRetry = 256;
+constexpr std::uint32_t kTriesInZone = 3;
 constexpr std::string_view kHexPrefix = "conclave-hex:";
 
 // Protobuf merges messages that follow each other, so this is a response with one resource.
@@ -113,6 +123,60 @@ wire::RouteConfiguration route_of(const std::string& service) {
   return configuration;
 }
 
+// For an instance that has died, and is still announced. Envoy takes it for healthy: left to
+// itself, it would try the same one again, and never leave a zone of such instances. Only requests
+// that no instance has seen are retried.
+wire::RouteConfiguration::RetryPolicy retry_policy() {
+  wire::RouteConfiguration::RetryPolicy retries;
+  retries.set_retry_on("connect-failure,refused-stream,reset-before-request");
+  retries.mutable_num_retries()->set_value(kRetriesOfRequest);
+  auto& hosts = *retries.add_retry_host_predicate();
+  hosts.set_name("envoy.retry_host_predicates.previous_hosts");
+  hosts.mutable_typed_config()->set_type_url(std::string(kExtensionsUrl) +
+                                             "retry.host.previous_hosts.v3.PreviousHostsPredicate");
+  retries.set_host_selection_retry_max_attempts(kPicksForRetry);
+  auto& zones = *retries.mutable_retry_priority();
+  zones.set_name("envoy.retry_priorities.previous_priorities");
+  zones.mutable_typed_config()->set_type_url(
+      std::string(kExtensionsUrl) +
+      "retry.priority.previous_priorities.v3.PreviousPrioritiesConfig");
+  wire::Number frequency;
+  frequency.set_value(kTriesInZone);
+  zones.mutable_typed_config()->set_value(frequency.SerializeAsString());
+  return retries;
+}
+
+wire::ClusterLoadAssignment::LbEndpoint& add_endpoint(
+    wire::ClusterLoadAssignment::LocalityLbEndpoints& locality, const Endpoint& one,
+    std::uint32_t health) {
+  auto& endpoint = *locality.add_lb_endpoints();
+  auto& address = *endpoint.mutable_endpoint()->mutable_address()->mutable_socket_address();
+  address.set_address(one.ip);
+  address.set_port_value(one.port);
+  endpoint.set_health_status(health);
+  return endpoint;
+}
+
+// When fewer than half of a priority's endpoints are healthy, Envoy "panics" and uses all of them.
+// So these get the last priority for themselves, and no metadata, which keeps them out of subsets.
+// If there are no others, Envoy is told to drop the requests.
+void add_leaving(wire::ClusterLoadAssignment& assignment, std::span<const Endpoint> leaving) {
+  std::uint32_t priority = 0;
+  for (const auto& other : assignment.endpoints()) {
+    priority = std::max(priority, other.priority() + 1);
+  }
+  if (priority == 0) {
+    auto& drop = *assignment.mutable_policy()->add_drop_overloads();
+    drop.set_category("no-instance");
+    drop.mutable_drop_percentage()->set_value(100);
+  }
+  auto& locality = *assignment.add_endpoints();
+  locality.mutable_locality()->set_sub_zone("leaving");
+  locality.mutable_load_balancing_weight()->set_value(1);
+  locality.set_priority(priority);
+  for (const Endpoint& one : leaving) add_endpoint(locality, one, kUnhealthy);
+}
+
 }  // namespace
 
 std::string_view name_of(Type type) {
@@ -137,7 +201,8 @@ std::optional<Request> decode_request(std::string_view bytes) {
                   .version = message.version_info(),
                   .nonce = message.response_nonce(),
                   .node = message.node().id(),
-                  .zone = message.node().locality().zone()};
+                  .zone = message.node().locality().zone(),
+                  .user_agent = message.node().user_agent_name()};
   request.names.reserve(static_cast<std::size_t>(message.resource_names_size()));
   for (std::string& name : *message.mutable_resource_names()) {
     request.names.push_back(std::move(name));
@@ -155,7 +220,30 @@ std::string encode(const Request& request) {
   if (request.rejection) message.mutable_error_detail()->set_message(*request.rejection);
   if (!request.node.empty()) message.mutable_node()->set_id(request.node);
   if (!request.zone.empty()) message.mutable_node()->mutable_locality()->set_zone(request.zone);
+  if (!request.user_agent.empty()) message.mutable_node()->set_user_agent_name(request.user_agent);
   return message.SerializeAsString();
+}
+
+std::string encode_metadata(const Instance& instance) {
+  if (instance.version.empty() && instance.tags.empty() && instance.metadata.empty()) return {};
+  std::map<std::string, wire::Metadata::Value> fields;
+  for (const auto& [name, value] : instance.metadata) {
+    fields[as_utf8(name)].set_string_value(as_utf8(value));
+  }
+  if (!instance.version.empty()) fields["version"].set_string_value(as_utf8(instance.version));
+  if (!instance.tags.empty()) fields.erase("tags");
+  for (const std::string& tag : instance.tags) {
+    fields["tags"].mutable_list_value()->add_values()->set_string_value(as_utf8(tag));
+  }
+  wire::Metadata metadata;
+  auto& entry = *metadata.add_filter_metadata();
+  entry.set_key("envoy.lb");
+  for (auto& [name, value] : fields) {
+    auto& field = *entry.mutable_value()->add_fields();
+    field.set_key(name);
+    *field.mutable_value() = std::move(value);
+  }
+  return metadata.SerializeAsString();
 }
 
 std::string encode_head(Type type, std::string_view version, std::string_view nonce) {
@@ -173,13 +261,59 @@ std::string encode_resource(Type type, const std::string& service) {
   return as_resource(type, route_of(service));
 }
 
+std::string encode_envoy_cluster(const std::string& service, bool is_http2) {
+  wire::Cluster cluster = cluster_of(service);
+  auto& thresholds = *cluster.mutable_circuit_breakers()->mutable_thresholds(0);
+  thresholds.mutable_max_connections()->set_value(kRequestsAtOnce);
+  thresholds.mutable_max_requests()->set_value(kRequestsAtOnce);
+  auto& subsets = *cluster.mutable_lb_subset_config();
+  subsets.set_fallback_policy(kAnyEndpoint);
+  subsets.set_list_as_any(true);
+  for (const char* key : {"version", "tags"}) subsets.add_subset_selectors()->add_keys(key);
+  if (is_http2) {
+    const std::string type = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
+    wire::HttpProtocolOptions options;
+    options.mutable_explicit_http_config()->set_http2_protocol_options("");
+    auto& entry = *cluster.add_typed_extension_protocol_options();
+    entry.set_key(type);
+    entry.mutable_value()->set_type_url("type.googleapis.com/" + type);
+    entry.mutable_value()->set_value(options.SerializeAsString());
+  }
+  return as_resource(Type::cluster, cluster);
+}
+
+std::string encode_host_routes(const std::map<std::string, std::string>& services) {
+  wire::RouteConfiguration configuration;
+  configuration.set_name(kHostRoutes);
+  const auto add_host = [&configuration](const std::string& domain) {
+    auto* host = configuration.add_virtual_hosts();
+    host->set_name(domain);
+    host->add_domains(domain);
+    return host;
+  };
+  const auto add_route = [&add_host, retries = retry_policy()](const std::string& domain) {
+    auto& route = *add_host(domain)->add_routes();
+    route.mutable_match()->set_prefix("/");
+    // Without a timeout of 0, Envoy would cut off every request after 15 s.
+    route.mutable_route()->mutable_timeout()->set_value(0);
+    *route.mutable_route()->mutable_retry_policy() = retries;
+    return route.mutable_route();
+  };
+  // This host has no route: nobody may reach the bridge through Envoy, with Envoy's certificate.
+  add_host(kBridgeCluster);
+  for (const auto& [host, service] : services) {
+    if (host != kBridgeCluster) add_route(host)->set_cluster(service);
+  }
+  add_route("*")->set_cluster_header(":authority");
+  return as_resource(Type::route, configuration);
+}
+
 // gRPC's round robin ignores the weights of endpoints but heeds those of localities, and Envoy does
 // the opposite. So the endpoints of one zone and weight form a locality with the sum of their
 // weights.
-std::string encode_assignment(const std::string& service, std::span<const Endpoint> endpoints,
-                              std::string_view near_zone) {
+std::string encode_assignment(const std::string& service, const Assignment& content) {
   std::map<std::pair<std::string_view, std::uint32_t>, std::vector<const Endpoint*>> localities;
-  for (const Endpoint& one : endpoints) localities[{one.zone, one.weight}].push_back(&one);
+  for (const Endpoint& one : content.endpoints) localities[{one.zone, one.weight}].push_back(&one);
   wire::ClusterLoadAssignment assignment;
   assignment.set_cluster_name(service);
   for (const auto& [key, members] : localities) {
@@ -189,16 +323,15 @@ std::string encode_assignment(const std::string& service, std::span<const Endpoi
     locality.mutable_locality()->set_sub_zone("weight-" + std::to_string(weight));
     locality.mutable_load_balancing_weight()->set_value(weight *
                                                         static_cast<std::uint32_t>(members.size()));
-    locality.set_priority(near_zone.empty() || zone == near_zone ? 0 : 1);
+    locality.set_priority(content.near_zone.empty() || zone == content.near_zone ? 0 : 1);
     for (const Endpoint* member : members) {
-      auto& endpoint = *locality.add_lb_endpoints();
-      auto& address = *endpoint.mutable_endpoint()->mutable_address()->mutable_socket_address();
-      address.set_address(member->ip);
-      address.set_port_value(member->port);
-      endpoint.set_health_status(kHealthy);
+      auto& endpoint = add_endpoint(locality, *member, kHealthy);
       endpoint.mutable_load_balancing_weight()->set_value(weight);
+      if (content.has_metadata && !member->metadata.empty())
+        endpoint.set_metadata(member->metadata);
     }
   }
+  if (!content.leaving.empty()) add_leaving(assignment, content.leaving);
   return as_resource(Type::assignment, assignment);
 }
 

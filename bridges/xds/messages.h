@@ -3,11 +3,16 @@
 #include <array>
 #include <compare>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
+
+#include "conclave/base/digest.h"
+#include "conclave/registry/instance.h"
 
 namespace conclave::xds {
 
@@ -15,6 +20,9 @@ namespace conclave::xds {
 
 inline constexpr std::string_view kAdsPath =
     "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
+// Two names in the bootstrap file for Envoy: its cluster for the bridge, and its routes.
+inline constexpr char kBridgeCluster[] = "conclave-xds";
+inline constexpr char kHostRoutes[] = "conclave:hosts";
 
 // In the order in which a client has to get them, so that nothing refers to what it lacks.
 enum class Type : std::uint8_t { cluster, assignment, listener, route };
@@ -31,8 +39,9 @@ struct Request {
   std::string nonce{};    // of the last response that it has seen
   // Why it has rejected that response (a NACK).
   std::optional<std::string> rejection{};
-  std::string node{};  // these two need be in the first request only
+  std::string node{};  // these three need be in the first request only
   std::string zone{};
+  std::string user_agent{};  // "envoy", "gRPC Go"
 };
 // nullopt: the bytes are no such message.
 std::optional<Request> decode_request(std::string_view bytes);
@@ -43,19 +52,45 @@ struct Endpoint {
   std::uint16_t port = 0;
   std::uint32_t weight = 0;  // above 0
   std::string zone{};        // UTF-8
+  std::string metadata{};    // from encode_metadata()
 
   friend auto operator<=>(const Endpoint&, const Endpoint&) = default;
 };
 
+// One or more resources.
+struct Encoded {
+  std::string bytes{};
+  Digest digest = 0;
+
+  static Encoded of(std::string bytes) {
+    const Digest digest = digest_of(bytes);
+    return {std::move(bytes), digest};
+  }
+};
+
+// The instance's version, tags and metadata, where Envoy's subsets look for them. Empty if it has
+// none.
+std::string encode_metadata(const Instance& instance);
+
 // A response is its head, followed by any number of the resources below. Names must be UTF-8.
 std::string encode_head(Type type, std::string_view version, std::string_view nonce);
-// The cluster, listener or route of a service. It depends on the name alone: Envoy closes the
-// connections of a cluster that has changed.
+// The cluster, listener or route of a service, for a client that asks for it by name, as gRPC does.
 std::string encode_resource(Type type, const std::string& service);
-// No address may be there twice. Endpoints outside `near_zone` get requests only while none within
-// it works; it must be empty or the zone of an endpoint.
-std::string encode_assignment(const std::string& service, std::span<const Endpoint> endpoints,
-                              std::string_view near_zone);
+// It must depend on as little as possible: Envoy closes the connections of a cluster that changes.
+std::string encode_envoy_cluster(const std::string& service, bool is_http2);
+// The routes named kHostRoutes, from the services by their hosts in lower case. Any other Host
+// header is taken for the exact name of a cluster.
+std::string encode_host_routes(const std::map<std::string, std::string>& services);
+
+struct Assignment {
+  std::span<const Endpoint> endpoints{};  // no address may be there twice, or also in `leaving`
+  // Endpoints outside this zone get requests only while none within it works. It must be empty or
+  // the zone of an endpoint.
+  std::string_view near_zone{};
+  bool has_metadata = false;
+  std::span<const Endpoint> leaving{};  // these are marked as unhealthy, and get no requests
+};
+std::string encode_assignment(const std::string& service, const Assignment& content);
 
 // What a client needs to acknowledge a response.
 struct ResponseHead {

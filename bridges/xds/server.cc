@@ -78,6 +78,13 @@ grpc::Status status_of(const Error& error) {
   return {grpc::RESOURCE_EXHAUSTED, error.message};
 }
 
+// Hands the bytes to gRPC without a copy.
+grpc::Slice slice_of_response(std::string response) {
+  auto* const owned = new std::string(std::move(response));
+  return {owned->data(), owned->size(), [](void* text) { delete static_cast<std::string*>(text); },
+          owned};
+}
+
 // One call of a client. It lives until gRPC has reported the end of all its operations.
 struct Call {
   enum class Step : std::uint8_t { accept, read, write, finish };
@@ -274,11 +281,11 @@ class XdsServer {
   // Writes the call's next response or, after the last one, its status.
   void write(Call& call) {
     if (call.is_writing || call.is_finishing) return;
-    if (const auto response = ads().take_response(BootClock::now(), call.id)) {
-      const grpc::Slice bytes(*response);
+    if (auto response = ads().take_response(BootClock::now(), call.id)) {
+      const grpc::Slice bytes = slice_of_response(*std::move(response));
       call.is_writing = true;
       call.stream.Write(grpc::ByteBuffer(&bytes, 1), call.begin(call.written));
-    } else if (call.ending) {
+    } else if (call.ending && !ads().is_waiting(call.id)) {
       call.is_finishing = true;
       call.stream.Finish(*call.ending, call.begin(call.finished));
     }
@@ -293,12 +300,14 @@ class XdsServer {
 
   void carry_out() {
     if (is_closed_) return;
-    for (const StreamId id : ads().take_due()) write(*calls_.at(id));
     for (const auto& [id, why] : ads().take_ended()) {
       const auto found = calls_.find(id);
       if (found == calls_.end()) continue;
       end(*found->second, status_of(why));
       write(*found->second);
+    }
+    for (auto due = ads().take_due(); !due.empty(); due = ads().take_due()) {
+      for (const StreamId id : due) write(*calls_.at(id));
     }
     for (Lookup& lookup : ads().take_lookups(BootClock::now())) {
       lookups_.ask(std::move(lookup.host), lookup.is_first);

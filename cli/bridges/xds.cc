@@ -1,9 +1,13 @@
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <unistd.h>
 
+#include "conclave/base/text/text.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/verb_table.h"
@@ -17,7 +21,8 @@ constexpr Flag kXdsFlags[] = {
     {.name = "listen",
      .kind = FlagKind::text,
      .fallback = "127.0.0.1:18000",
-     .help = "address for the clients; with --bootstrap, where they reach it",
+     .help = "HOST:PORT to serve on; with --bootstrap, the addresses of all bridges, separated by "
+             "commas",
      .input = InputKind::word},
     kListenMetricsFlag,
     kCertFileFlag,
@@ -28,6 +33,11 @@ constexpr Flag kXdsFlags[] = {
     {.name = "bootstrap",
      .kind = FlagKind::text,
      .help = "grpc or envoy: print the file that such a client needs, and exit"},
+    {.name = "envoy-listen",
+     .kind = FlagKind::text,
+     .help = "with --bootstrap envoy: IP:PORT of Envoy's listener (without it: 127.0.0.1:10000)",
+     .input = InputKind::word,
+     .needs = "bootstrap"},
     {.name = "id",
      .kind = FlagKind::text,
      .help = "with --bootstrap: the client's name in the log (without it: the host's name)",
@@ -57,40 +67,71 @@ constexpr Flag kXdsFlags[] = {
 };
 
 constexpr std::string_view kXdsDetails =
-    "Serves the registry by xDS (ADS, state of the world). Envoy gets a cluster for each service;\n"
-    "a gRPC client dials xds:///SERVICE, with GRPC_XDS_BOOTSTRAP naming its bootstrap file.\n"
+    "Serves the registry by xDS (ADS, state of the world). Envoy gets a cluster for each service.\n"
+    "A gRPC client dials xds:///SERVICE, and finds its bootstrap file in GRPC_XDS_BOOTSTRAP.\n"
     "\n"
-    "Clients get only the instances that get requests, and heed their weights. A client with a\n"
-    "zone uses other zones only while no instance of its own works. Host names are looked up\n"
-    "here. An update that a client rejects is reported on stderr, with its reason.\n"
+    "Clients use only the instances that are up, in proportion to their weights. A client that\n"
+    "has a zone uses other zones only while no instance in its own zone works. Envoy speaks\n"
+    "HTTP/2 to a service whose instances have --meta protocol=grpc or --meta protocol=http2.\n"
     "\n"
-    "The port opens once the registry has been read. While the store is unreachable, the last\n"
-    "answers stay; while the bridge is, clients keep what they have.";
+    "The bridge opens its port once it has read the registry. While the cluster or the bridge is\n"
+    "unreachable, clients keep the instances that they know. If a client rejects an update, the\n"
+    "bridge prints the reason on stderr.";
 
 struct BootstrapFlags {
   std::string (*make_file)(const xds::BootstrapOptions&);
   xds::BootstrapOptions options;
 };
 
+Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
+  const std::string list = arguments.text("listen");
+  std::vector<HostPort> bridges;
+  for (const std::string_view item : items_of(list, ',')) {
+    const std::string address(trimmed(item));
+    if (address.empty()) continue;
+    const Result<Url> url = parse_url("http://" + address);
+    if (!url || url->port == 0 || is_wildcard_host(url->host)) {
+      return Error{Errc::invalid_argument,
+                   "--bootstrap needs the address at which clients reach the bridge as --listen, "
+                   "not " +
+                       address};
+    }
+    HostPort bridge{url->host, url->port};
+    if (std::ranges::find(bridges, bridge) == bridges.end()) bridges.push_back(std::move(bridge));
+  }
+  if (bridges.empty()) return Error{Errc::invalid_argument, "--listen names no address"};
+  return bridges;
+}
+
+Result<HostPort> envoy_listener(const Arguments& arguments) {
+  if (!arguments.has("envoy-listen")) return xds::BootstrapOptions().listener;
+  if (arguments.text("bootstrap") != "envoy") {
+    return Error{Errc::invalid_argument, "--envoy-listen needs --bootstrap envoy"};
+  }
+  const Result<Url> url = listen_url(arguments, "envoy-listen");
+  if (!url) return url.error();
+  if (!is_bindable_host(url->host)) {
+    return Error{Errc::invalid_argument, "--envoy-listen needs an IP address, not " + url->host};
+  }
+  return HostPort{url->host == "localhost" ? "127.0.0.1" : url->host, url->port};
+}
+
 Result<BootstrapFlags> xds_bootstrap_flags(const Arguments& arguments) {
-  const Result<Url> listen = listen_url(arguments);
-  if (!listen) return listen.error();
-  const Url& url = *listen;
   const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
   const std::string kind = arguments.text("bootstrap");
   if (kind != "grpc" && kind != "envoy") return wrong("--bootstrap is grpc or envoy, not " + kind);
-  if (url.port == 0 || is_wildcard_host(url.host)) {
-    return wrong(
-        "--bootstrap needs the address at which clients reach the bridge as --listen, not " +
-        url.address());
-  }
+  const Result<std::vector<HostPort>> bridges = bridge_addresses(arguments);
+  if (!bridges) return bridges.error();
+  const Result<HostPort> listener = envoy_listener(arguments);
+  if (!listener) return listener.error();
   if (arguments.has("trusted-ca-file") && !arguments.has("client-cert")) {
     return wrong("with --trusted-ca-file, a client needs --client-cert and --client-key");
   }
   std::array<char, 256> host{};
   ::gethostname(host.data(), host.size() - 1);
   const xds::BootstrapOptions options{
-      .bridge = {url.host, url.port},
+      .bridges = *bridges,
+      .listener = *listener,
       .node = arguments.text("id").empty() ? host.data() : arguments.text("id"),
       .zone = arguments.text("zone"),
       .has_tls = arguments.has("cert-file") || arguments.has("client-cacert") ||
@@ -122,6 +163,7 @@ constexpr VerbRow kXdsRows[] = {
       .summary = "serve the services to Envoy and to gRPC clients",
       .details = kXdsDetails,
       .example = "  conclave xds --listen 10.0.0.2:18000 --listen-metrics 10.0.0.2:18001\n"
+                 "  conclave xds --listen 10.0.0.2:18000,10.0.0.3:18000 --bootstrap envoy\n"
                  "  conclave xds --listen 10.0.0.2:18000 --bootstrap grpc --zone rack-1",
       .flags = kXdsFlags},
      run_xds},

@@ -1,6 +1,6 @@
 """The guarantees of docs/gateways.md, as a table: each configuration, and each way to take an instance out.
 
-The backends keep serving throughout, so a request that reaches one too late shows. Envoy's rows are in tests/xds.
+The backends keep serving throughout, so a request that reaches one too late shows. envoy_test.py has Envoy's rows.
 """
 import dataclasses
 import sys

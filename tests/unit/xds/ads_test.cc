@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/xds/bootstrap.h"
+#include "conclave/xds/clusters.h"
 #include "conclave/xds/envoy.pb.h"
 #include "conclave/xds/unfinished_requests.h"
 
@@ -63,19 +63,162 @@ TEST_F(AdsTest, AStartBesideAWipedStoreEmptiesNobodyAtOnce) {
   EXPECT_TRUE(responds());
 }
 
-TEST(EnvoyTest, ManyRequestsMayBeRetriedAtOnce) {
+std::shared_ptr<const DirectoryView> view_of(const std::vector<Instance>& instances) {
+  std::map<std::string, std::vector<InstancePointer>> by_service;
+  for (const Instance& instance : instances) {
+    by_service[instance.service].push_back(
+        std::make_shared<const KnownInstance>(KnownInstance{.instance = instance}));
+  }
+  DirectoryView::Services services;
+  for (auto& [name, known] : by_service) {
+    services.emplace(name, std::make_shared<const ServiceView>(std::move(known)));
+  }
+  return std::make_shared<const DirectoryView>(DirectoryView(1, std::move(services), {}));
+}
+
+Instance web_at(int port, InstanceStatus status = InstanceStatus::up) {
+  const std::string text = std::to_string(port);
+  return {.service = "web", .id = text, .address = "10.0.0.1:" + text, .status = status};
+}
+
+template <class Resource>
+Resource first_resource(const std::string& bytes) {
   wire::DiscoveryResponse response;
-  ASSERT_TRUE(response.ParseFromString(encode_resource(Type::cluster, "web")));
-  wire::Cluster cluster;
-  ASSERT_TRUE(cluster.ParseFromString(response.resources(0).value()));
-  ASSERT_EQ(cluster.circuit_breakers().thresholds_size(), 1);
-  EXPECT_GE(cluster.circuit_breakers().thresholds(0).max_retries().value(), 1024U);
+  Resource resource;
+  EXPECT_TRUE(response.ParseFromString(bytes) && response.resources_size() > 0 &&
+              resource.ParseFromString(response.resources(0).value()));
+  return resource;
+}
+
+// All responses that are due, such as "2 1:unhealthy@1 | 2 |": ports, with priorities above 0.
+std::string assignments_sent(Ads& ads, StreamId id) {
+  std::string text;
+  while (const auto response = ads.take_response({}, id)) {
+    ads.on_written(id);
+    const auto assignment = first_resource<wire::ClusterLoadAssignment>(*response);
+    for (const auto& locality : assignment.endpoints()) {
+      for (const auto& one : locality.lb_endpoints()) {
+        text += std::to_string(one.endpoint().address().socket_address().port_value());
+        text += one.health_status() == 2 ? ":unhealthy" : "";
+        text += one.metadata().empty() ? "" : ":metadata";
+        text += locality.priority() > 0 ? "@" + std::to_string(locality.priority()) + " " : " ";
+      }
+    }
+    text += assignment.has_policy() ? "drop | " : "| ";
+  }
+  return text;
+}
+
+TEST_F(AdsTest, EnvoyLearnsThatAnEndpointIsUnhealthyBeforeItIsLeftOut) {
+  ads_.show(view_of({web_at(1), web_at(2), web_at(3), web_at(4, InstanceStatus::down)}));
+  ask({.names = {"web"}, .user_agent = "envoy"});
+  EXPECT_EQ(assignments_sent(ads_, 1), "3 2 1 | ");
+  // A slow client skips the state in between.
+  ads_.show(view_of({web_at(1, InstanceStatus::draining), web_at(2), web_at(3)}));
+  ads_.show(view_of({web_at(3)}));
+  EXPECT_EQ(assignments_sent(ads_, 1), "3 2:unhealthy@1 1:unhealthy@1 | 3 | ");
+  ads_.show(view_of({web_at(3, InstanceStatus::down)}));
+  EXPECT_EQ(assignments_sent(ads_, 1), "3:unhealthy drop | | ");
+}
+
+TEST_F(AdsTest, AnEnvoyThatReconnectsLearnsWhatHasLeftMeanwhile) {
+  ads_.show(view_of({web_at(1), web_at(2, InstanceStatus::down)}));
+  ask({.names = {"web"}, .version = "1-ab", .user_agent = "envoy"});
+  EXPECT_EQ(assignments_sent(ads_, 1), "1 2:unhealthy@1 | 1 | ");
+}
+
+TEST_F(AdsTest, GrpcClientsGetNeitherMetadataNorEndpointsThatLeave) {
+  Instance canary = web_at(1);
+  canary.tags = {"canary"};
+  ads_.show(view_of({canary, web_at(2)}));
+  ask({.names = {"web"}, .user_agent = "gRPC Go"});
+  EXPECT_EQ(assignments_sent(ads_, 1), "2 1 | ");
+  ads_.show(view_of({canary}));
+  EXPECT_EQ(assignments_sent(ads_, 1), "1 | ");
+  ads_.open(now_, 2, "envoy");
+  ads_.on_request(2, encode({.type_url = std::string(url_of(Type::assignment)), .names = {"web"}}));
+  EXPECT_EQ(assignments_sent(ads_, 2), "1:metadata | ");
+}
+
+class AdsWithoutRoomTest : public ::testing::Test {
+ protected:
+  AdsWithoutRoomTest() {
+    std::vector<Instance> instances(1000);
+    for (int i = 0; Instance & instance : instances) instance = web_at(1000 + i++);
+    ads_.show(view_of(instances));
+    for (const StreamId id : {1U, 2U, 3U, 4U}) {
+      ads_.open(now_, id, "peer");
+      ads_.on_request(id, encode({.type_url = std::string(url_of(Type::assignment)),
+                                  .names = {id < 4 ? "web" : "small"}}));
+    }
+  }
+  std::vector<StreamId> served() {
+    std::vector<StreamId> ids;
+    for (auto due = ads_.take_due(); !due.empty(); due = ads_.take_due()) {
+      for (const StreamId id : due) {
+        if (ads_.take_response(now_, id)) ids.push_back(id);
+      }
+    }
+    return ids;
+  }
+
+  Instant now_{1h};
+  Ads ads_{now_, view_of({}), {.unread_bytes = 10'000}};
+};
+
+TEST_F(AdsWithoutRoomTest, LargeResponsesTakeTurnsAndNobodyIsEnded) {
+  EXPECT_EQ(served(), (std::vector<StreamId>{1, 4}));
+  ads_.on_written(1);
+  EXPECT_EQ(served(), std::vector<StreamId>{2});
+  ads_.close(2);
+  EXPECT_EQ(served(), std::vector<StreamId>{3});
+  EXPECT_EQ(ads_.counts().ended, 0U);
+}
+
+TEST_F(AdsWithoutRoomTest, OnlyAClientThatBlocksTheOthersIsEndedEarly) {
+  served();
+  ads_.on_timer(now_ += 10s);
+  const auto ended = ads_.take_ended();
+  ASSERT_EQ(ended.size(), 1U);
+  EXPECT_EQ(ended.at(0).first, 1U);
+  EXPECT_EQ(served(), std::vector<StreamId>{2});
+}
+
+TEST(EnvoyTest, MostInstancesChooseTheProtocol) {
+  Clusters clusters;
+  Instance grpc = web_at(1);
+  grpc.metadata["protocol"] = "gRPC";
+  const auto is_http2 = [&clusters](const std::vector<Instance>& instances) {
+    clusters.show("web", *view_of(instances)->service("web"));
+    const auto cluster = first_resource<wire::Cluster>(clusters.all().bytes);
+    EXPECT_GE(cluster.circuit_breakers().thresholds(0).max_retries().value(), 1024U);
+    return cluster.typed_extension_protocol_options_size() == 1;
+  };
+  EXPECT_TRUE(is_http2({grpc, web_at(2, InstanceStatus::down)}));
+  EXPECT_TRUE(clusters.take_notes().empty());
+  EXPECT_FALSE(is_http2({grpc, web_at(2)}));
+  EXPECT_EQ(clusters.take_notes().size(), 1U);
+}
+
+TEST(EnvoyTest, AHostLeadsToOneServiceOrNeedsTheExactName) {
+  Clusters clusters;
+  for (const char* name : {"shop/Cart", "Mail", "web", "Web", "Conclave-xds", "*"}) {
+    clusters.show(name, *view_of({web_at(1)})->service("web"));
+  }
+  const auto routes = first_resource<wire::RouteConfiguration>(clusters.host_routes().bytes);
+  std::string text;
+  for (const auto& host : routes.virtual_hosts()) {
+    text += host.domains(0) + ">";
+    for (const auto& route : host.routes()) text += route.route().cluster();
+    text += " ";
+  }
+  EXPECT_EQ(text, "conclave-xds> ->* mail>Mail shop-cart>shop/Cart *> ");
 }
 
 TEST(EnvoyTest, ARetryAvoidsTheInstancesAndTheZoneThatHaveFailed) {
-  const std::string file = envoy_bootstrap({.bridge = {"127.0.0.1", 18'000}});
-  EXPECT_NE(file.find("PreviousHostsPredicate"), file.npos);
-  EXPECT_NE(file.find("PreviousPrioritiesConfig"), file.npos);
+  const std::string routes = encode_host_routes({});
+  EXPECT_NE(routes.find("PreviousHostsPredicate"), routes.npos);
+  EXPECT_NE(routes.find("PreviousPrioritiesConfig"), routes.npos);
 }
 
 class UnfinishedRequestsTest : public ::testing::Test {
