@@ -86,6 +86,8 @@ constexpr Parameter kParameters[] = {
     {"w29-services", 1'000, 20, "of 100 instances each, in the second row"},
     {"w29-subscribers", 1'000, 50, "a tenth of them follow the service that changes"},
     {"w29-changes", 500, 20, "of one instance, one after the other"},
+    {"w29-large-instances", 10'000, 1'000, "of the one service in the last row"},
+    {"w29-large-streams", 10'000, 50, "that follow that service"},
     {"w30-waiters", 5'000, 20, "processes that wait for a lock, then for one of 10 permits"},
     {"w30-handovers", 2'000, 50, "from one of them to the next"},
     {"w30-members", 400, 8, "of a group that shares shards"},

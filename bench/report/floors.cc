@@ -62,6 +62,7 @@ constexpr Floor kFloors[] = {
     {"W29/", kTail, ours_at_most, 100'000},
     {"W29/", "times the CPU", ours_at_most, 1.5},
     {"W29/", "watches", ours_at_most, 1},
+    {"W29/large", "ended streams", ours_at_most, 0},
     {"W31/", kTimesBetterPeer, ours_at_least, 2},
     {"W31/lock-1", kLessCpuThanGo, ours_at_least, kHalf},
     {"W31/etcd-2", kTimesGo, ours_at_least, 25},  // the first floor that fits counts

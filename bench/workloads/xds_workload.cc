@@ -36,7 +36,8 @@ class Subscriber final : public StreamHandler {
     ++responses_;
     ask(*head);
   }
-  void on_end(const Status&) override {}
+  void on_end(const Status&) override { is_ended_ = true; }
+  bool is_ended() const { return is_ended_; }
 
  private:
   void ask(const xds::ResponseHead& seen) {
@@ -52,17 +53,18 @@ class Subscriber final : public StreamHandler {
   Connection::Stream* stream_;
   std::string service_;
   std::int64_t& responses_;
+  bool is_ended_ = false;
 };
 
 std::string xds_service(std::int64_t number) {
   return "service-" + std::to_string(number);
 }
 
-// Writes the first `count` instances of a service.
-Result<void> put_instances(Rig& rig, std::int64_t service, std::int64_t count,
-                           std::int64_t weight) {
+// Writes `count` instances of a service, at most a transaction's 128.
+Result<void> put_instances(Rig& rig, std::int64_t service, std::int64_t count, std::int64_t weight,
+                           std::int64_t first = 0) {
   etcdserverpb::TxnRequest txn;
-  for (std::int64_t i = 0; i < count; ++i) {
+  for (std::int64_t i = first; i < first + count; ++i) {
     auto& put = *txn.add_success()->mutable_request_put();
     put.set_key(registry::instance_key(xds_service(service), std::to_string(i)));
     put.set_value(
@@ -72,39 +74,57 @@ Result<void> put_instances(Rig& rig, std::int64_t service, std::int64_t count,
   return answer ? Result<void>() : answer.error();
 }
 
-// A tenth of the subscribers follow the service that changes.
-Result<Row> measure_xds(Rig& rig, std::int64_t services) {
-  const test::FreshDirectory directory;
-  const std::uint16_t port = test::free_port();
-  test::Process bridge(
-      {std::filesystem::read_symlink("/proc/self/exe").replace_filename("conclave"), "xds",
-       "--endpoints", "127.0.0.1:" + std::to_string(rig.server().port()), "--command-timeout", "2m",
-       "--listen", "127.0.0.1:" + std::to_string(port)},
-      directory.path() + "/log");
-  if (!test::wait_until([&] { return bridge.output().find("serves xDS") != std::string::npos; },
-                        kXdsLimit)) {
+// A `conclave xds` with its subscribers, each on a connection of its own.
+struct XdsStage {
+  explicit XdsStage(Rig& measured)
+      : rig(measured),
+        bridge({std::filesystem::read_symlink("/proc/self/exe").replace_filename("conclave"), "xds",
+                "--endpoints", "127.0.0.1:" + std::to_string(rig.server().port()),
+                "--command-timeout", "2m", "--listen", "127.0.0.1:" + std::to_string(port)},
+               directory.path() + "/log") {}
+
+  Result<void> await_bridge() {
+    const auto serves = [this] { return bridge.output().find("serves xDS") != std::string::npos; };
+    if (test::wait_until(serves, kXdsLimit)) return {};
     return failure("W29: the bridge does not serve: " + bridge.output());
   }
-  const std::int64_t count = rig.parameter("w29-subscribers");
-  const std::int64_t concerned = std::max<std::int64_t>(count / 10, 1);
-  std::int64_t of_changed = 0;
-  std::int64_t of_others = 0;
-  std::deque<Subscriber> subscribers;
-  std::deque<std::unique_ptr<Connection>> connections;  // closed before their handlers go
-  for (std::int64_t i = 0; i < count; ++i) {
+
+  Result<void> subscribe(std::int64_t service, std::int64_t& responses) {
     auto connection = Connection::open(rig.loop(), port);
     if (!connection) return connection.error();
     connections.push_back(*std::move(connection));
-    subscribers.emplace_back(*connections.back(),
-                             xds_service(i < concerned ? 0 : 1 + i % (services - 1)),
-                             i < concerned ? of_changed : of_others);
+    subscribers.emplace_back(*connections.back(), xds_service(service), responses);
+    return {};
+  }
+
+  Rig& rig;
+  const test::FreshDirectory directory;
+  const std::uint16_t port = test::free_port();
+  test::Process bridge;
+  std::deque<Subscriber> subscribers;
+  std::deque<std::unique_ptr<Connection>> connections;  // closed before their handlers go
+};
+
+// A tenth of the subscribers follow the service that changes.
+Result<Row> measure_xds(Rig& rig, std::int64_t services) {
+  std::int64_t of_changed = 0;
+  std::int64_t of_others = 0;
+  XdsStage stage(rig);
+  if (Result<void> serves = stage.await_bridge(); !serves) return serves.error();
+  const std::int64_t count = rig.parameter("w29-subscribers");
+  const std::int64_t concerned = std::max<std::int64_t>(count / 10, 1);
+  for (std::int64_t i = 0; i < count; ++i) {
+    const Result<void> subscribed = i < concerned
+                                        ? stage.subscribe(0, of_changed)
+                                        : stage.subscribe(1 + i % (services - 1), of_others);
+    if (!subscribed) return subscribed.error();
   }
   if (!rig.loop().run([&] { return of_changed + of_others == count; }, kXdsLimit)) {
     return failure("W29: not every subscriber gets its first assignment");
   }
   LatencyHistogram latencies;
   const std::int64_t changes = rig.parameter("w29-changes");
-  const double cpu_before = process_cpu_seconds(bridge.pid());
+  const double cpu_before = process_cpu_seconds(stage.bridge.pid());
   for (std::int64_t i = 1; i <= changes; ++i) {
     const TimePoint made = Clock::now();
     if (Result<void> put = put_instances(rig, 0, 1, 1 + i % 2); !put) return put.error();
@@ -115,7 +135,7 @@ Result<Row> measure_xds(Rig& rig, std::int64_t services) {
   }
   if (of_others != count - concerned) return failure("W29: other subscribers get responses");
   if (Result<void> put = put_instances(rig, 0, 1, 100); !put) return put.error();
-  const double cpu_us = (process_cpu_seconds(bridge.pid()) - cpu_before) * 1e6;
+  const double cpu_us = (process_cpu_seconds(stage.bridge.pid()) - cpu_before) * 1e6;
   double watches = 0;
   const auto is_told = [&] {
     watches = test::metric_at(rig.server().port(), "etcd_debugging_mvcc_watcher_total");
@@ -130,12 +150,45 @@ Result<Row> measure_xds(Rig& rig, std::int64_t services) {
               {"bridge CPU", "µs/change", cpu_us / static_cast<double>(changes), Better::lower}}};
 }
 
+// All streams follow one large service, and connect at once, as after a restart of the bridge.
+Result<Row> measure_xds_crowd(Rig& rig, std::int64_t service) {
+  const std::int64_t instances = rig.parameter("w29-large-instances");
+  for (std::int64_t first = 0; first < instances; first += kXdsInstancesOfService) {
+    const std::int64_t count = std::min(kXdsInstancesOfService, instances - first);
+    if (Result<void> put = put_instances(rig, service, count, 100, first); !put) return put.error();
+  }
+  std::int64_t responses = 0;
+  XdsStage stage(rig);
+  if (Result<void> serves = stage.await_bridge(); !serves) return serves.error();
+  const std::int64_t streams = rig.parameter("w29-large-streams");
+  for (std::int64_t i = 0; i < streams; ++i) {
+    if (Result<void> made = stage.subscribe(service, responses); !made) return made.error();
+  }
+  const auto ended = [&stage] {
+    return std::ranges::count_if(stage.subscribers, &Subscriber::is_ended);
+  };
+  if (!rig.loop().run([&] { return responses == streams; }, kXdsLimit)) {
+    return failure("W29: not every stream gets the large service: " + stage.bridge.output());
+  }
+  const TimePoint made = Clock::now();
+  if (Result<void> put = put_instances(rig, service, 1, 100, instances); !put) return put.error();
+  if (!rig.loop().run([&] { return responses == 2 * streams; }, kXdsLimit) && ended() == 0) {
+    return failure("W29: a change of the large service does not reach every stream");
+  }
+  const std::chrono::duration<double, std::milli> took = Clock::now() - made;
+  return Row{"W29/large",
+             std::to_string(streams) + " streams on one service of " + std::to_string(instances) +
+                 " instances",
+             {{"to the last stream", "ms", took.count(), Better::lower},
+              {"ended streams", "", static_cast<double>(ended()), Better::lower}}};
+}
+
 }  // namespace
 
 Result<std::vector<Row>> run_xds_bridge(Rig& rig) {
   if (Result<void> connected = rig.connect(1); !connected) return connected.error();
   std::vector<Row> rows;
-  rows.reserve(2);
+  rows.reserve(3);
   std::int64_t filled = 0;
   for (const std::int64_t services :
        {std::int64_t{10}, std::max<std::int64_t>(rig.parameter("w29-services"), 11)}) {
@@ -150,6 +203,9 @@ Result<std::vector<Row>> run_xds_bridge(Rig& rig) {
   const double growth =
       rows.back().metrics.back().value / std::max(rows.front().metrics.back().value, 1.0);
   rows.back().metrics.push_back({"times the CPU", "x", growth, Better::lower});
+  Result<Row> crowd = measure_xds_crowd(rig, filled);
+  if (!crowd) return crowd.error();
+  rows.push_back(*std::move(crowd));
   return rows;
 }
 
