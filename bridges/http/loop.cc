@@ -13,26 +13,21 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/posix/basic_stream_descriptor.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
+#include "conclave/base/os/resolver.h"
+#include "conclave/http/connection.h"
 #include "conclave/http/request_reader.h"
 #include "conclave/tls/tls_socket.h"
 
 namespace conclave::http {
 namespace detail {
-
-namespace asio = boost::asio;
-using Descriptor = asio::posix::basic_stream_descriptor<asio::io_context::executor_type>;
-using Steady = std::chrono::steady_clock;
-using Timer =
-    asio::basic_waitable_timer<Steady, asio::wait_traits<Steady>, asio::io_context::executor_type>;
 
 // What a connection reads or writes before the others have their turn.
 constexpr std::size_t kTurnBytes = std::size_t{64} << 10;
@@ -51,34 +46,19 @@ enum class Cause : std::uint8_t {
 constexpr std::array<std::string_view, 6> kCauses = {"slow_request", "unread_answer", "connections",
                                                      "memory",       "handshake",     "error"};
 
-struct Connection : std::enable_shared_from_this<Connection> {
-  enum class State : std::uint8_t { handshake, idle, reading, waiting, writing, lingering, closed };
-
-  Connection(asio::io_context& io, const Limits& limits)
-      : events(io), timer(io), reader(limits.head_bytes_max, limits.body_bytes_max) {}
-
-  std::unique_ptr<Socket> socket;
-  SSL* ssl = nullptr;  // belongs to `socket`
-  Descriptor events;   // borrows the descriptor of `socket`
-  Timer timer;
-  RequestReader reader;
-  State state = State::reading;
-  // Waits and timers of an earlier epoch have no effect, even if they were due already.
-  std::uint64_t wait_epoch = 0;
-  std::uint64_t timer_epoch = 0;
-  Steady::time_point progress_at = Steady::now();
-  std::size_t charged_bytes = 0;  // of `reader`
-
-  std::uint64_t request = 0;
-  Framing framing;
-  std::function<void()> expired;
-  std::function<void()> gone;
-
-  std::string unsent;  // TLS must be offered the same bytes again
-  std::shared_ptr<const Body> body;
-  std::size_t piece = 0;
-  std::size_t piece_offset = 0;
-};
+// Empty if the client has left already.
+std::string peer_ip_of(int fd) {
+  SocketAddress peer{.size = sizeof(sockaddr_storage)};
+  std::array<char, NI_MAXHOST> text{};
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0 ||
+      ::getnameinfo(peer.get(), peer.size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) !=
+          0) {
+    return "";
+  }
+  // A socket for both families shows an IPv4 client as ::ffff:10.0.0.7.
+  const std::string ip = text.data();
+  return ip.find('.') == std::string::npos ? ip : ip.substr(ip.rfind(':') + 1);
+}
 
 class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop> {
   using State = Connection::State;
@@ -145,6 +125,12 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
     });
   }
 
+  void on_half_close(std::uint64_t request, std::function<void()> half_closed) override {
+    post([this, request, half_closed = std::move(half_closed)] {
+      if (const auto connection = find(request)) connection->half_closed = half_closed;
+    });
+  }
+
   void add_metrics(MetricsText& text) const override {
     text.gauge("conclave_http_connections", "Open connections.", connection_count_);
     text.gauge("conclave_http_waiting_requests", "Requests without an answer yet.", waiting_count_);
@@ -180,6 +166,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
 
   void open(int fd) {
     const auto connection = std::make_shared<Connection>(io_, limits_);
+    connection->peer_ip = peer_ip_of(fd);
     if (tls_) {
       tls::Ssl ssl = tls_->accept(fd);
       // The context would agree to HTTP/2. Without an agreement, clients speak HTTP/1.1.
@@ -286,6 +273,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
     }
     charge_input(connection);
     if (auto* complete = std::get_if<RequestReader::Complete>(&step)) {
+      complete->request.peer_ip = connection.peer_ip;
       return hand_over(connection, *complete);
     }
     if (const auto* refused = std::get_if<RequestReader::Refused>(&step)) {
@@ -329,6 +317,9 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
   // Reads only to learn when the client leaves.
   void notice_end(Connection& connection) {
     const Socket::Received received = connection.socket->receive(scratch_);
+    if (received.is_end && connection.half_closed) {
+      return std::exchange(connection.half_closed, nullptr)();
+    }
     if (received.is_end) return close(connection);
     if (connection.state == State::waiting) {
       connection.reader.add({scratch_.data(), received.bytes});
@@ -345,6 +336,7 @@ class AsioLoop final : public Loop, public std::enable_shared_from_this<AsioLoop
     waiting_.erase(std::exchange(connection.request, 0));
     waiting_count_ = static_cast<int>(waiting_.size());
     connection.expired = nullptr;
+    connection.half_closed = nullptr;
     return std::exchange(connection.gone, nullptr);
   }
 

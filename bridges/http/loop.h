@@ -29,6 +29,7 @@ class Loop {
   virtual void answer(std::uint64_t request, Response response) = 0;
   virtual void after(std::uint64_t request, Duration time, std::function<void()> expired) = 0;
   virtual void on_gone(const std::shared_ptr<Exchange>& exchange, std::function<void()> gone) = 0;
+  virtual void on_half_close(std::uint64_t request, std::function<void()> half_closed) = 0;
 };
 
 // What the copies of a Reply share.

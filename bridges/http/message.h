@@ -19,6 +19,7 @@ struct Request {
   Fields query{};        // decoded; "?stale" has an empty value
   Fields headers{};      // names in lower case
   std::string body{};
+  std::string peer_ip{};  // of the client, or of a proxy in between
 
   // The first value of that name.
   std::optional<std::string_view> parameter(std::string_view name) const;

@@ -48,6 +48,12 @@ void Reply::on_gone(std::function<void()> gone) const {
   if (const auto loop = exchange_->loop.lock()) loop->on_gone(exchange_, std::move(gone));
 }
 
+void Reply::on_half_close(std::function<void()> half_closed) const {
+  if (const auto loop = exchange_->loop.lock()) {
+    loop->on_half_close(exchange_->request, std::move(half_closed));
+  }
+}
+
 Result<std::unique_ptr<Server>> Server::bind(ServerOptions options) {
   std::unique_ptr<tls::ServerContext> context;
   if (options.tls) {

@@ -60,6 +60,10 @@ class Reply {
   // Calls `gone` on the server's thread if the request ends without its answer: the client has
   // left, or too many wait, or the server stops. Never from within this call.
   void on_gone(std::function<void()> gone) const;
+  // A client that has closed only its sending half looks like one that has left. After this call,
+  // from within the handler, such a connection stays open for the answer, and `half_closed` is
+  // called on the server's thread. Answer soon then, because nobody may be there any more.
+  void on_half_close(std::function<void()> half_closed) const;
 
  private:
   std::shared_ptr<Exchange> exchange_;
