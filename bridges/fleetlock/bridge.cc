@@ -5,15 +5,21 @@
 
 #include "conclave/base/os/stop.h"
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/windows.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::fleetlock {
 namespace {
 
 constexpr std::chrono::seconds kAnswerTimeMax(24);
+constexpr std::chrono::seconds kZoneCheckInterval(10);
 
 RolloutRequest request_of(const Call& call) {
-  return {.id = call.id, .zone = call.zone, .standing_only = true};
+  return {.id = call.id,
+          .zone = call.zone,
+          .standing_only = true,
+          .use_plan_zone = true,
+          .address = call.address};
 }
 
 }  // namespace
@@ -22,7 +28,8 @@ struct Bridge::Job {
   Call call;
   http::Reply reply;
   Instant poll_until;
-  std::stop_token over;  // nobody waits for the answer any more
+  std::stop_token over;       // nobody waits for the answer any more
+  std::stop_token poll_over;  // that, or the client may have left
 };
 
 void Bridge::handle(const http::Request& request, const http::Reply& reply) {
@@ -34,13 +41,21 @@ void Bridge::handle(const http::Request& request, const http::Reply& reply) {
         error_response(400, "unknown_group", "the group " + call->group + " is not in --groups"));
   }
   std::stop_source over;
-  reply.on_gone([over]() mutable { over.request_stop(); });
-  reply.after(kAnswerTimeMax, [over, reply]() mutable {
+  std::stop_source poll_over;
+  auto end = [over, poll_over]() mutable {
     over.request_stop();
+    poll_over.request_stop();
+  };
+  reply.on_gone(end);
+  // Such a client gets an answer, but no long poll: if it has left, it would take a permit unaware.
+  reply.on_half_close([poll_over]() mutable { poll_over.request_stop(); });
+  reply.after(kAnswerTimeMax, [end, reply]() mutable {
+    end();
     reply.send(error_response(503, "unknown_outcome", "the store has not answered; ask again"));
   });
-  const auto job = std::make_shared<Job>(
-      Job{*std::move(call), reply, BootClock::now() + options_.long_poll, over.get_token()});
+  const auto job =
+      std::make_shared<Job>(Job{*std::move(call), reply, BootClock::now() + options_.long_poll,
+                                over.get_token(), poll_over.get_token()});
   const bool is_taken = job->call.kind == Call::Kind::pre_reboot
                             ? asks_.run([this, job] { ask(job); })
                             : releases_.run([this, job] { release(*job); });
@@ -51,23 +66,58 @@ void Bridge::ask(const std::shared_ptr<Job>& job) {
   if (job->over.stop_requested()) return;
   const Rollout rollout(store_, job->call.group);
   const Result<RolloutAdmission> asked = rollout.try_acquire(request_of(job->call));
-  const auto poll = [this, job, rollout] {
-    const RolloutWait wait{.stop = job->over, .deadline = job->poll_until};
-    answer(*job, rollout.acquire(request_of(job->call), wait));
+  const auto poll = [this, job, rollout, asked] {
+    if (job->poll_over.stop_requested()) return answer(*job, asked);
+    const RolloutWait wait{.stop = job->poll_over, .deadline = job->poll_until};
+    const Result<RolloutAdmission> polled = rollout.acquire(request_of(job->call), wait);
+    answer(*job, !polled && polled.error().code == Errc::cancelled ? asked : polled);
   };
   // A poll that ended before its first read would blame the store.
   const bool has_time = job->poll_until - BootClock::now() > std::chrono::milliseconds(500);
   const bool waits = asked && !asked->permit && is_worth_waiting(asked->refusal) && has_time;
   if (!waits || !polls_.run(poll)) answer(*job, asked);
+  if (asked && (asked->permit || asked->refusal.reason == RolloutReason::window_closed)) {
+    warn_of_own_zone(job->call.group);
+  }
+}
+
+// Release 0.2.0 does not record the zone that "local" stands for.
+void Bridge::warn_of_own_zone(const std::string& group) {
+  std::unique_lock lock(mutex_);
+  ZoneCheck& check = zone_checks_[group];
+  if (BootClock::now() < check.next) return;
+  check.next = BootClock::now() + kZoneCheckInterval;
+  lock.unlock();
+  const Result<RolloutTerms> terms = Rollout(store_, group).terms();
+  if (!terms || !terms->local_zone.empty()) return;
+  const auto windows = rollout::Windows::parse(terms->plan.windows, terms->plan.blackouts);
+  if (!windows || !windows->is_local()) return;
+  lock.lock();
+  if (std::exchange(check.warned_revision, terms->revision) == terms->revision) return;
+  lock.unlock();
+  options_.log.warn(group +
+                    ": the plan does not record which time zone local is, so this bridge uses its "
+                    "own; name a zone such as Europe/Berlin with: conclave rollout set " +
+                    group + " --window");
 }
 
 void Bridge::answer(const Job& job, const Result<RolloutAdmission>& asked) {
   if (!asked) return job.reply.send(response_to(job.call, asked.error()));
   const std::optional<RolloutPermit>& permit = asked->permit;
-  if (!permit) return job.reply.send(response_to(job.call, asked->refusal));
+  if (!permit) {
+    job.reply.send(response_to(job.call, asked->refusal));
+    // `rollout status` does not show these hosts, and only an operator can help them.
+    const RolloutReason reason = asked->refusal.reason;
+    if (reason == RolloutReason::not_listed || reason == RolloutReason::no_drain_host) {
+      options_.log.warn(job.call.group + ": " + job.call.host() +
+                        " is refused: " + text_of(job.call, asked->refusal));
+    }
+    return;
+  }
   if (!permit->resumed) ++given_;
   job.reply.send({});
-  if (!permit->resumed) options_.log.inform(job.call.group + ": " + job.call.id + " may reboot");
+  if (!permit->resumed)
+    options_.log.inform(job.call.group + ": " + job.call.host() + " may reboot");
 }
 
 void Bridge::release(const Job& job) {
@@ -76,7 +126,7 @@ void Bridge::release(const Job& job) {
   if (!freed) return job.reply.send(response_to(job.call, freed.error()));
   if (*freed) ++returned_;
   job.reply.send({});
-  if (*freed) options_.log.inform(job.call.group + ": " + job.call.id + " is back");
+  if (*freed) options_.log.inform(job.call.group + ": " + job.call.host() + " is back");
 }
 
 void Bridge::add_metrics(MetricsText& text) const {

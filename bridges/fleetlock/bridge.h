@@ -2,7 +2,10 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -27,7 +30,7 @@ struct ServeOptions {
   http::OperatorLog log{};  // is informed of each permit that is given or given back
 };
 
-// Serves FleetLock from standing rollouts. It keeps nothing: each answer is read from the store.
+// Serves FleetLock from standing rollouts. Each answer is read from the store.
 //
 // Caveat: a permit that is given just as its client leaves stays with that id, which gets it when
 // it asks again. To take it back would be wrong if the host has asked another bridge meanwhile.
@@ -46,11 +49,18 @@ class Bridge {
   void ask(const std::shared_ptr<Job>& job);
   void answer(const Job& job, const Result<RolloutAdmission>& asked);
   void release(const Job& job);
+  void warn_of_own_zone(const std::string& group);
 
   Store& store_;
   const ServeOptions options_;
   std::atomic<std::uint64_t> given_ = 0;
   std::atomic<std::uint64_t> returned_ = 0;
+  struct ZoneCheck {
+    Instant next{};
+    std::int64_t warned_revision = 0;  // of the plan
+  };
+  std::mutex mutex_;
+  std::map<std::string, ZoneCheck> zone_checks_;  // by group; protected by mutex_
   // Apart, so that hosts which wait never hold up one that gives its permit back. A host for whose
   // long poll there is no thread is refused at once, which the protocol allows.
   http::ThreadPool polls_{256, 0};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <iterator>
 
 #include <nlohmann/json.hpp>
 
@@ -33,8 +34,12 @@ bool is_group(std::string_view name) {
 
 Result<Call, http::Response> read_call(const http::Request& request) {
   constexpr std::string_view kZone = "/zone/";
-  Call call;
-  std::string_view path = request.path;
+  Call call{.address = request.peer_ip};
+  // Some clients append "/v1/…" to a base URL that ends with a slash.
+  std::string single_slashes;
+  std::ranges::unique_copy(request.path, std::back_inserter(single_slashes),
+                           [](char one, char next) { return one == '/' && next == '/'; });
+  std::string_view path = single_slashes;
   if (const std::size_t end = path.rfind("/v1/");
       path.starts_with(kZone) && end != std::string_view::npos && end > kZone.size()) {
     call.zone = path.substr(kZone.size(), end - kZone.size());
@@ -43,7 +48,9 @@ Result<Call, http::Response> read_call(const http::Request& request) {
   if (path == "/v1/steady-state") {
     call.kind = Call::Kind::steady_state;
   } else if (path != "/v1/pre-reboot") {
-    return error_response(404, "not_found", "the paths are /v1/pre-reboot and /v1/steady-state");
+    return error_response(404, "not_found",
+                          "the paths are /v1/pre-reboot and /v1/steady-state; a base URL with a "
+                          "zone ends in /zone/NAME/, with the last slash");
   }
   if (request.method != "POST") {
     http::Response refusal = error_response(405, "method_not_allowed", "the method is POST");
@@ -79,7 +86,16 @@ http::Response error_response(int status, std::string_view kind, std::string_vie
 
 http::Response response_to(const Call& call, const RolloutRefusal& refusal) {
   if (refusal.reason == RolloutReason::no_plan) return unknown_group(call);
-  return error_response(refusal.is_final() ? 409 : 423, name_of(refusal.reason), refusal.text);
+  return error_response(refusal.is_final() ? 409 : 423, name_of(refusal.reason),
+                        text_of(call, refusal));
+}
+
+std::string text_of(const Call& call, const RolloutRefusal& refusal) {
+  if (refusal.reason != RolloutReason::no_drain_host) return refusal.text;
+  return "the plan of " + call.group +
+         " has --keep-up, which FleetLock hosts cannot honor, because they cannot be drained; "
+         "remove it with: conclave rollout set " +
+         call.group + " --keep-up none";
 }
 
 http::Response response_to(const Call& call, const Error& error) {

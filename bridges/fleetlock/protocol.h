@@ -20,8 +20,12 @@ struct Call {
   };
   Kind kind = Kind::pre_reboot;
   std::string id{};
-  std::string group{};  // the rollout's name
-  std::string zone{};   // from a base URL that ends in /zone/NAME/; the protocol has none
+  std::string group{};    // the rollout's name
+  std::string zone{};     // from a base URL that ends in /zone/NAME/; the protocol has none
+  std::string address{};  // from which the call came
+
+  // For people, since Zincati's ids are hashes: "ID (ADDRESS)".
+  std::string host() const { return address.empty() ? id : id + " (" + address + ")"; }
 };
 
 // Whether the protocol allows this name: letters, digits, "." and "-".
@@ -32,6 +36,8 @@ Result<Call, http::Response> read_call(const http::Request& request);
 
 http::Response error_response(int status, std::string_view kind, std::string_view value);
 http::Response response_to(const Call& call, const RolloutRefusal& refusal);
+// The reason, in words that fit a FleetLock host.
+std::string text_of(const Call& call, const RolloutRefusal& refusal);
 http::Response response_to(const Call& call, const Error& error);
 // For what the HTTP server refuses by itself.
 http::Response server_refusal(int status, std::string_view why);

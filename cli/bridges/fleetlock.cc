@@ -56,16 +56,18 @@ constexpr Flag kFleetLockFlags[] = {
 };
 
 constexpr std::string_view kFleetLockDetails =
-    "A lock server for Zincati (Fedora CoreOS) and other clients of the FleetLock protocol. Each\n"
-    "group is the rollout of that name, which must be standing: started without --version. Its\n"
-    "limits, windows and stops apply, and `conclave rollout status` shows its hosts.\n"
-    "  POST /v1/pre-reboot     takes the host's permit\n"
-    "  POST /v1/steady-state   gives it back, if the host has it\n"
-    "  GET /health, /metrics   of this process\n"
+    "Gives permits to reboot to Zincati (Fedora CoreOS) and other clients of the FleetLock\n"
+    "protocol. A client's group is the name of a rollout that was started without --version. That\n"
+    "rollout's limits and windows apply, and `conclave rollout status` shows the hosts.\n"
+    "\n"
+    "  POST /v1/pre-reboot     takes a permit for the host\n"
+    "  POST /v1/steady-state   gives the permit back, if the host has one\n"
+    "  GET /health, /metrics   report on this process\n"
+    "\n"
     "A client whose base URL ends in /zone/NAME/ counts towards that zone's limit.\n"
     "\n"
-    "Every answer comes within 25 s, and from the store: while that is unreachable, nobody gets a\n"
-    "permit, and nobody loses one. Several may run side by side.";
+    "The bridge answers every request within 25 s. While the cluster is unreachable, no host gets\n"
+    "a permit, and no host loses one. You can run several bridges side by side.";
 
 constexpr VerbRow kFleetLockRows[] = {
     {{.name = "fleetlock",

@@ -1,8 +1,11 @@
 """`conclave fleetlock` as curl sees it."""
 import concurrent.futures
 import json
+import os
+import socket
 import subprocess
 import time
+import unittest.mock
 
 from rig import BIN, PEERS, Rig, get
 
@@ -25,8 +28,8 @@ class OnConclaved(Rig):
 
     def curl(self, path: str, *words: str) -> tuple[int, str]:
         """The status and the error's kind."""
-        output = subprocess.run(["curl", "-sS", "--max-time", "25", "-w", "%{http_code}", "-H", "Content-Type:", *words,
-                                 f"http://127.0.0.1:{self.at}{path}"], capture_output=True, check=True).stdout
+        output = subprocess.run(["curl", "-sS", "--path-as-is", "--max-time", "25", "-w", "%{http_code}", "-H", "Content-Type:",
+                                 *words, f"http://127.0.0.1:{self.at}{path}"], capture_output=True, check=True).stdout
         if not output[:-3]:
             return int(output), ""
         error = json.loads(output[:-3])
@@ -74,7 +77,9 @@ class OnConclaved(Rig):
                          [(423, "window_closed"), OK, OK, (423, "window_closed")])
         self.do("rollout", "set", "default", "--window", "none", "--deadline", "1ms")
         self.do("rollout", "hold", "default", "b")
-        self.assertEqual([self.ask("b"), self.ask("a"), self.ask("c")], [(423, "held"), OK, (423, "stopped")])
+        self.assertEqual([self.ask("b"), self.ask("a")], [(423, "held"), OK])
+        self.until("the deadline", lambda: not self.output("get", "--prefix", "+rollout/default/s/t/h/").strip())
+        self.assertEqual(self.ask("c"), (423, "stopped"))
         self.do("rollout", "release", "default", "a")
         self.assertEqual(self.ask("a"), (409, "failed"))
         self.do("rollout", "set", "default", "--deadline", 0)
@@ -83,6 +88,50 @@ class OnConclaved(Rig):
         self.assertEqual([self.back("p"), self.ask("p")], [OK, (409, "other_machine")])
         self.do("rollout", "abort", "default")
         self.assertEqual(self.ask("c"), (409, "aborted"))
+
+    def test_doubled_slashes_and_a_client_that_closes_its_half(self) -> None:
+        def half_closed(host: str, path: str) -> int:
+            body = json.dumps({"client_params": {"id": host, "group": "default"}})
+            with socket.create_connection(("127.0.0.1", self.at), 15) as connection:
+                connection.sendall(f"POST {path} HTTP/1.1\r\n{HEADER[1]}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+                connection.shutdown(socket.SHUT_WR)
+                with connection.makefile("rb") as file:
+                    return int(file.read().split()[1])
+
+        self.serve()
+        self.do("rollout", "set", "default", "--limit", 3, "--zone-limit", 1)
+        self.assertEqual([half_closed("a", "/zone/east/v1/pre-reboot"), half_closed("b", "//zone//east//v1/pre-reboot"),
+                          half_closed("a", "//v1/steady-state"), half_closed("b", "/zone/east//v1/pre-reboot")],
+                         [200, 423, 200, 200])
+        self.assertIn("b (127.0.0.1)", self.output("rollout", "status", "default"))
+        self.until("the log", lambda: "default: b (127.0.0.1) may reboot" in self.recent())
+
+    def test_local_is_the_zone_that_the_plan_records(self) -> None:
+        hour = time.gmtime().tm_hour
+        with unittest.mock.patch.dict(os.environ, TZ="Asia/Tokyo"):
+            self.do("rollout", "set", "default", "--window", f"{(hour + 8) % 24}:00-{(hour + 12) % 24}:00 local")
+        with unittest.mock.patch.dict(os.environ, TZ="UTC"):
+            self.serve()
+            self.assertEqual([self.ask("a"), self.back("a")], [OK, OK])
+            key = "+rollout/default/s/plan"
+            lines = self.output("get", key, "--print-value-only").splitlines()
+            self.assertNotIn("does not record", self.recent())
+            self.do("put", key, "".join(f"{line}\n" for line in lines if line and "Tokyo" not in line))
+            self.serve()
+        self.assertEqual(self.ask("a"), (423, "window_closed"))
+        self.until("a warning", lambda: "default: the plan does not record which time zone" in self.recent())
+
+    def test_a_list_of_hosts_and_keep_up(self) -> None:
+        (self.folder / "hosts").write_text("host,zone\na,east\nb,east\n")
+        self.do("rollout", "set", "default", "--hosts", "hosts", "--limit", 2, "--zone-limit", 1)
+        self.serve("--long-poll", "0")
+        self.assertEqual([self.ask("a"), self.ask("b"), self.ask("c"), self.back("c")],
+                         [OK, (423, "zone_full"), (409, "not_listed"), OK])
+        self.do("rollout", "set", "default", "--keep-up", "web=1")
+        self.assertEqual([self.ask("a"), self.back("a"), self.ask("b")], [OK, OK, (409, "no_drain_host")])
+        self.until("the log", lambda: "c (127.0.0.1) is refused" in self.recent() and "--keep-up none" in self.recent())
+        self.do("rollout", "set", "default", "--keep-up", "none")
+        self.assertEqual(self.ask("b"), OK)
 
     def test_a_full_store_takes_permits_back_and_gives_none(self) -> None:
         self.serve("--long-poll", "0")
