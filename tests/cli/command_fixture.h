@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -35,7 +36,12 @@ class CommandTest : public ::testing::Test {
   }
 
   Process& start(const std::string& program, Words words) {
-    words.insert(words.begin(), {program, "--endpoints", server_->endpoint()});
+    // A second --endpoints would add a warning to the output.
+    const bool has_endpoints =
+        std::any_of(words.begin(), std::find(words.begin(), words.end(), "--"),
+                    [](const std::string& word) { return word.starts_with("--endpoints"); });
+    if (!has_endpoints) words.insert(words.begin(), {"--endpoints", server_->endpoint()});
+    words.insert(words.begin(), program);
     return processes_.emplace_back(std::move(words), file("out" + std::to_string(++started_)));
   }
   Process& conclave(Words words) { return start(CONCLAVE_COMMAND, std::move(words)); }
