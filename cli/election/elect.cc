@@ -26,15 +26,28 @@ constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
 
 // The flags of `elect`, but for those that supervisor_options() reads.
 struct ElectFlags {
-  enum class Action : std::uint8_t { campaign, listen, leader, list, hand_over, take_away };
+  enum class Action : std::uint8_t {
+    campaign,
+    listen,
+    leader,
+    list,
+    history,
+    hand_over,
+    step_down,
+    pause,
+    resume,
+    forget,
+    take_away
+  };
   Action action = Action::campaign;
   std::string name{};  // empty only for --list
   std::string format{};
   runner::ElectionRequest request{};  // to campaign
   bool shows_vacancies = false;
-  std::string successor{};
-  std::optional<std::chrono::milliseconds> hand_over_timeout{};
-  std::int64_t fence = 0;  // of --break
+  std::string candidate{};  // the VALUE of --hand-over or --forget
+  bool force = false;
+  std::optional<Instant> deadline{};  // of the actions from `hand_over` to `resume`
+  std::int64_t fence = 0;             // of --break
 };
 
 Error wrong_election_flag(const std::string& why) {
@@ -88,7 +101,8 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
                                                 .value = arguments.operands.at(1),
                                                 .rank = arguments.number("priority"),
                                                 .preempts = arguments.is_set("preempt"),
-                                                .stays = arguments.is_set("stay")},
+                                                .stays = arguments.is_set("stay"),
+                                                .never_leads = arguments.is_set("never-lead")},
                                   .hooks = {.on_leader = lines["on-leader"],
                                             .on_follower = lines["on-follower"],
                                             .on_demote = lines["on-demote"],
@@ -96,6 +110,14 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
                                             .identity = joined(identity, "\n")},
                                   .check = *check,
                                   .priority_from = lines["priority-from"]};
+  if (arguments.has("max-lag")) {
+    request.candidate.max_lag = arguments.number("max-lag");
+    if (request.candidate.max_lag < 0) return wrong_election_flag("--max-lag must not be negative");
+    if (request.priority_from.empty()) {
+      return wrong_election_flag(
+          "--max-lag needs a position: give --priority-from, or --hooks with a file priority-from");
+    }
+  }
   if (arguments.has("register")) request.service = arguments.text("register");
   for (const auto& [flag, timeout] : {std::pair("hook-timeout", &request.hook_timeout),
                                       std::pair("follow-timeout", &request.follow_timeout)}) {
@@ -111,48 +133,66 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
   return request;
 }
 
+// The flag that chooses what `elect` does, if it does not campaign.
+std::pair<std::string, ElectFlags::Action> action_of(const Arguments& arguments) {
+  using Action = ElectFlags::Action;
+  if (arguments.operands.empty()) return {"list", Action::list};
+  for (const auto& [flag, action] :
+       {std::pair("listen", Action::listen), std::pair("leader", Action::leader),
+        std::pair("list", Action::list), std::pair("history", Action::history),
+        std::pair("step-down", Action::step_down), std::pair("pause", Action::pause),
+        std::pair("resume", Action::resume)}) {
+    if (arguments.is_set(flag)) return {flag, action};
+  }
+  for (const auto& [flag, action] :
+       {std::pair("hand-over", Action::hand_over), std::pair("forget", Action::forget),
+        std::pair("break", Action::take_away)}) {
+    if (arguments.has(flag)) return {flag, action};
+  }
+  return {"", Action::campaign};
+}
+
 Result<ElectFlags> elect_flags(const Arguments& arguments) {
   using Action = ElectFlags::Action;
   const auto lines = hook_lines(arguments);
   if (!lines) return lines.error();
   if (const auto used = refuse_unused_check_flags(arguments, *lines); !used) return used.error();
-  ElectFlags flags{.format = arguments.text("write-out")};
+  const auto [flag, action] = action_of(arguments);
+  ElectFlags flags{.action = action,
+                   .format = arguments.text("write-out"),
+                   .shows_vacancies = arguments.is_set("vacancies"),
+                   .force = arguments.is_set("force")};
   if (!arguments.operands.empty()) {
     flags.name = arguments.operands.front();
     if (flags.name.empty()) return wrong_election_flag("NAME must not be empty");
   } else if (!arguments.is_set("list")) {
     return wrong_election_flag("elect needs a NAME; only --list goes without one");
   }
-  Result<bool> json = false;
-  if (arguments.is_set("listen") && !flags.name.empty()) {
-    flags.action = Action::listen;
-    flags.shows_vacancies = arguments.is_set("vacancies");
-  } else if (arguments.is_set("leader") && !flags.name.empty()) {
-    flags.action = Action::leader;
-    json = wants_json(arguments, "--leader");
-  } else if (arguments.is_set("list")) {
-    flags.action = Action::list;
-    json = wants_json(arguments, "--list");
-  } else if (arguments.has("hand-over")) {
-    flags.action = Action::hand_over;
-    json = wants_json(arguments, "--hand-over");
-    flags.successor = arguments.text("hand-over");
-    if (arguments.has("timeout")) flags.hand_over_timeout = arguments.duration("timeout");
-    if (flags.hand_over_timeout && flags.hand_over_timeout->count() <= 0) {
-      return wrong_election_flag("--timeout of a hand-over must be longer than 0");
+  if (flags.force && action != Action::hand_over && action != Action::step_down &&
+      action != Action::resume) {
+    return wrong_election_flag("--force needs --hand-over, --step-down or --resume");
+  }
+  if (action == Action::campaign) {
+    if (arguments.operands.size() < 2) {
+      return wrong_election_flag(
+          "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
     }
-  } else if (arguments.has("break")) {
-    flags.action = Action::take_away;
-    flags.fence = arguments.number("break");
-  } else if (arguments.operands.size() < 2) {
-    return wrong_election_flag(
-        "elect needs a VALUE to stand for, or one of --leader, --listen, --list, --break");
-  } else {
     const auto request = candidate_flags(arguments, *lines);
     if (!request) return request.error();
     flags.request = *request;
+  } else if (action == Action::take_away) {
+    flags.fence = arguments.number("break");
+  } else if (action != Action::listen) {
+    if (const Result<bool> json = wants_json(arguments, "--" + flag); !json) return json.error();
   }
-  if (!json) return json.error();
+  if (action == Action::hand_over || action == Action::forget)
+    flags.candidate = arguments.text(flag);
+  if (action >= Action::hand_over && action <= Action::resume && arguments.has("timeout")) {
+    if (arguments.duration("timeout").count() <= 0) {
+      return wrong_election_flag("--timeout of --" + flag + " must be longer than 0");
+    }
+    flags.deadline = BootClock::now() + arguments.duration("timeout");
+  }
   return flags;
 }
 
@@ -247,16 +287,59 @@ int list_elections(Client& client, const ElectFlags& flags) {
   return print(text);
 }
 
-int hand_over_election(Client& client, const ElectFlags& flags) {
-  std::optional<Instant> deadline;
-  if (flags.hand_over_timeout) deadline = BootClock::now() + *flags.hand_over_timeout;
-  const auto done = Election::hand_over(client, flags.name, flags.successor, {}, deadline);
-  if (!done) {
-    Error error = runner::with_election_rights(flags.name, of_store(done.error()));
-    if (error.code == Errc::would_block) error.code = Errc::refused;
-    error.message = printable(error.message);
-    return fail(error);
+int fail_in_election(const ElectFlags& flags, const Error& cause) {
+  Error error = runner::with_election_rights(flags.name, of_store(cause));
+  if (error.code == Errc::would_block) error.code = Errc::refused;
+  error.message = printable(error.message);
+  return fail(error);
+}
+
+int show_history(Client& client, const ElectFlags& flags) {
+  const auto terms = Election::history(client, flags.name);
+  if (!terms) return fail_in_election(flags, terms.error());
+  if (flags.format == "json") return print(history_json(flags.name, *terms).line());
+  if (!terms->empty()) return print(history_text(*terms));
+  say(name_text(flags.name) +
+      " has no history; only candidates with hooks or --priority-from record their terms");
+  return 0;
+}
+
+int pause_or_resume(Client& client, const ElectFlags& flags) {
+  const bool pauses = flags.action == ElectFlags::Action::pause;
+  const PauseOptions options{.force = flags.force, .deadline = flags.deadline};
+  const auto done = pauses ? Election::pause(client, flags.name, options)
+                           : Election::resume(client, flags.name, options);
+  if (!done) return fail_in_election(flags, done.error());
+  if (flags.format == "json") {
+    Json out = Json::object().add("name", flags.name).add("paused", pauses);
+    out.add("changed", done->changed);
+    return print(out.add("leader", done->leader ? Json(done->leader->value) : Json()).line());
   }
+  std::string text = name_text(flags.name);
+  if (pauses) text += done->changed ? " is paused" : " was paused already";
+  if (!pauses) text += done->changed ? " is resumed" : " was not paused";
+  if (done->leader) text += "; " + name_text(done->leader->value) + " leads";
+  return print(text + "\n");
+}
+
+int forget_candidate(Client& client, const ElectFlags& flags) {
+  const Result<int> count = Election::forget(client, flags.name, flags.candidate);
+  if (!count) return fail_in_election(flags, count.error());
+  if (flags.format == "json") {
+    return print(Json::object().add("name", flags.name).add("forgotten", *count).line());
+  }
+  return print(name_text(flags.name) + " has forgotten " + name_text(flags.candidate) + "\n");
+}
+
+int hand_over_election(Client& client, const ElectFlags& flags) {
+  const HandOverOptions options{
+      .force = flags.force, .deadline = flags.deadline, .on_warning = [](const std::string& text) {
+        say("warning: " + printable(text));
+      }};
+  const auto done = flags.action == ElectFlags::Action::step_down
+                        ? Election::step_down(client, flags.name, options)
+                        : Election::hand_over(options, client, flags.name, flags.candidate);
+  if (!done) return fail_in_election(flags, done.error());
   if (flags.format == "json") return print(leader_json(flags.name, done->leader));
   const std::string who = name_text(done->leader.value);
   if (done->former.key == done->leader.key) {
@@ -278,8 +361,12 @@ int run_elect(const Invocation& invocation) {
   if (flags->action == Action::listen) return listen(*client, invocation.arguments, *flags);
   if (flags->action == Action::leader) return show_leader(*client, *flags);
   if (flags->action == Action::list) return list_elections(*client, *flags);
-  if (flags->action == Action::hand_over) return hand_over_election(*client, *flags);
-  return break_holder(*client, flags->name, flags->fence);
+  if (flags->action == Action::history) return show_history(*client, *flags);
+  if (flags->action == Action::forget) return forget_candidate(*client, *flags);
+  if (flags->action == Action::take_away) return break_holder(*client, flags->name, flags->fence);
+  if (flags->action == Action::pause || flags->action == Action::resume)
+    return pause_or_resume(*client, *flags);
+  return hand_over_election(*client, *flags);
 }
 
 }  // namespace conclave::cli

@@ -1,18 +1,24 @@
 #include "conclave/cli/election/election_text.h"
 
+#include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/election/summary.h"
+#include "conclave/runner/policies/once_text.h"
 
 namespace conclave::cli {
 namespace {
 
-std::string candidate_details(const CandidateStatus& candidate) {
+std::string candidate_details(const ElectionStatus& status, const CandidateStatus& candidate) {
   const std::optional<HolderInfo>& info = candidate.contender.info;
   if (!candidate.takes_part || !info) return {};
+  const std::string condition = printable(condition_text(status, candidate));
   return "  " + process_text(*info) + "  priority " +
-         (candidate.priority ? std::to_string(*candidate.priority) : "last");
+         (candidate.priority ? std::to_string(*candidate.priority) : "last") +
+         (condition.empty() ? "" : "  " + condition);
 }
 
 Json candidate_json(const CandidateStatus& candidate) {
@@ -27,7 +33,38 @@ Json candidate_json(const CandidateStatus& candidate) {
   if (contender.age) out.add("age_ms", contender.age->count());
   if (candidate.priority) out.add("priority", *candidate.priority);
   if (!candidate.hindrance.empty()) out.add("hindrance", candidate.hindrance);
-  return out;
+  if (!candidate.remembered) return out;
+  // "position" is the place in the queue.
+  if (candidate.position) out.add("last_position", *candidate.position);
+  if (candidate.lag) out.add("lag", *candidate.lag);
+  if (candidate.max_lag) out.add("max_lag", *candidate.max_lag);
+  out.add("in_sync", candidate.in_sync).add("follow_runs", candidate.follow_runs);
+  out.add("follow_fails", candidate.follow_fails).add("never_leads", candidate.never_leads);
+  return std::move(out).add("last_leader", candidate.is_last_leader);
+}
+
+Json term_json(const TermRecord& term) {
+  const bool has_ended = term.ended_ms != 0;
+  Json out = Json::object().add("leader", term.leader).add("host", term.host);
+  out.add("fence", term.fence.revision).add("began_ms", term.began_ms);
+  out.add("ended_ms", has_ended ? Json(term.ended_ms) : Json());
+  out.add("reason", has_ended ? Json(term.reason) : Json());
+  out.add("promoted", term.promoted).add("demoted", term.demoted);
+  return std::move(out).add("position", term.position ? Json(*term.position) : Json());
+}
+
+std::vector<std::string> term_cells(const TermRecord& term) {
+  const bool has_ended = term.ended_ms != 0;
+  return {std::to_string(term.fence.revision),
+          name_text(term.leader),
+          term.host.empty() ? "-" : name_text(term.host),
+          runner::time_text(term.began_ms),
+          has_ended ? runner::time_text(term.ended_ms) : "-",
+          has_ended ? printable(term.reason) : "-",
+          !has_ended     ? "-"
+          : term.demoted ? "yes"
+                         : "unknown",
+          term.position ? std::to_string(*term.position) : "-"};
 }
 
 }  // namespace
@@ -42,15 +79,25 @@ std::string election_text(const ElectionStatus& status) {
   std::string text = queue_text(printable(status.name), queue);
   std::size_t end = text.find('\n');
   for (const CandidateStatus& candidate : status.candidates) {
-    const std::string details = candidate_details(candidate);
+    const std::string details = candidate_details(status, candidate);
     end = text.find('\n', end + 1);
     text.insert(end, details);
     end += details.size();
   }
-  for (const CandidateStatus& candidate : status.aside) {
-    text.append("  -    aside    ").append(name_text(candidate.contender.value));
-    text.append(candidate_details(candidate)).append("  ");
-    text.append(printable(candidate.hindrance)).append("\n");
+  for (const auto& [state, group] :
+       {std::pair("aside ", &status.aside), std::pair("absent", &status.absent)}) {
+    for (const CandidateStatus& candidate : *group) {
+      text.append("  -    ").append(state).append("   ").append(
+          name_text(candidate.contender.value));
+      text.append(candidate_details(status, candidate)).append("\n");
+    }
+  }
+  if (status.pause) text += "The election is paused.\n";
+  const auto is_held = [](const CandidateStatus& one) {
+    return one.held_by_max_lag || one.waits_for_better;
+  };
+  if (!status.leader_acts && std::ranges::any_of(status.aside, is_held)) {
+    text += "Nobody leads: " + printable(vacancy_text(status)) + ".\n";
   }
   return text;
 }
@@ -60,7 +107,30 @@ Json election_json(const ElectionStatus& status) {
   out.add("contenders", Json::array(status.candidates, candidate_json));
   out.add("strays", Json::array(status.strays));
   out.add("aside", Json::array(status.aside, candidate_json));
+  out.add("absent", Json::array(status.absent, candidate_json));
+  out.add("paused", status.pause.has_value());
+  if (status.mark) out.add("leader_position", *status.mark);
+  if (status.max_lag) out.add("max_lag", *status.max_lag);
   return out;
+}
+
+std::string history_text(const std::vector<TermRecord>& terms) {
+  std::vector<std::vector<std::string>> rows = {
+      {"FENCE", "LEADER", "HOST", "BEGAN", "ENDED", "REASON", "DEMOTED", "POSITION"}};
+  for (const TermRecord& term : terms) rows.push_back(term_cells(term));
+  std::vector<std::string> lines(rows.size());
+  for (std::size_t column = 0, width = 0; column < rows.front().size(); ++column) {
+    const std::size_t indent = column == 0 ? 0 : width + 2;
+    for (std::size_t row = 0; row < rows.size(); ++row) {
+      lines[row].resize(indent, ' ');
+      width = std::max(width, lines[row].append(rows[row][column]).size());
+    }
+  }
+  return joined(lines, "\n") + "\n";
+}
+
+Json history_json(const std::string& name, const std::vector<TermRecord>& terms) {
+  return Json::object().add("name", name).add("terms", Json::array(terms, term_json));
 }
 
 }  // namespace conclave::cli

@@ -11,59 +11,66 @@ int run_elect(const Invocation& invocation);
 namespace {
 
 // With these flags `elect` does not campaign.
-constexpr std::string_view kOtherActions = "leader listen list break hand-over";
+constexpr std::string_view kOtherActions =
+    "leader listen list break hand-over step-down pause resume history forget";
 
 constexpr Flag kElectFlags[] = {
     kTtlFlag,
     {.name = "timeout",
      .kind = FlagKind::duration,
-     .help = "how long to wait for the leadership; 0: not at all (without it: for ever)"},
+     .help = "how long to wait for the leadership, or for a hand-over or a pause to take effect; "
+             "0: campaign only if nobody leads (without it: for ever)"},
     kConflictFlag,
     kQuietFlag,
     kMaxRuntimeFlag,
     kLeaveRunningFlag,
-    {.name = "leader",
-     .help = "print the leader's value instead; exit status 1 if nobody leads",
-     .acts_on_existing = true,
-     .excludes = "VALUE check"},
-    {.name = "listen",
-     .letter = 'l',
-     .help = "print each new leader instead",
-     .acts_on_existing = true,
-     .excludes = "VALUE check"},
-    {.name = "vacancies", .help = "with --listen: also print when nobody leads", .needs = "listen"},
+    {.name = "stay",
+     .help = "campaign again after a term has ended, until conclave gets a signal",
+     .excludes = kOtherActions},
     {.name = "priority",
      .kind = FlagKind::number,
      .fallback = "0",
      .help = "when a term ends, the candidate with the highest number leads",
-     .excludes = "priority-from leader listen list break hand-over"},
+     .excludes = kOtherActions},
     {.name = "priority-from",
      .kind = FlagKind::text,
-     .help = "shell line that prints the priority; run at the pace of --check-interval",
+     .help = "shell line that prints the candidate's position, such as a replication offset; the "
+             "position is its priority, and is read every --check-interval",
      .input = InputKind::line,
+     .excludes =
+         "priority leader listen list break hand-over step-down pause resume history forget"},
+    {.name = "max-lag",
+     .kind = FlagKind::number,
+     .help = "never lead while out of sync, or while the position is more than N below that of "
+             "the last leader",
      .excludes = kOtherActions},
-    {.name = "stay",
-     .help = "stand again after a loss, an outage or a hand-over",
+    {.name = "never-lead",
+     .help = "only follow the leader",
+     .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
+                 "resume history forget"},
+    {.name = "preempt",
+     .help = "ask a leader with a lower priority to hand over",
      .excludes = kOtherActions},
     {.name = "hooks",
      .kind = FlagKind::text,
      .help = "folder with executables named check, priority-from, on-leader, on-follower and "
-             "on-demote; each stands for that flag, unless the flag is given",
+             "on-demote; each is used for that flag, unless you give the flag",
      .input = InputKind::path,
      .excludes = kOtherActions},
     {.name = "on-leader",
      .kind = FlagKind::text,
-     .help = "shell line that promotes; if it fails, the turn passes on",
+     .help = "shell line that promotes the service; if it fails, the next candidate leads",
      .input = InputKind::line,
      .excludes = kOtherActions},
     {.name = "on-follower",
      .kind = FlagKind::text,
-     .help = "shell line that follows $CONCLAVE_LEADER; repeated if it fails",
+     .help = "shell line that makes the service follow $CONCLAVE_LEADER; repeated if it fails",
      .input = InputKind::line,
      .excludes = kOtherActions},
     {.name = "on-demote",
      .kind = FlagKind::text,
-     .help = "shell line that demotes, also if conclave is killed; repeated if it fails",
+     .help =
+         "shell line that demotes the service, also if conclave is killed; repeated if it fails",
      .input = InputKind::line,
      .excludes = kOtherActions},
     {.name = "hook-timeout",
@@ -77,21 +84,54 @@ constexpr Flag kElectFlags[] = {
      .excludes = kOtherActions},
     {.name = "register",
      .kind = FlagKind::text,
-     .help = "announce VALUE as this service while it leads, as TEXT-replica while it follows",
+     .help =
+         "register VALUE as the service TEXT while it leads, and as TEXT-replica while it follows",
      .input = InputKind::key_part,
      .excludes = kOtherActions},
-    {.name = "preempt",
-     .help = "ask a leader of a lower --priority to hand over",
-     .excludes = kOtherActions},
-    {.name = "hand-over",
-     .kind = FlagKind::text,
-     .help = "make the leader stop, and the candidate with this VALUE lead, instead",
-     .acts_on_existing = true,
-     .excludes = "VALUE COMMAND check leader listen list break"},
-    {.name = "list",
-     .help = "show the candidates instead; without NAME, those of all elections",
+    {.name = "leader",
+     .help = "print the leader's value; exit with status 1 if nobody leads",
      .acts_on_existing = true,
      .excludes = "VALUE check"},
+    {.name = "listen",
+     .letter = 'l',
+     .help = "keep running, and print each new leader",
+     .acts_on_existing = true,
+     .excludes = "VALUE check"},
+    {.name = "vacancies", .help = "with --listen: also print when nobody leads", .needs = "listen"},
+    {.name = "list",
+     .help = "show the candidates; without NAME, those of all elections",
+     .acts_on_existing = true,
+     .excludes = "VALUE check"},
+    {.name = "history",
+     .help = "show the last 20 terms, and why each ended",
+     .acts_on_existing = true,
+     .excludes =
+         "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"},
+    {.name = "hand-over",
+     .kind = FlagKind::text,
+     .help = "demote the leader, and promote the candidate with this VALUE",
+     .acts_on_existing = true,
+     .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"},
+    {.name = "step-down",
+     .help = "hand over to the best other candidate",
+     .acts_on_existing = true,
+     .excludes = "VALUE COMMAND check leader listen list break pause resume forget"},
+    {.name = "pause",
+     .help = "for maintenance: keep the leader, and run no hooks until --resume",
+     .acts_on_existing = true,
+     .excludes = "VALUE COMMAND check leader listen list break resume forget"},
+    {.name = "resume",
+     .help = "end the pause; the leader runs --on-leader again",
+     .acts_on_existing = true,
+     .excludes = "VALUE COMMAND check leader listen list break forget"},
+    {.name = "force",
+     .help = "with --hand-over or --step-down: ignore --max-lag, which may lose data; with "
+             "--resume: go on although conclave is not running on the leader"},
+    {.name = "forget",
+     .kind = FlagKind::text,
+     .help = "stop waiting for the candidate with this VALUE, which is gone for good",
+     .acts_on_existing = true,
+     .excludes = "VALUE COMMAND check leader listen list break"},
     {.name = kBreakFlag.name,
      .kind = kBreakFlag.kind,
      .help = kBreakFlag.help,
@@ -101,14 +141,23 @@ constexpr Flag kElectFlags[] = {
 constexpr auto kElectAndCheckFlags = with_check_flags(kElectFlags);
 
 constexpr std::string_view kElectDetails =
-    "Campaigns under NAME with VALUE and, once elected, prints key and value and leads until\n"
-    "interrupted, or runs COMMAND while leading (as conclave lock does, with CONCLAVE_FENCE,\n"
-    "CONCLAVE_ELECTION_NAME, ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment).\n"
+    "Campaigns in the election NAME, and publishes VALUE while it leads. The leader runs COMMAND "
+    "as conclave lock does, with CONCLAVE_FENCE, CONCLAVE_ELECTION_NAME, ETCD_LOCK_KEY and "
+    "ETCD_LOCK_REV in its environment. Without COMMAND, the leader prints its key and value, and "
+    "leads until it gets a signal. Without VALUE, flags such as --leader and --step-down show or "
+    "change the election.\n"
     "\n"
-    "With --check only a healthy candidate stands, and a leader that fails it steps down. Hooks\n"
-    "run one at a time. They find CONCLAVE_ELECTION_NAME, CONCLAVE_VALUE, and the leader's\n"
-    "value and fence as CONCLAVE_LEADER and CONCLAVE_FENCE. What they leave behind is ended,\n"
-    "unless --leave-running is given.";
+    "With --check, only a healthy candidate campaigns, and an unhealthy leader is demoted. Hooks "
+    "run one at a time. Processes that a hook leaves behind are terminated, unless you give "
+    "--leave-running or --hooks.\n"
+    "\n"
+    "Hooks, --check and --priority-from get these variables:\n"
+    "  CONCLAVE_ELECTION_NAME  the election's NAME\n"
+    "  CONCLAVE_VALUE          this candidate's VALUE\n"
+    "  CONCLAVE_LEADER         the leader's VALUE\n"
+    "  CONCLAVE_FENCE          only for hooks: the leader's fence\n"
+    "  CONCLAVE_ROLE           not for hooks: leader or follower once the hook for that role has "
+    "succeeded, and otherwise none";
 
 constexpr VerbRow kElectionRows[] = {
     {{.name = "elect",
@@ -123,8 +172,8 @@ constexpr VerbRow kElectionRows[] = {
       .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
                  "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
                  "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
-                 "  conclave elect --leader master\n"
-                 "  conclave elect --listen master",
+                 "  conclave elect db --leader\n"
+                 "  conclave elect db --step-down",
       .flags = kElectAndCheckFlags},
      run_elect},
 };

@@ -103,7 +103,7 @@ constexpr std::string_view kOverallStatusDetails =
     "problems:\n"
     "  - a member that is unreachable, stalled or nearly full\n"
     "  - an alarm, or a member's certificate that expires soon\n"
-    "  - an election without a leader\n"
+    "  - an election without a leader, or with a candidate that fails to follow\n"
     "  - a frozen semaphore, or a rollout that failures have stopped\n"
     "  - a holder, host or job that is overdue or has failed\n"
     "  - a service in which no instance can take requests\n"

@@ -2,21 +2,22 @@ import { actionButton } from "./actions.js";
 import { timeline } from "./charts.js";
 import { h } from "./dom.js";
 import { moreRows, ownPage } from "./locks.js";
-import { alerts, badge, card, listPage, since, stacked, table, who } from "./parts.js";
+import { alerts, badge, card, listPage, since, stacked, table, time, who } from "./parts.js";
 
 /** @param {Election} election @param {Candidate} one */
 function candidateRow(election, one) {
   const head = election.candidates[0];
   const leads = one === head && election.has_leader;
   const role = leads ? badge("leader") : one === head ? badge("starting", "Promoting")
-    : one.position > 0 ? badge("waiting", "Stands by") : badge("skipped", "Not standing");
+    : one.position > 0 ? badge("waiting", "Stands by")
+      : badge("skipped", election.absent.includes(one) ? "Absent" : "Not standing");
   return [
     role,
-    stacked(one.value, one.hindrance),
+    stacked(one.value, one.condition),
     who(one, `lease ${one.lease}`),
-    since(leads && one.since_ms ? (election.terms.at(-1)?.began_ms ?? 0) : one.since_ms),
+    since(leads && one.since_ms ? (election.terms.at(-1)?.began_ms ?? 0) : election.absent.includes(one) ? 0 : one.since_ms),
     one.priority,
-    one.position > 1 && one.takes_part && head.takes_part && actionButton(election.may, {
+    one.position > 1 && !election.paused && one.takes_part && head.takes_part && actionButton(election.may, {
       action: { kind: "hand_over", name: election.name, target: one.value, key: head.key, seen: head.fence },
       verb: "Hand over", title: `Hand ${election.name} over to ${one.value}?`, done: `${one.value} leads ${election.name}`,
       text: `${head.value} stops leading first. Nobody leads until ${one.value} is promoted.`,
@@ -35,24 +36,34 @@ function termLanes(terms) {
   }));
 }
 
+/** @param {Term} term */
+function termRow(term) {
+  const doubt = term.ended_ms > 0 && !term.demoted && "No finished demotion is recorded";
+  return [term.value, term.fence, time(term.began_ms), time(term.ended_ms), stacked(term.reason, doubt), term.position];
+}
+
 /** @param {Election} election */
 function electionCard(election) {
-  const rows = [...election.candidates, ...election.aside].map((one) => candidateRow(election, one));
+  const rows = [...election.candidates, ...election.aside, ...election.absent].map((one) => candidateRow(election, one));
   return card(ownPage(election),
-    election.successor ? badge("running", `Handing over to ${election.successor}`)
+    election.paused ? badge("paused")
+      : election.successor ? badge("running", `Handing over to ${election.successor}`)
       : election.has_leader && h("span.faint", null, `fence ${election.candidates[0].fence}`),
     alerts(election.findings),
     table(["Role", "Candidate", "Process", "Since", "Priority", ""], rows, "queue"),
     moreRows(election, rows.length, election.count),
-    election.terms.length > 0 && h(".block", null, h("h3", null, "Terms that this console has seen"),
-      timeline(termLanes(election.terms))));
+    election.terms.length > 0 && h(".block", null,
+      h("h3", null, election.remembers ? "History" : "Terms that this console has seen"),
+      timeline(termLanes(election.terms))),
+    election.remembers && table(["Leader", "Fence", "Began", "Ended", "Why it ended", "Last position"],
+      election.terms.map(termRow).reverse()));
 }
 
 /** @param {List<Election>} page */
 export function elections(page) {
   return listPage(page, {
     noun: "election", about: "Who leads, and who could.",
-    hint: "An election is shown once it has a candidate. This makes one stand:",
+    hint: "An election is shown once it has a candidate. This starts one:",
     command: "conclave elect master 10.0.0.7:8080 --stay",
   }, (items) => items.map(electionCard));
 }

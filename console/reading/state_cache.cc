@@ -219,7 +219,7 @@ void StateCache::decode_election(const std::string& name, std::int64_t now_ms) {
   CachedStore store(keys_);
   Result<ElectionStatus> status = Election::status(store, name);
   if (!status) return;
-  const bool has_keys = !status->candidates.empty() || !status->aside.empty();
+  const bool has_keys = is_in_use(*status);
   const auto* earlier = state_.find<ElectionRecord>(Section::elections, name);
   if (!has_keys && earlier == nullptr && !stays(Section::locks, name, 0, now_ms)) return;
   touch(Section::elections);

@@ -63,7 +63,9 @@ void note_vanished(Names& names, const std::string& key) {
   const auto add = [](std::vector<std::string>& all, const std::string& name) {
     if (all.size() < kVanishedMax && std::ranges::count(all, name) == 0) all.push_back(name);
   };
-  if (const auto name = election::election_of(key)) add(names.elections, *name);
+  // An election's memory stays for ever, so it does not show that the election ran recently.
+  const auto name = election::election_of(key);
+  if (name && key != election::Keys(*name).memory) add(names.elections, *name);
   const auto entry = registry::parse_key(key);
   if (entry && entry->kind == registry::EntryName::Kind::instance) {
     add(names.services, entry->service);

@@ -69,13 +69,23 @@ Json lock_json(const Model& model, const std::string& name, const LockRecord& lo
   return out;
 }
 
-Json candidate_json(const CandidateStatus& candidate) {
+Json candidate_json(const ElectionStatus& status, const CandidateStatus& candidate) {
   Json out = contender_json(candidate.contender);
   out["value"] = page_text(candidate.contender.value.substr(0, kCandidateValueBytesMax));
   out["takes_part"] = candidate.takes_part;
   out["priority"] = candidate.priority ? std::to_string(*candidate.priority) : "";
-  out["hindrance"] = label_text(candidate.hindrance);
+  out["condition"] = label_text(condition_text(status, candidate));
   return out;
+}
+
+Json term_json(const TermRecord& term) {
+  return {{"value", page_text(term.leader)},
+          {"fence", std::to_string(term.fence.revision)},
+          {"began_ms", term.began_ms},
+          {"ended_ms", term.ended_ms},
+          {"reason", label_text(term.reason)},
+          {"demoted", term.demoted},
+          {"position", term.position ? std::to_string(*term.position) : ""}};
 }
 
 Json election_json(const Model& model, const std::string& name, const ElectionRecord& election,
@@ -83,17 +93,16 @@ Json election_json(const Model& model, const std::string& name, const ElectionRe
   const ElectionStatus& status = election.status;
   Json out = {{"may", may_do(model, {Action::Kind::hand_over, name})},
               {"has_leader", election.has_leader()},
-              {"count", status.candidates.size() + status.aside.size()},
+              {"count", status.candidates.size() + status.aside.size() + status.absent.size()},
+              {"paused", status.pause.has_value()},
+              {"remembers", !status.history.empty()},
               {"successor", label_text(status.successor.value_or(""))}};
-  out["candidates"] = first_of(status.candidates, rows, candidate_json);
-  out["aside"] = first_of(status.aside, rows, candidate_json);
-  out["terms"] =
-      first_of(election.terms, election.terms.size(), [](const ElectionRecord::Term& term) {
-        return Json{{"value", page_text(term.value)},
-                    {"fence", std::to_string(term.fence)},
-                    {"began_ms", term.began_ms},
-                    {"ended_ms", term.ended_ms}};
-      });
+  const auto row = [&status](const CandidateStatus& one) { return candidate_json(status, one); };
+  out["candidates"] = first_of(status.candidates, rows, row);
+  out["aside"] = first_of(status.aside, rows, row);
+  out["absent"] = first_of(status.absent, rows, row);
+  const std::vector<TermRecord>& terms = status.history.empty() ? election.terms : status.history;
+  out["terms"] = first_of(terms, terms.size(), term_json);
   return out;
 }
 

@@ -1,7 +1,10 @@
 #include "conclave/election/candidate.h"
 
+#include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -38,7 +41,11 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       self->tell([&] { self->trouble_ = error; });
     };
     listener.finished = [self = shared_from_this()](const Finished& finished) {
+      self->following_.request_stop();
       self->tell([&] { self->finished_ = finished; });
+    };
+    listener.read_position = [self = shared_from_this()](std::uint64_t serial) {
+      self->tell([&] { self->position_serial_ = serial; });
     };
     post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
     on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_client(); });
@@ -87,6 +94,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   // On the executor, in its last task. The core can give no further order.
   void end_without_client() {
     over_.request_stop();
+    following_.request_stop();
     tell([this] {
       stops_ = true;
       if (!finished_) finished_.emplace();
@@ -95,46 +103,99 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   // On the executor.
   void take(const Order& order, const std::shared_ptr<session::Claim>& turn) {
-    if (order.kind == Order::Kind::lead) over_ = {};
-    if (order.kind == Order::Kind::stop) over_.request_stop();
+    using Kind = Order::Kind;
+    std::optional<Leader> leader;
+    if (order.kind == Kind::follow) {
+      leader = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
+      // The service has recovered, perhaps from a restart by the very attempt that is under way.
+      const std::lock_guard lock(mutex_);
+      if (followed_ == leader) return;
+    }
+    std::exchange(following_, {}).request_stop();
+    // A term that is resumed after a pause keeps its token.
+    if (order.kind == Kind::lead && over_.stop_requested()) over_ = {};
+    if (order.kind == Kind::stop || order.kind == Kind::clean_up) over_.request_stop();
     tell([&] {
-      leader_.reset();
-      if (order.kind == Order::Kind::follow) {
-        leader_ = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
-      }
-      stops_ = order.kind == Order::Kind::stop || finished_;
-      if (order.kind != Order::Kind::lead) return;
+      leader_ = std::move(leader);
+      followed_.reset();
+      following_token_ = following_.get_token();
+      stops_ = order.kind == Kind::stop || finished_;
+      lets_go_ = lets_go_ || order.kind == Kind::let_go;
+      cleans_up_ = cleans_up_ || order.kind == Kind::clean_up;
+      if (order.kind != Kind::lead) return;
       turn_ = turn;
       over_token_ = over_.get_token();
     });
   }
 
-  void report(Report what) {
-    post([what](CandidateCore& core) { core.on_report(what); });
+  void report(Report what, Fence followed = {}) {
+    post([what, followed](CandidateCore& core) { core.on_report(what, followed); });
   }
 
   void run() {
     of_this_thread() = this;
+    std::jthread positions;
+    if (options_.read_position) positions = std::jthread([this] { read_positions(); });
     std::unique_lock lock(mutex_);
     for (;;) {
-      changed_.wait(lock, [this] { return finished_ || turn_ || leader_ || trouble_; });
-      if (finished_) return;
+      changed_.wait(lock,
+                    [this] { return finished_ || turn_ || cleans_up_ || leader_ || trouble_; });
+      if (finished_) return forget_terms();
       if (turn_) {
         serve_term(lock);
-        continue;
+      } else if (std::exchange(cleans_up_, false)) {
+        demote(lock);
+        report(Report::demoted);
+      } else if (trouble_) {
+        tell_trouble(lock);
+      } else {
+        follow(lock);
       }
-      const std::optional<Error> trouble = std::exchange(trouble_, std::nullopt);
-      const std::optional<Leader> leader = std::exchange(leader_, std::nullopt);
+    }
+  }
+
+  void read_positions() {
+    of_this_thread() = this;
+    std::unique_lock lock(mutex_);
+    while (!finished_) {
+      const std::uint64_t serial = position_serial_;
       lock.unlock();
-      if (trouble && options_.on_trouble) options_.on_trouble(*trouble);
-      if (leader && options_.on_follower) options_.on_follower(*leader);
+      const Result<std::int64_t> position = options_.read_position();
+      const Rank rank = position ? Rank(*position) : Rank();
+      post([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
       lock.lock();
+      changed_.wait_for(lock, std::chrono::seconds(1),
+                        [&] { return finished_ || position_serial_ != serial; });
+    }
+  }
+
+  void tell_trouble(std::unique_lock<std::mutex>& lock) {
+    const std::optional<Error> trouble = std::exchange(trouble_, std::nullopt);
+    lock.unlock();
+    if (trouble && options_.on_trouble) options_.on_trouble(*trouble);
+    lock.lock();
+  }
+
+  void follow(std::unique_lock<std::mutex>& lock) {
+    const Leader leader = std::exchange(leader_, std::nullopt).value();
+    const std::stop_token over = following_token_;
+    if (options_.follow) followed_ = leader;
+    for (Backoff pauses = machine::kRetryBackoff; !over.stop_requested(); tell_trouble(lock)) {
+      lock.unlock();
+      if (options_.on_follower) options_.on_follower(leader);
+      const bool succeeded = !options_.follow || options_.follow(leader, over).has_value();
+      lock.lock();
+      if (over.stop_requested()) return;
+      report(succeeded ? Report::followed : Report::following_failed, leader.fence);
+      if (succeeded) return followed_.reset();
+      changed_.wait_for(lock, pauses.next(), [&] { return over.stop_requested(); });
     }
   }
 
   void serve_term(std::unique_lock<std::mutex>& lock) {
+    Report end = Report::demoted;
     if (!stops_) {
-      Leadership term(turn_);
+      const Leadership& term = terms_.emplace_back(Leadership(turn_));
       const std::stop_token over = over_token_;
       lock.unlock();
       const bool promoted = !options_.on_leader || options_.on_leader(term, over).has_value();
@@ -143,14 +204,20 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       }
       lock.lock();
       promoted_ = promoted;
-      changed_.wait(lock, [this] { return stops_; });
+      changed_.wait(lock, [this] { return stops_ || lets_go_; });
       promoted_ = false;
-      demote(lock);
-      // The core gives the turn back.
-      term.let_go();
+      if (std::exchange(lets_go_, false)) end = Report::let_go;
     }
+    if (end == Report::demoted && (!terms_.empty() || options_.service_outlives_process))
+      demote(lock);
     turn_.reset();
-    report(Report::demoted);
+    report(end);
+  }
+
+  // The core gives the turns back.
+  void forget_terms() {
+    for (Leadership& term : terms_) term.let_go();
+    terms_.clear();
   }
 
   void demote(std::unique_lock<std::mutex>& lock) {
@@ -158,15 +225,20 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       lock.unlock();
       const bool demoted = options_.on_demote().has_value();
       lock.lock();
-      if (demoted) return;
+      if (demoted) break;
       report(Report::demotion_failed);
-      if (changed_.wait_for(lock, pauses.next(), [this] { return finished_.has_value(); })) return;
+      if (changed_.wait_for(lock, pauses.next(), [this] { return finished_.has_value(); })) break;
     }
+    forget_terms();
   }
 
   std::shared_ptr<CandidateCore> core_;
   CandidateOptions options_;
-  std::stop_source over_;  // of the executor
+  // Of the executor.
+  std::stop_source over_;
+  std::stop_source following_;
+  // Of the thread. The terms before a pause stay here, since the user may still refer to them.
+  std::list<Leadership> terms_;
   std::mutex closing_;
   std::thread thread_;
 
@@ -176,7 +248,12 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::stop_token over_token_;
   bool promoted_ = false;
   bool stops_ = false;
-  std::optional<Leader> leader_;
+  bool lets_go_ = false;
+  bool cleans_up_ = false;
+  std::optional<Leader> leader_;    // that the thread has yet to follow
+  std::optional<Leader> followed_;  // that the callback `follow` has yet to succeed for
+  std::stop_token following_token_;
+  std::uint64_t position_serial_ = 0;
   std::optional<Error> trouble_;
   std::optional<Finished> finished_;
 
@@ -189,20 +266,39 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    CandidateOptions options) {
   if (!store.executor().runs_here()) return forked_child_error();
   if (name.empty()) return Error{Errc::invalid_argument, "a name must not be empty"};
+  if (options.follow && options.on_follower) {
+    return Error{Errc::invalid_argument, "follow and on_follower exclude each other"};
+  }
+  if (options.max_lag && (*options.max_lag < 0 || !options.read_position)) {
+    return Error{Errc::invalid_argument, "max_lag must not be negative, and needs read_position"};
+  }
+  const bool follows = options.follow || options.on_follower;
+  const bool has_position = static_cast<bool>(options.read_position);
+  const bool remembers = follows || has_position || options.on_leader || options.on_demote ||
+                         options.never_lead || options.service_outlives_process;
   const Result<session::SessionConfig> sessions = session::config_of(options.session);
   if (!sessions) return sessions.error();
   election::CandidateConfig config{.name = std::move(name),
                                    .value = std::move(value),
                                    .process = HolderInfo::of_this_process({}),
-                                   .rank = options.priority,
+                                   .rank = has_position ? election::Rank() : options.priority,
+                                   .changing = has_position,
                                    .preempts = options.preempt,
                                    .healthy = options.healthy,
+                                   .awaits_rank = has_position,
                                    .stays = true,
-                                   .follows = static_cast<bool>(options.on_follower),
+                                   .follows = follows,
                                    .needs_entry = true,
                                    .outlasts_refusals = true,
                                    .stop_margin = sessions->ttl / 5,
-                                   .requeue_delay = session::requeue_delay(sessions->ttl)};
+                                   .requeue_delay = session::requeue_delay(sessions->ttl),
+                                   .remembers = remembers,
+                                   .has_follow_hook = follows,
+                                   .cleans_up = options.service_outlives_process,
+                                   .may_pause = options.service_outlives_process,
+                                   .never_leads = options.never_lead,
+                                   .max_lag = options.max_lag,
+                                   .ttl = sessions->ttl};
   auto thread = std::make_shared<election::CandidateThread>(
       std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed()),
       std::move(options));

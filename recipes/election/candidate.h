@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -33,6 +34,27 @@ struct CandidateOptions {
   std::function<void(const Leader&)> on_follower{};
   // What the candidate waits out: a store that is away or full, a right that is missing.
   std::function<void(const Error&)> on_trouble{};
+
+  // The options below are for a service that has data; docs/election.md has the rules.
+
+  // Use this instead of on_follower if following can fail or take long. Return when the service is
+  // in sync with the leader. After an error it is called again, and the candidate ranks behind
+  // those that are in sync. `over` fires when that leader's term has ended.
+  std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
+  // Returns the service's position, such as a replication offset, which takes the place of
+  // `priority`. It is called once a second and when a term ends, also while another callback runs.
+  std::function<Result<std::int64_t>()> read_position{};
+  // The candidate does not lead while it is out of sync, or more than this below the position of
+  // the last leader. It needs read_position, and a position that only grows.
+  std::optional<std::int64_t> max_lag{};
+  // The candidate only follows.
+  bool never_lead = false;
+  // Set this if the service stays promoted when this process dies, as a database server does. Then
+  // on_demote is also called without on_leader, to finish the demotion of a process that died. And
+  // the election can be paused: see Election::pause(). During a pause, leads() and term.valid() are
+  // false, but `over` does not fire and close() does not demote. After it, on_leader is called
+  // again, without on_demote in between.
+  bool service_outlives_process = false;
 };
 
 // Keeps this process standing in an election, over lost sessions, outages and hand-overs, and calls
@@ -44,11 +66,16 @@ struct CandidateOptions {
 // former leader for sure (session/holding.h). A candidate that has lost its session waits half
 // the TTL, 5 s at most, before it campaigns again, so that the leader of a wiped store stops first.
 //
+// A candidate with callbacks stores its terms and its position without a lease, for
+// Election::history() and for the choice of the next leader.
+//
 // Rights: to read and write "<name>/" and "+elect/<name>/".
 //
 // Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
-// library. Its methods: any thread. Lifetime: the Client should outlive it. If the Client is
-// destroyed first, a term ends with on_demote, and the candidate does not campaign again.
+// library. Only read_position has a thread of its own. Its methods: any thread.
+//
+// Lifetime: the Client should outlive it. If the Client is destroyed first, a term ends with
+// on_demote, and the candidate does not campaign again.
 //
 //   CandidateOptions options{.priority = 10};
 //   options.on_leader = [&](const Leadership& term, std::stop_token) {
@@ -68,7 +95,8 @@ class Candidate {
   // Calls close() and ignores its result.
   ~Candidate();
 
-  // A leader that is not healthy steps down, and a waiter leaves the queue until it is.
+  // A leader that is not healthy steps down, and a waiter leaves the queue until it is. A
+  // follower that becomes healthy again is told once more whom to follow.
   void set_healthy(bool healthy);
   // For a number that changes, such as a replication offset. With `preempt`, it must have been
   // above the leader's for 2 s, and two leaders in a row at most are displaced by such numbers.

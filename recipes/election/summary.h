@@ -1,9 +1,7 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "conclave/election/election.h"
@@ -13,73 +11,38 @@
 namespace conclave {
 
 struct ElectionRecord {
-  struct Term {
-    std::string value{};
-    std::string key{};
-    std::int64_t fence = 0;
-    std::int64_t began_ms = 0;
-    std::int64_t ended_ms = 0;
-  };
   ElectionStatus status{};
-  std::deque<Term> terms{};  // that this process has seen, the oldest first
+  // The terms that this process has seen, the oldest first. Not every election has a history.
+  std::vector<TermRecord> terms{};
+  std::string leader_key{};  // of the last term
   std::int64_t vacant_since_ms = 0;
 
   bool has_leader() const { return !status.candidates.empty() && status.leader_acts; }
 
   // Takes the newest status, and notes whether a term has begun or ended.
-  void update(ElectionStatus newest, std::int64_t now_ms) {
-    constexpr std::size_t kTermsMax = 50;
-    constexpr std::size_t kValueBytesMax = 200;
-    status = std::move(newest);
-    const Contender* leader = has_leader() ? &status.candidates.front().contender : nullptr;
-    if (!terms.empty() && terms.back().ended_ms == 0) {
-      const Term& last = terms.back();
-      if (leader != nullptr && leader->key == last.key && leader->fence.revision == last.fence)
-        return;
-      terms.back().ended_ms = now_ms;
-    }
-    if (leader == nullptr) {
-      if (vacant_since_ms == 0) vacant_since_ms = now_ms;
-      return;
-    }
-    vacant_since_ms = 0;
-    // A leader that campaigns with another client has not noted when its term began.
-    const std::int64_t began_ms =
-        terms.empty() && leader->age ? now_ms - leader->age->count() : now_ms;
-    terms.push_back(
-        {leader->value.substr(0, kValueBytesMax), leader->key, leader->fence.revision, began_ms});
-    if (terms.size() > kTermsMax) terms.pop_front();
-  }
+  void update(ElectionStatus newest, std::int64_t now_ms);
 };
 
-inline summary::Summary summarize(ElectionRecord election) {
-  const ElectionStatus& status = election.status;
-  summary::Summary out{.gauges = {election.has_leader() ? 1 : 0}};
-  if (election.has_leader()) {
-    const Contender& leader = status.candidates.front().contender;
-    out.line = {"led by ", summary::Name{leader.value},
-                summary::Age{leader.age ? election.terms.back().began_ms : 0},
-                summary::Count{std::ssize(status.candidates) - 1, "standing by"},
-                summary::Count{std::ssize(status.aside), "not standing"}};
-    out.fields = {{"leader", leader.value}, {"fence", leader.fence.revision}};
-  } else {
-    std::string why =
-        status.aside.empty() ? "there is no candidate" : "no candidate is fit to stand";
-    if (!status.candidates.empty()) {
-      why = status.candidates.front().contender.value + " is not promoted yet";
-    }
-    out.line = {"no leader"};
-    out.fields = {{"leader", std::monostate()}, {"fence", 0}};
-    out.problem("no_leader", "has no leader: " + why, election.vacant_since_ms);
-  }
-  out.fields.push_back({"candidates", std::ssize(status.candidates)});
-  out.fields.push_back({"not_standing", std::ssize(status.aside)});
-  out.state = std::move(election);
-  return out;
-}
+summary::Summary summarize(ElectionRecord election);
+
+// Whether an election deserves to be shown. The cluster also remembers elections that were shut
+// down long ago; of those, only one with a maximum lag has data that somebody waits for.
+bool is_in_use(const ElectionStatus& status);
+// Says in words what an operator should know about a candidate: "300 behind, out of sync". The
+// text is empty if there is nothing.
+std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate);
+// Says why nobody leads, and who waits for whom.
+std::string vacancy_text(const ElectionStatus& status);
 
 inline constexpr summary::Gauge kElectionGauges[] = {
-    {"conclave_election_has_leader", "1 while a leader acts."}};
+    {"conclave_election_has_leader", "1 while a leader acts."},
+    {"conclave_election_paused", "1 while the election is paused."},
+    {"conclave_election_failing_followers", "Candidates whose last attempt to follow has failed."},
+    {"conclave_election_held_candidates",
+     "Healthy candidates that may not lead: they exceed --max-lag, or wait for a better one."},
+    {"conclave_election_absent_candidates", "Remembered candidates that are not running."},
+    {"conclave_election_successor_lag",
+     "How far the most advanced running successor is below the last leader's position."}};
 
 inline constexpr summary::Recipe kElectionRecipe{.plural = "elections",
                                                  .root = election::kElectionsRoot,

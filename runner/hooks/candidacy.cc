@@ -43,7 +43,7 @@ CandidacyEnd end_of(const CandidacyEnding& ending) {
 }
 
 void Candidacy::inherit_demotion() {
-  port_.tell("an earlier process has left a demotion undone; standing once it has succeeded");
+  port_.tell("an earlier process has left a demotion undone; campaigning once it has succeeded");
   ending_.owes_demotion = true;
   port_.adopt_demotion(term_);
 }
@@ -55,6 +55,14 @@ void Candidacy::on_order(const election::Order& order) {
     return;
   }
   follow_report_.reset();
+  if (order.kind == Kind::clean_up) {
+    port_.tell("an earlier term has left the service promoted; demoting it first");
+    ending_.owes_demotion = true;
+    told_stop_ = true;
+    term_ = {};
+    return port_.adopt_demotion(term_);
+  }
+  if (order.kind == Kind::let_go) ending_.owes_demotion = false;
   if (order.kind == Kind::lead) {
     term_ = order;
     ending_.owes_demotion = true;
@@ -80,8 +88,10 @@ void Candidacy::on_report(election::Report report, const CommandEnd& command) {
   command_end_ = command;
   if (report == Report::work_ended) ending_.command_ended_itself = true;
   if (report == Report::demoted) ending_.owes_demotion = false;
+  // The guardian may have begun to demote before it heard of a pause.
+  if (report == Report::out_of_time) ending_.owes_demotion = true;
   if (report != Report::demotion_failed) return;
-  port_.warn("the demotion is repeated until it succeeds; not standing meanwhile");
+  port_.warn("the demotion is repeated until it succeeds; not campaigning meanwhile");
   if (CONCLAVE_PLANTED(forgets_failed_demotion)) ending_.owes_demotion = false;
 }
 

@@ -34,6 +34,7 @@ bool GuardedHooks::order(const election::Order& order, Instant valid_until,
   const HookRequest request = order.kind == Kind::lead     ? HookRequest::lead
                               : order.kind == Kind::stop   ? HookRequest::stop
                               : order.kind == Kind::follow ? HookRequest::follow
+                              : order.kind == Kind::let_go ? HookRequest::let_go
                                                            : HookRequest::wait;
   told_until_ = {};
   ++serial_;

@@ -82,4 +82,8 @@ class GuardedHooks {
 // `cancel_fd` is readable; that leaves the demotion where it is.
 bool take_over_demotion(const std::string& identity, int cancel_fd);
 
+// Marks this process as the one that runs that candidate on this host, for as long as the returned
+// descriptor is open. It is invalid if another process has the mark. Call it after the last fork.
+UniqueFd mark_as_running(const std::string& election, const std::string& value);
+
 }  // namespace conclave::runner

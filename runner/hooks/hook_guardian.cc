@@ -107,6 +107,8 @@ class HookGuardian {
       case HookRequest::adopt:
         of_term_ = std::move(body.environment);
         return machine_.adopt_demotion(now);
+      case HookRequest::let_go:
+        return machine_.let_go(now);
       case HookRequest::signal:
         if (command_) command_->pass_signal(body.signal);
         return;

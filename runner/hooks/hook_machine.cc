@@ -47,6 +47,16 @@ void HookMachine::adopt_demotion(Instant now) {
   advance(now);
 }
 
+void HookMachine::let_go(Instant now) {
+  // A command must never run without a deadline.
+  if (term_ == Term::leading && !command_) {
+    term_ = Term::none;
+    demotion_due_ = false;
+    report(election::Report::let_go);
+  }
+  advance(now);
+}
+
 void HookMachine::abandon(Instant now) {
   stop_following();
   begin_stop(Urgency::orderly);

@@ -40,9 +40,9 @@ struct HookAction {
 // Decides when hooks and command start and are ended, as the service of standing/role.h. Pure: time
 // is an argument.
 //
-// A demotion is due from the start of a promotion until a demotion has succeeded. It starts when a
-// command under a lock would get SIGTERM, at the latest, and is killed when that would be
-// (guardian/deadline.h). One that starts later than that has only its time-out.
+// A demotion is due from the start of a promotion until a demotion has succeeded, or until a pause.
+// It starts when a command under a lock would get SIGTERM, at the latest, and is killed when that
+// command would be (guardian/deadline.h). One that starts later than that has only its time-out.
 class HookMachine {
  public:
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
@@ -55,6 +55,8 @@ class HookMachine {
   void follow(Instant now, bool is_due);
   // Another process has left a demotion undone. Ends with Report::demoted, as a term does.
   void adopt_demotion(Instant now);
+  // The election is paused. The term ends without a demotion, unless the demotion has begun.
+  void let_go(Instant now);
   // The candidate's process is gone.
   void abandon(Instant now);
   // Once for each start. A command has `succeeded` unless its own guardian saw the deadline first.

@@ -99,17 +99,21 @@ class ElectionPolicy final : CandidacyPort {
       if (config.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
+    UniqueFd mark = mark_as_running(name_, config.value);
+    config.is_only_process = mark.valid();
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
     to_core([listener = listener()](CandidateCore& core) { core.start(listener); });
-    ElectionChecks checks(request_, processes_, on_main_thread(&ElectionPolicy::on_check),
-                          on_main_thread(&ElectionPolicy::on_rank));
+    checks_.emplace(request_, processes_, on_main_thread(&ElectionPolicy::on_check),
+                    on_main_thread(&ElectionPolicy::on_rank));
     for (;;) {
       while (const auto signal = supervisor_.next_signal()) candidacy_.on_signal(*signal);
       for (const auto& call : calls_->take()) call();
       if (finished_) return outcome(*finished_);
       attend_hooks();
-      checks.expect(candidacy_.expectation());
+      checks_->expect(candidacy_.expectation());
+      // The other process may have ended, and a third one must then find this one.
+      if (!mark.valid()) mark = mark_as_running(name_, request_.candidate.value);
       if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
       supervisor_.sleep(extend_interval_for(options_.ttl),
                         {calls_->fd(), hooks_ ? hooks_->fd() : -1});
@@ -125,6 +129,7 @@ class ElectionPolicy final : CandidacyPort {
     const Instant valid_until = order.kind == Order::Kind::lead ? turn_->valid_until() : Instant{};
     const bool is_sent = hooks_.value().order(order, valid_until, variables(order));
     if (order.kind == Order::Kind::follow) {
+      followed_ = order.fence;
       tell((is_sent ? "following " : "cannot follow ") + name_text(order.value));
     }
     return is_sent;
@@ -141,7 +146,7 @@ class ElectionPolicy final : CandidacyPort {
     return true;
   }
   void report(election::Report what) override {
-    to_core([what](CandidateCore& core) { core.on_report(what); });
+    to_core([what, followed = followed_](CandidateCore& core) { core.on_report(what, followed); });
   }
   void quit() override { to_core(&CandidateCore::quit); }
   void tell(const std::string& text) override { supervisor_.tell(text); }
@@ -160,7 +165,9 @@ class ElectionPolicy final : CandidacyPort {
     return {.order = order,
             .waiting = on_main_thread(&ElectionPolicy::on_waiting),
             .trouble = on_main_thread(&ElectionPolicy::on_trouble),
-            .finished = on_main_thread(&ElectionPolicy::on_finished)};
+            .finished = on_main_thread(&ElectionPolicy::on_finished),
+            .read_position = on_main_thread(&ElectionPolicy::on_read_position),
+            .remark = on_main_thread(&ElectionPolicy::on_remark)};
   }
   void on_waiting(const std::string& key) {
     if (wait_) return wait_->on_waiting(key);
@@ -173,6 +180,11 @@ class ElectionPolicy final : CandidacyPort {
     if (!wait_->on_trouble(with_rights(error))) quit();
   }
   void on_finished(const election::Finished& finished) { finished_ = finished; }
+  void on_read_position(std::uint64_t serial) {
+    checks_.value().expect(candidacy_.expectation());
+    checks_.value().read_rank_now(serial);
+  }
+  void on_remark(const std::string& text) { tell(printable(text)); }
 
   void on_order(const Order& order, const std::shared_ptr<session::Claim>& turn) {
     if (order.kind == Order::Kind::lead) {
@@ -228,7 +240,9 @@ class ElectionPolicy final : CandidacyPort {
     if (turn_) hooks_->extend(turn_->valid_until());
     while (const auto message = hooks_->next()) {
       candidacy_.on_report(message->report, message->command);
-      if (message->report == election::Report::demoted) turn_.reset();
+      if (message->report == election::Report::demoted ||
+          message->report == election::Report::let_go)
+        turn_.reset();
       if (message->report != election::Report::promoted || !options_.command.empty()) continue;
       // This thread has renewals to pass on, so it waits neither for the store nor for a reader. A
       // leader goes on although nobody reads its key.
@@ -262,11 +276,12 @@ class ElectionPolicy final : CandidacyPort {
     to_core([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
     tell(passed ? "healthy" : "not healthy: " + passed.error().message);
   }
-  void on_rank(std::uint64_t /*serial*/, const Result<std::int64_t>& number) {
+  void on_rank(std::uint64_t serial, const Result<std::int64_t>& number) {
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
-    to_core([rank](CandidateCore& core) { core.set_rank(rank); });
+    to_core([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
     if (std::exchange(has_rank_, rank.has_value()) && !number) {
-      warn("--priority-from " + number.error().message + "; ranking last");
+      warn("--priority-from " + number.error().message +
+           (request_.candidate.max_lag ? "; not campaigning" : "; ranking last"));
     }
   }
 
@@ -318,6 +333,8 @@ class ElectionPolicy final : CandidacyPort {
   std::shared_ptr<CandidateCore> core_;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   Leader leader_;                         // this candidate in its latest term
+  Fence followed_;                        // of the latest order to follow
+  std::optional<ElectionChecks> checks_;
   std::jthread printer_;
   std::optional<election::Finished> finished_;
 

@@ -14,11 +14,15 @@ constexpr std::chrono::minutes kDefaultHookTimeout(1);
 // All leaders have one id, so the registry cannot name two, not even after --break.
 constexpr const char* kLeaderInstanceId = "leader";
 
+bool is_remembered(const ElectionRequest& request) {
+  return !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
+         !request.hooks.on_demote.empty() || !request.priority_from.empty() ||
+         request.candidate.never_leads;
+}
+
 bool needs_hook_guardian(const ElectionRequest& request) {
-  return request.candidate.stays || request.check.has_check() || !request.priority_from.empty() ||
-         !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
-         !request.hooks.on_demote.empty() || request.hook_timeout || request.follow_timeout ||
-         request.service;
+  return is_remembered(request) || request.candidate.stays || request.check.has_check() ||
+         request.hook_timeout || request.follow_timeout || request.service;
 }
 
 Result<election::Announcement> announcement_of(const std::string& service, const std::string& id,
@@ -46,6 +50,11 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   config.follows = !request.hooks.on_follower.empty() || request.service ||
                    request.check.has_check() || config.changing;
   config.needs_entry = has_hook_guardian || config.rank != 0 || config.preempts;
+  config.remembers = is_remembered(request);
+  config.has_follow_hook = !request.hooks.on_follower.empty();
+  config.cleans_up = !request.hooks.on_demote.empty();
+  config.may_pause = config.remembers && options.command.empty();
+  config.ttl = options.ttl;
   config.requeue_delay = requeue_delay(options.ttl);
   if (has_hook_guardian || !options.command.empty()) {
     config.stop_margin = margins_for(options.ttl).terminate;

@@ -25,6 +25,9 @@ conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_t
 conclave_python_test(elect_hooks processes elect_test.OnConclaved)
 conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_faults_test.FaultsOnEtcd)
 conclave_python_test(elect_hooks_faults long elect_faults_test.FaultsOnConclaved)
+conclave_python_test(elect_failover processes elect_failover_test.OnConclaved)
+conclave_python_test(elect_failover_slow long elect_failover_test.OnEtcd elect_failover_test.SlowOnConclaved
+  elect_failover_test.SlowOnEtcd)
 conclave_python_test(rollout_command processes rollout_test.OnConclaved)
 conclave_python_test(rollout_units processes rollout_test.Units)
 conclave_python_test(rollout_plan processes rollout_plan_test.OnConclaved)

@@ -83,6 +83,13 @@ class Candidates(Rig):
         self.serves("db-replica", B)
         return first, second
 
+    def foreign(self, value: str) -> tuple[str, ...]:
+        """Enters as etcdctl does. Returns the key, the value and the lease's flag."""
+        lease = self.output("lease", "grant", 600).split()[1]
+        words = (f"db/{lease}", value, f"--lease={lease}")
+        self.do("put", *words)
+        return words
+
     def wipe(self) -> None:
         self.member.kill()
         self.member.wait()
@@ -268,13 +275,6 @@ class OnConclaved(Candidates):
         self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(B) == 2)
         self.do("elect", "db", "--hand-over", B, "--timeout", "1m")
         self.serves("db", B)
-
-    def foreign(self, value: str) -> tuple[str, ...]:
-        """Enters as etcdctl does. Returns the key, the value and the lease's flag."""
-        lease = self.output("lease", "grant", 600).split()[1]
-        words = (f"db/{lease}", value, f"--lease={lease}")
-        self.do("put", *words)
-        return words
 
     def test_a_leader_that_is_back_with_the_same_key_is_followed_with_its_new_fence(self) -> None:
         leader = self.foreign(B)

@@ -118,6 +118,19 @@ class Pages(Acting):
         self.click("has no leader: there is no candidate")
         self.sees("Terms that this console has seen")
 
+    def test_an_elections_history_pause_and_failing_follower(self) -> None:
+        self.visit("elections")
+        hooks = ("--stay", "--on-follower", 'test "$CONCLAVE_LEADER" != first')
+        for value in ["first", MARKUP]:
+            self.conclave("elect", "db", value, *hooks)
+            self.sees(value, "tbody")
+        self.sees("its follow hook fails, out of sync", "tbody")
+        self.do("elect", "db", "--step-down")
+        self.sees("hand-over", "tbody")
+        self.do("elect", "db", "--pause")
+        self.sees("Is paused, so there is no failover")
+        self.fits_narrow_screens()
+
     def test_rollouts(self) -> None:
         def shown(*names: str) -> list[object]:
             state = self.item("rollouts", MARKUP)

@@ -113,8 +113,8 @@ TEST(StateCache, NotesEachTermAlsoWithinOneBatch) {
   cache.apply({erase_at(5, "e/a"), erase_at(6, "e/b")}, 2);
   cache.refresh(2);
   const auto term = [](const char* value, std::int64_t ended_ms) {
-    return testing::AllOf(testing::Field(&ElectionRecord::Term::value, value),
-                          testing::Field(&ElectionRecord::Term::ended_ms, ended_ms));
+    return testing::AllOf(testing::Field(&TermRecord::leader, value),
+                          testing::Field(&TermRecord::ended_ms, ended_ms));
   };
   EXPECT_THAT(cache.state()[Section::elections].at("e").as<ElectionRecord>().terms,
               ElementsAre(term("A", 2), term("B", 2), term("C", 0)));

@@ -2,13 +2,19 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <stop_token>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/os/stop.h"
 #include "conclave/election/standing/candidate_machine.h"
 #include "conclave/election/standing/entries.h"
+#include "conclave/election/summary.h"
 #include "conclave/session/store_calls.h"
 
 #include "tests/support/local_store.h"
@@ -115,6 +121,89 @@ TEST_F(CandidateTest, OnlyATermFromStandIsHandedOver) {
   EXPECT_TRUE(term.hand_over("c"));
   EXPECT_FALSE(term.valid());
   EXPECT_TRUE(comes_to_lead(c));
+}
+
+TEST_F(CandidateTest, AFailingOrBusyFollowerRanksBehindAndIsAProblem) {
+  const auto follows = [](const Leader&, const std::stop_token&) { return Result<void>(); };
+  Candidate a = stand("a", {.follow = follows});
+  ASSERT_TRUE(comes_to_lead(a));
+  std::atomic<int> failures = 0;
+  std::atomic<bool> is_stopped = false;
+  const Candidate failing =
+      stand("failing",
+            {.priority = 9, .follow = [&](const Leader&, const std::stop_token&) -> Result<void> {
+               ++failures;
+               return Error{Errc::io, "diverged"};
+             }});
+  const Candidate busy =
+      stand("busy", {.priority = 9, .follow = [&](const Leader&, const std::stop_token& over) {
+                       if (!sleep_for(std::chrono::hours(1), over)) is_stopped = true;
+                       return Result<void>();
+                     }});
+  const Candidate good = stand("good", {.follow = follows});
+  ElectionRecord record;
+  ASSERT_TRUE(wait_until([&] {
+    record.update(Election::status(store_, "db").value(), 1);
+    const std::vector<CandidateStatus>& all = record.status.candidates;
+    return failures > 1 && all.at(1).follow_fails && all.at(3).in_sync;
+  }));
+  EXPECT_EQ(summarize(record).findings.at(0).text,
+            "has a failing follower: failing fails to follow the leader");
+  EXPECT_TRUE(a.close());
+  EXPECT_TRUE(comes_to_lead(good));
+  EXPECT_TRUE(wait_until([&] { return is_stopped.load(); }));
+}
+
+TEST_F(CandidateTest, ACandidateThatLagsLeadsOnlyOnceItHasCaughtUp) {
+  std::atomic<std::int64_t> position = 95;
+  EXPECT_FALSE(Candidate::start(store_, "db", "a", {.max_lag = 10}));
+  Candidate a =
+      stand("a", {.read_position = []() -> Result<std::int64_t> { return 100; }, .max_lag = 10});
+  ASSERT_TRUE(comes_to_lead(a));
+  const Candidate b = stand(
+      "b",
+      {.read_position = [&]() -> Result<std::int64_t> { return position.load(); }, .max_lag = 10});
+  const Candidate never = Candidate::start(store_, "db", "never", {.never_lead = true}).value();
+  position = 50;
+  EXPECT_TRUE(a.close());
+  EXPECT_TRUE(wait_until([&] {
+    return vacancy_text(Election::status(store_, "db").value()) ==
+           "the last leader reached 100, and --max-lag is 10; missing: a (the last leader, it is "
+           "not running); waiting: b (50 behind, over --max-lag)";
+  })) << vacancy_text(Election::status(store_, "db").value());
+  position = 100;
+  EXPECT_TRUE(comes_to_lead(b));
+}
+
+TEST_F(CandidateTest, APausedServiceIsNotDemotedAndItsNextProcessResumes) {
+  std::atomic<int> promotions = 0;
+  std::atomic<int> demotions = 0;
+  const CandidateOptions options{.on_leader =
+                                     [&](const Leadership&, const std::stop_token&) {
+                                       ++promotions;
+                                       return Result<void>();
+                                     },
+                                 .on_demote =
+                                     [&] {
+                                       ++demotions;
+                                       return Result<void>();
+                                     },
+                                 .service_outlives_process = true};
+  Candidate a = stand("a", options);
+  ASSERT_TRUE(comes_to_lead(a));
+  ASSERT_TRUE(Election::pause(store_, "db"));
+  ASSERT_TRUE(Election::resume(store_, "db"));
+  EXPECT_TRUE(comes_to_lead(a));
+  ASSERT_TRUE(Election::pause(store_, "db"));
+  EXPECT_TRUE(a.close());
+  EXPECT_EQ(Election::resume(store_, "db").error().code, Errc::refused);
+  a = Candidate::start(store_, "db", "a", options).value();
+  ASSERT_TRUE(wait_until([&] { return Election::resume(store_, "db").has_value(); }));
+  EXPECT_TRUE(comes_to_lead(a));
+  EXPECT_EQ(promotions, 3);
+  EXPECT_EQ(demotions, 0);
+  EXPECT_TRUE(a.close());
+  EXPECT_EQ(demotions, 1);
 }
 
 // The backup has the cluster's id and the session's lease, so only the watch can tell.

@@ -21,7 +21,7 @@ class HookMachineTest : public testing::Test {
     constexpr const char* kJobs[] = {"promote", "follow", "demote", "command"};
     constexpr const char* kReports[] = {"promoted",   "promotion_failed", "out_of_time",
                                         "work_ended", "demotion_failed",  "demoted",
-                                        "followed",   "following_failed"};
+                                        "followed",   "following_failed", "let_go"};
     std::string text;
     for (const HookAction& action : machine_.take_actions()) {
       if (!text.empty()) text += ", ";
@@ -117,6 +117,25 @@ TEST_F(HookMachineTest, DemotionAfterALossHasNoDeadline) {
   machine_.on_timer(at(10s));
   EXPECT_EQ(end(10s, HookJob::command), "");
   EXPECT_EQ(end(10s, HookJob::demote), "demoted");
+}
+
+TEST_F(HookMachineTest, PausedLeaderHasNoDeadlineAndIsNotDemotedWhenAbandoned) {
+  promote();
+  machine_.let_go(at(1s));
+  EXPECT_EQ(machine_.timer(), Instant::max());
+  machine_.abandon(at(1h));
+  EXPECT_EQ(did(), "let_go");
+  EXPECT_FALSE(machine_.is_demotion_due());
+}
+
+TEST_F(HookMachineTest, ResumedLeaderIsPromotedAgainAndHasADeadline) {
+  promote();
+  machine_.let_go(at(1s));
+  machine_.lead(at(100s), at(109s));
+  EXPECT_EQ(end(100s, HookJob::promote), "let_go, start promote, promoted");
+  EXPECT_EQ(wake(107s), "out_of_time, start demote");
+  machine_.let_go(at(107s));
+  EXPECT_EQ(end(107s, HookJob::demote), "demoted");
 }
 
 TEST_F(HookMachineTest, AbandonedLeaderIsDemoted) {

@@ -1,0 +1,197 @@
+#include "conclave/election/summary.h"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "conclave/base/text/display.h"
+
+namespace conclave {
+namespace {
+
+using CandidateList = std::vector<const CandidateStatus*>;
+
+// Those of the running candidates for which `holds` is true.
+template <class Predicate>
+CandidateList running_with(const ElectionStatus& status, Predicate holds) {
+  CandidateList found;
+  for (const auto* group : {&status.candidates, &status.aside}) {
+    for (const CandidateStatus& candidate : *group) {
+      if (std::invoke(holds, candidate)) found.push_back(&candidate);
+    }
+  }
+  return found;
+}
+
+bool is_held(const CandidateStatus& candidate) {
+  return candidate.held_by_max_lag || candidate.waits_for_better;
+}
+
+bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
+  return status.leader_acts && candidate.contender.position == 1;
+}
+
+// Whether a candidate that is not running had a maximum lag.
+bool is_awaited(const ElectionStatus& status) {
+  return std::ranges::any_of(status.absent,
+                             [](const auto& one) { return one.max_lag.has_value(); });
+}
+
+std::string subject_and(const CandidateList& all, const char* of_one, const char* of_many) {
+  return summary::first_and_more(all.front()->contender.value, std::ssize(all), of_one, of_many);
+}
+
+// "b:1 (300 behind, out of sync)"
+std::string described(const ElectionStatus& status, const CandidateStatus& candidate) {
+  return candidate.contender.value + " (" + condition_text(status, candidate) + ")";
+}
+
+std::int64_t successor_lag(const ElectionStatus& status) {
+  std::optional<std::int64_t> least;
+  for (const CandidateStatus* one : running_with(status, &CandidateStatus::lag)) {
+    if (one->never_leads || is_acting(status, *one)) continue;
+    if (!least || one->lag < least) least = one->lag;
+  }
+  return least.value_or(0);
+}
+
+void add_election_findings(summary::Summary& out, const ElectionStatus& status) {
+  if (const std::optional<PauseStatus>& pause = status.pause) {
+    if (pause->leader && !pause->leader_runs) {
+      out.problem("paused",
+                  "is paused, and conclave is not running on its leader " + *pause->leader,
+                  pause->since_ms);
+    } else {
+      out.notice("paused", "is paused, so there is no failover", pause->since_ms);
+    }
+  }
+  if (const auto all = running_with(status, &CandidateStatus::follow_fails); !all.empty()) {
+    out.problem("follow_fails", "has a failing follower: " + subject_and(all, "fails", "fail") +
+                                    " to follow the leader");
+  }
+  if (!status.max_lag) return;
+  const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
+    // The key of a paused leader has no entry while its process is restarted.
+    const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
+    return !one.max_lag && !one.never_leads && !is_kept;
+  });
+  if (!unbound.empty()) {
+    out.problem("ignores_max_lag",
+                "may promote a stale candidate: " + subject_and(unbound, "campaigns", "campaign") +
+                    " without --max-lag, or with an earlier release or another client");
+  }
+  const CandidateList held = running_with(status, &CandidateStatus::held_by_max_lag);
+  if (status.leader_acts && !held.empty()) {
+    out.notice("lagging",
+               "has a candidate that could not take over: " + described(status, *held.front()));
+  }
+}
+
+}  // namespace
+
+void ElectionRecord::update(ElectionStatus newest, std::int64_t now_ms) {
+  constexpr std::size_t kTermsMax = 50;
+  constexpr std::size_t kValueBytesMax = 200;
+  status = std::move(newest);
+  const Contender* leader = has_leader() ? &status.candidates.front().contender : nullptr;
+  if (!terms.empty() && terms.back().ended_ms == 0) {
+    if (leader != nullptr && leader->key == leader_key && leader->fence == terms.back().fence)
+      return;
+    terms.back().ended_ms = now_ms;
+  }
+  if (leader == nullptr) {
+    if (vacant_since_ms == 0) vacant_since_ms = now_ms;
+    return;
+  }
+  vacant_since_ms = 0;
+  leader_key = leader->key;
+  // A leader that campaigns with another client has not noted when its term began.
+  terms.push_back(
+      {.leader = leader->value.substr(0, kValueBytesMax),
+       .fence = leader->fence,
+       .began_ms = terms.empty() && leader->age ? now_ms - leader->age->count() : now_ms});
+  if (terms.size() > kTermsMax) terms.erase(terms.begin());
+}
+
+bool is_in_use(const ElectionStatus& status) {
+  return !status.candidates.empty() || !status.aside.empty() || status.pause || is_awaited(status);
+}
+
+std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate) {
+  std::vector<std::string> parts;
+  const bool acts = is_acting(status, candidate);
+  if (candidate.is_last_leader && !status.leader_acts) parts.emplace_back("the last leader");
+  // Without a maximum lag the position need not grow, so a difference may mean nothing.
+  if (candidate.max_lag && candidate.lag > 0 && !acts) {
+    parts.push_back(std::to_string(candidate.lag.value_or(0)) + " behind");
+  }
+  if (candidate.follow_fails) {
+    parts.emplace_back("its follow hook fails");
+  } else if (candidate.follow_runs) {
+    parts.emplace_back("its follow hook is running");
+  }
+  if (!candidate.in_sync) parts.emplace_back("out of sync");
+  const std::string& hindrance = candidate.hindrance;
+  if (hindrance == election::kBehind) {
+    parts.emplace_back("over --max-lag");
+  } else if (!hindrance.empty() && hindrance != election::kOutOfSync) {
+    parts.push_back(hindrance);
+  }
+  return joined(parts, ", ");
+}
+
+std::string vacancy_text(const ElectionStatus& status) {
+  if (!status.candidates.empty()) {
+    return status.candidates.front().contender.value + " is not promoted yet";
+  }
+  if (status.pause) return "the election is paused";
+  const CandidateList held = running_with(status, is_held);
+  if (held.empty() && !status.max_lag && !is_awaited(status)) {
+    return status.aside.empty() ? "there is no candidate" : "no candidate is fit to stand";
+  }
+  std::vector<std::string> missing;
+  for (const auto* group : {&status.absent, &status.aside}) {
+    for (const CandidateStatus& one : *group) {
+      if (is_held(one) || one.never_leads) continue;
+      missing.insert(one.is_last_leader ? missing.begin() : missing.end(), described(status, one));
+    }
+  }
+  std::vector<std::string> parts;
+  if (status.max_lag && status.mark) {
+    parts.push_back("the last leader reached " + std::to_string(*status.mark) +
+                    ", and --max-lag is " + std::to_string(*status.max_lag));
+  }
+  if (!missing.empty()) parts.push_back("missing: " + joined(missing, ", "));
+  for (const CandidateStatus* one : held) parts.push_back("waiting: " + described(status, *one));
+  return parts.empty() ? "no candidate is fit to stand" : joined(parts, "; ");
+}
+
+summary::Summary summarize(ElectionRecord election) {
+  const ElectionStatus& status = election.status;
+  summary::Summary out{.gauges = {election.has_leader() ? 1 : 0, status.pause ? 1 : 0,
+                                  std::ssize(running_with(status, &CandidateStatus::follow_fails)),
+                                  std::ssize(running_with(status, is_held)),
+                                  std::ssize(status.absent), successor_lag(status)}};
+  if (election.has_leader()) {
+    const Contender& leader = status.candidates.front().contender;
+    out.line = {"led by ", summary::Name{leader.value},
+                summary::Age{leader.age ? election.terms.back().began_ms : 0},
+                summary::Count{std::ssize(status.candidates) - 1, "standing by"},
+                summary::Count{std::ssize(status.aside), "not standing"}};
+    out.fields = {{"leader", leader.value}, {"fence", leader.fence.revision}};
+  } else {
+    out.line = {"no leader"};
+    out.fields = {{"leader", std::monostate()}, {"fence", 0}};
+    out.problem("no_leader", "has no leader: " + vacancy_text(status), election.vacant_since_ms);
+  }
+  if (status.pause) out.line.emplace_back(std::string(", paused"));
+  out.fields.push_back({"candidates", std::ssize(status.candidates)});
+  out.fields.push_back({"not_standing", std::ssize(status.aside)});
+  out.fields.push_back({"paused", status.pause.has_value()});
+  add_election_findings(out, status);
+  out.state = std::move(election);
+  return out;
+}
+
+}  // namespace conclave

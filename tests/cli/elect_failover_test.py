@@ -1,0 +1,168 @@
+"""`conclave elect` for a service that has data: lag, pause and history, on real processes."""
+import json
+import os
+import signal
+from typing import Any, cast
+
+from elect_test import A, B, C, Candidates, children
+from rig import PEERS, Process
+
+
+def family(pid: int) -> list[int]:
+    return [pid, *(descendant for child in children(pid) for descendant in family(child))]
+
+
+class OnConclaved(Candidates):
+    def at(self, value: str, position: int) -> None:
+        (self.folder / "position").write_text(str(position))
+        (self.folder / "position").rename(self.folder / value)
+
+    def replica(self, value: str, position: int, *flags: object) -> Process:
+        self.at(value, position)
+        return self.stand(value, "--priority-from", f"cat {value}", "--check-interval", "200ms", "--max-lag", 10, *flags)
+
+    def shown(self, *words: str) -> dict[str, Any]:
+        return cast(dict[str, Any], json.loads(self.ask(*words, "-w", "json").stdout))
+
+    def finding(self, kind: str, text: str) -> None:
+        self.until(f"{kind}: {text}", lambda: any(
+            one["kind"] == kind and text in one["text"] for one in self.shown("status")["attention"]))
+
+    def test_a_replica_that_lags_leads_only_by_force(self) -> None:
+        leader = self.replica(A, 1000)
+        self.serves("db", A)
+        self.replica(B, 700)
+        self.replica(C, 1000, "--never-lead")
+        self.serves("db-replica", B, C)
+        for words in (("--hand-over", B), ("--hand-over", C, "--force"), ("--step-down",)):
+            self.assertEqual(self.ask("elect", "db", *words).returncode, 1, words)
+        self.assertEqual(self.events(f"{A} demote"), [])
+        leader.terminate()
+        self.assertEqual(leader.wait(), 0)
+        self.finding("no_leader", f"the last leader reached 1000, and --max-lag is 10; missing: {A} (the last leader, "
+                     f"it is not running); waiting: {B} (300 behind, over --max-lag)")
+        listed = self.shown("elect", "db", "--list")
+        self.assertEqual(sorted((one["value"], one["lag"]) for one in listed["aside"] + listed["absent"]),
+                         [(A, 0), (B, 300), (C, 0)])
+        self.assertEqual(self.ask("elect", "db", "--forget", B).returncode, 1)
+        self.do("elect", "db", "--forget", A)
+        self.assertNotIn(A, self.output("elect", "db", "--list"))
+        self.assertEqual(self.events(f"{B} lead"), [])
+        self.do("elect", "db", "--hand-over", B, "--force")
+        self.serves("db", B)
+
+    def test_step_down_and_history(self) -> None:
+        self.replica(A, 1000)
+        self.serves("db", A)
+        self.touch(f"{C}.follow.fails")
+        self.replica(C, 2000)
+        self.replica(B, 1000)
+        self.serves("db-replica", B)
+        self.finding("follow_fails", C)
+        self.assertIn("its follow hook fails, out of sync", self.output("elect", "db", "--list"))
+        self.assertIn(f"handed over from {A} to {B}", self.output("elect", "db", "--step-down"))
+        terms = self.shown("elect", "db", "--history")["terms"]
+        self.assertEqual([(term["leader"], term["reason"], term["demoted"], term["position"]) for term in terms][:1],
+                         [(A, "hand-over", True, 1000)])
+        self.assertRegex(self.output("elect", "db", "--history"),
+                         f"^FENCE  LEADER .*\n\\d+ +{A} .* hand-over +yes +1000\n\\d+ +{B} .* - +- +- .*\n$")
+        self.foreign("stranger")
+        self.finding("ignores_max_lag", "stranger")
+
+    def test_a_pause_outlasts_conclave_and_the_store(self) -> None:
+        flags = ("--check", "test ! -e down", "--check-interval", "100ms", "--fall", 1)
+        leader, follower = self.pair(*flags)
+        self.assertEqual(self.output("elect", "db", "--pause"), f"db is paused; {A} leads\n")
+        leader.kill()
+        before = self.events()
+        follower.terminate()
+        self.assertEqual(follower.wait(), 0)
+        self.touch("down")
+        self.member.kill()
+        self.member.wait()
+        self.start(*cast(list[str], self.member.args))
+        self.serves("db", A)
+        self.stand(A, *flags)
+        self.stand(B, *flags)
+        self.until("failed checks", lambda: self.recent().count("not healthy") >= 2)
+        self.remove("down")
+        self.serves("db-replica", B)
+        self.assertEqual(self.events(), before)
+        self.do("elect", "db", "--resume")
+        self.sees(f"{B} follow {A}", 2)
+        self.assertEqual(len(self.events(f"{A} lead {A}")), 2)
+        self.assertEqual(len(set(self.events(f"{A} lead {A}"))), 1)  # the same fence
+        self.assertEqual(self.events(f"{A} demote"), [])
+
+    def test_a_paused_leader_without_a_process_needs_force_and_is_demoted_later(self) -> None:
+        leader, _ = self.pair()
+        self.do("elect", "db", "--pause")
+        leader.terminate()
+        self.assertEqual(leader.wait(), 0)
+        self.finding("paused", "conclave is not running")
+        self.assertIn("never demoted", self.ask("elect", "db", "--resume").stderr)
+        self.do("elect", "db", "--resume", "--force")
+        self.serves("db", B)
+        self.assertEqual(self.events(f"{A} demote"), [])
+        self.stand(A)
+        self.sees(f"{A} follow {B}")
+        self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "follow"])
+
+    def test_the_next_process_finishes_the_demotion_of_one_killed_with_its_guardians(self) -> None:
+        self.ttl = 600
+        leader = self.stand(A)
+        self.serves("db", A)
+        processes = family(leader.pid)
+        for how in (signal.SIGSTOP, signal.SIGKILL):
+            for process in processes:
+                os.kill(process, how)
+        leader.wait()
+        self.stand(A)
+        self.sees(f"{A} demote begins")
+
+    def test_a_second_process_does_not_demote_the_first_ones_service(self) -> None:
+        self.pair()
+        self.stand(A)
+        self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(A) == 2)
+        self.assertEqual(self.events(f"{A} demote"), [])
+
+    def test_bad_input(self) -> None:
+        for words in ((A, "--max-lag", "1"), (A, "--max-lag", "-1", "--priority-from", "true"), (A, "--force"),
+                      (A, "--never-lead", "--", "true"), (A, "--pause"), ("--pause", "--resume"), ("--pause", "--force"),
+                      ("--history", "--step-down"), ("--step-down", "--timeout", "0")):
+            refused = self.ask("elect", "db", *words)
+            self.assertEqual((refused.returncode, refused.stderr.count("\n")), (123, 1), (words, refused.stderr))
+            self.assertIn(words[1], refused.stderr)
+        for words in (("--pause",), ("--step-down",), ("--forget", A)):
+            self.assertEqual(self.ask("elect", "db", *words).returncode, 1, words)
+        self.assertEqual(self.shown("elect", "db", "--history"), {"name": "db", "terms": []})
+        self.assertEqual(self.ask("get", "", "--prefix").stdout, "")
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
+
+
+class SlowOnConclaved(Candidates):
+    """Each waits for leases to end."""
+    ttl = 5
+
+    def test_a_paused_leader_outlasts_its_ttl_without_conclave_and_without_the_store(self) -> None:
+        leader, _ = self.pair()
+        self.do("elect", "db", "--pause")
+        leader.send_signal(signal.SIGSTOP)
+        self.until("no process", lambda: "conclave is not running" in self.ask("status").stdout)
+        self.serves("db", A)
+        leader.send_signal(signal.SIGCONT)
+        self.until("a process", lambda: "so there is no failover" in self.ask("status").stdout)
+        told = self.recent().count("trying again")
+        self.member.send_signal(signal.SIGSTOP)
+        self.until("lost sessions", lambda: self.recent().count("trying again") >= told + 3)
+        self.member.send_signal(signal.SIGCONT)
+        self.until("the end of the pause", lambda: self.ask("elect", "db", "--resume").returncode == 0)
+        self.sees(f"{A} lead {A}", 2)
+        self.assertEqual(self.events(f"{A} demote") + self.events(f"{B} lead"), [])
+
+
+class SlowOnEtcd(SlowOnConclaved):
+    store = PEERS / "etcd"
