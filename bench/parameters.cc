@@ -77,6 +77,7 @@ constexpr Parameter kParameters[] = {
     {"w26-failures", 7, 1, "failed checks, and as many killed machines"},
     {"w27-hosts", 10'000, 200, "of a rollout; a tenth of them in the row before"},
     {"w27-at-once", 100, 5, "its limit"},
+    {"w27-instances", 300, 15, "of the service that the guarded rows keep up"},
     {"w27-window-hosts", 5'000, 50, "that wait for a window"},
     {"w27-settle-seconds", 300, 0, "until these begin their occasional reads"},
     {"w27-idle-seconds", 60, 1, "for how long the server's processor time is measured then"},

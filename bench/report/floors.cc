@@ -55,6 +55,8 @@ constexpr Floor kFloors[] = {
     {"W26/kill", "worst", ours_at_most, 2'000 + 100},             // the TTL
     {"W27/many", "request growth", ours_at_most, 1.2},
     {"W27/many", "status", ours_at_most, 1'000},
+    {"W27/guarded-many", "request growth", ours_at_most, 1.2},
+    {"W27/guarded-many", "status", ours_at_most, 1'000},
     {"W27/window", kServerCpu, ours_at_most, 2},
     {"W28", kTail, ours_at_most, 100'000},
     {"W28", "cost growth", ours_at_most, 1.5},

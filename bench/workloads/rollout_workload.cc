@@ -10,6 +10,7 @@
 #include "conclave/bench/load/recipe_client.h"
 #include "conclave/bench/workload.h"
 #include "conclave/client/client.h"
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/rollout_keeper.h"
 
@@ -18,6 +19,10 @@ namespace {
 
 constexpr std::chrono::minutes kRolloutStepLimit(10);
 constexpr std::int64_t kHostsStartedTogether = 200;
+
+std::string rollout_host_name(std::int64_t number) {
+  return "host-" + std::to_string(number);
+}
 
 // Hosts with a connection each. The one that has worked longest ends when the limit is reached, so
 // the rollout is always nearly full.
@@ -78,8 +83,9 @@ class RolloutFleet {
   }
 
   void ask(Host& host) {
-    const std::string id = "host-" + std::to_string(hosts_.size());
-    const RolloutRequest request{.id = id, .machine = id, .ttl = std::chrono::minutes(1)};
+    const std::string id = rollout_host_name(std::ssize(hosts_));
+    const RolloutRequest request{
+        .id = id, .machine = id, .ttl = std::chrono::minutes(1), .drain_host = id};
     drive(host, std::make_shared<rollout::AcquireMachine>(keys_.name, request, true, ++seed_),
           [this, &host](const Result<RolloutAdmission>& admission) { take(host, *admission); });
   }
@@ -129,11 +135,27 @@ Result<double> time_rollout_status(const Rollout& rollout, std::int64_t RolloutS
   return took.count();
 }
 
-Result<Row> admit_fleet(Rig& rig, Client& client, const std::string& name, std::int64_t hosts) {
+// Lists the hosts, and keeps up half of a service that is spread evenly over them.
+Result<void> guard_plan(Rig& rig, Client& client, const std::string& service, RolloutPlan& plan) {
+  const std::int64_t instances = std::min(rig.parameter("w27-instances"), plan.fleet);
+  for (std::int64_t i = 1; i <= plan.fleet; ++i) plan.hosts.push_back({rollout_host_name(i)});
+  for (std::int64_t i = 1; i <= instances; ++i) {
+    const std::string host = rollout_host_name(i * plan.fleet / instances);
+    const auto put = client.put(registry::instance_key(service, host), "address=" + host + ":80\n");
+    if (!put) return put.error();
+  }
+  plan.keep_up = {{service, std::max<std::int64_t>(instances / 2, 1)}};
+  plan.deadline = std::chrono::hours(1);
+  return {};
+}
+
+Result<Row> admit_fleet(Rig& rig, Client& client, const std::string& name, std::int64_t hosts,
+                        bool is_guarded) {
   const Rollout rollout(client, name);
-  const RolloutPlan plan{.version = "1", .fleet = hosts, .limit = {rig.parameter("w27-at-once")}};
+  RolloutPlan plan{.version = "1", .fleet = hosts, .limit = {rig.parameter("w27-at-once")}};
   RolloutFleet fleet(rig, name, hosts);
-  Result<void> good = rollout.order({.kind = RolloutOrder::Kind::start, .plan = plan});
+  Result<void> good = is_guarded ? guard_plan(rig, client, name, plan) : Result<void>();
+  if (good) good = rollout.order({.kind = RolloutOrder::Kind::start, .plan = plan});
   if (good) good = rollout.order({.kind = RolloutOrder::Kind::pause});
   if (good) good = fleet.start(fleet.keys().gate);
   if (!good) return good.error();
@@ -197,13 +219,20 @@ Result<std::vector<Row>> run_rollout(Rig& rig) {
   const Result<Row> window = wait_for_window(rig, *client);
   if (!window) return window.error();
   const std::int64_t hosts = rig.parameter("w27-hosts");
-  const Result<Row> few = admit_fleet(rig, *client, "few", std::max<std::int64_t>(hosts / 10, 1));
-  if (!few) return few.error();
-  Result<Row> many = admit_fleet(rig, *client, "many", hosts);
-  if (!many) return many.error();
-  const double growth = many->metrics.front().value / few->metrics.front().value;
-  many->metrics.push_back({"request growth", "x", growth, Better::lower});
-  return std::vector<Row>{*few, *many, *window};
+  std::vector<Row> rows;
+  for (const bool is_guarded : {false, true}) {
+    const std::string kind = is_guarded ? "guarded-" : "";
+    const Result<Row> few =
+        admit_fleet(rig, *client, kind + "few", std::max<std::int64_t>(hosts / 10, 1), is_guarded);
+    if (!few) return few.error();
+    Result<Row> many = admit_fleet(rig, *client, kind + "many", hosts, is_guarded);
+    if (!many) return many.error();
+    const double growth = many->metrics.front().value / few->metrics.front().value;
+    many->metrics.push_back({"request growth", "x", growth, Better::lower});
+    rows.insert(rows.end(), {*few, *many});
+  }
+  rows.push_back(*window);
+  return rows;
 }
 
 }  // namespace conclave::bench
