@@ -10,7 +10,7 @@ function(conclave_install_rooms part)
   install(EXPORT Conclave${part} NAMESPACE Conclave:: DESTINATION lib/cmake/Conclave COMPONENT library)
 endfunction()
 
-set(client_rooms base api store client machine session lock election semaphore rollout once registry shards)
+set(client_rooms base api store client machine session lock election semaphore registry rollout once shards)
 conclave_install_rooms(Client ${client_rooms})
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc

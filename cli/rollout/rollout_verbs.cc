@@ -175,7 +175,8 @@ constexpr std::string_view kRolloutStartDetails =
     "be a CSV file whose header has the columns host and zone. A # begins a comment. A zone in\n"
     "the file replaces the host's own --zone.\n"
     "\n"
-    "Hosts with release 0.2.0 refuse a plan that has --keep-up, --recheck or --hosts.\n"
+    "Hosts with release 0.2.0 refuse a plan that has --keep-up, --recheck or --hosts. Such a\n"
+    "host cannot report a result either, so add these terms only while none is at work.\n"
     "\n"
     "DAYS are those on which a window opens: Mon-Thu, Sat,Sun, second Tue, last Fri, daily.\n"
     "ZONE is a name such as Europe/Berlin, or local for each host's own; without it, UTC.";
@@ -188,7 +189,8 @@ constexpr std::string_view kRolloutSetDetails =
 
 constexpr std::string_view kRolloutResumeDetails =
     "A rollout also pauses itself when the store is restored from a backup, because the backup\n"
-    "may be older than a failure. Check that the version is good before you resume.";
+    "may be older than a failure. Check that the version is good before you resume. Hosts with\n"
+    "release 0.2.0 see that pause only after the next order, such as conclave rollout pause.";
 
 constexpr std::string_view kRolloutSkipDetails =
     "If the host is done and the next wave waits for its recheck, skip waives that recheck.";

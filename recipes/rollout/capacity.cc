@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/planted_bugs.h"
 
@@ -15,13 +16,13 @@ namespace {
 // etcd takes 128 compares in a transaction by default.
 constexpr std::size_t kMostInstanceCompares = 112;
 
-}  // namespace
-
+// Empty: it names no machine.
 std::string machine_named(const std::string& drain_host) {
-  const bool needs_brackets =
-      drain_host.find(':') != std::string::npos && !drain_host.starts_with('[');
-  return machine_of({.address = (needs_brackets ? "[" + drain_host + "]" : drain_host) + ":1"});
+  const Result<std::string> name = registry::checked_host(drain_host);
+  return name ? *name : "";
 }
+
+}  // namespace
 
 void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) {
   for (const RolloutPlan::KeepUp& term : terms) {

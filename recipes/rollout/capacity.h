@@ -10,10 +10,6 @@
 
 namespace conclave::rollout {
 
-// A drain host in the form in which it is compared with the addresses of instances. Empty: it is
-// neither an IP address nor a name.
-std::string machine_named(const std::string& drain_host);
-
 // The rule of RolloutPlan::keep_up, for the instances that one read has returned. Pure. An instance
 // is up if it gets requests: with its override, it has the status `up` and a weight above 0.
 class Capacity {

@@ -5,8 +5,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/rollout/acquire_machine.h"
-#include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
@@ -34,9 +34,8 @@ Result<RolloutAdmission> ask(Store& store, const std::string& name, const Rollou
   if (good && !request.machine.empty()) good = session::check_part("the machine", request.machine);
   if (good && !request.address.empty()) good = session::check_part("the address", request.address);
   if (!good) return good.error();
-  if (!request.drain_host.empty() && rollout::machine_named(request.drain_host).empty()) {
-    return Error{Errc::invalid_argument,
-                 "the drain host must be an IP address or a name, without a port"};
+  if (!request.drain_host.empty()) {
+    if (const auto host = registry::checked_host(request.drain_host); !host) return host.error();
   }
   if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
     return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
