@@ -1,8 +1,9 @@
 # A batch of their own, so that a change elsewhere does not compile Beast.
 conclave_batch(health conclave_runner_health health/grpc_probe.cc health/health_check.cc health/http_probe.cc
   health/probe.cc health/probe_connection.cc)
-conclave_batch(hosts conclave_runner_hosts permit/checkpoint.cc permit/limit_fields.cc permit/pin_keeper.cc
-  permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_run.cc permit/state_directory.cc)
+conclave_batch(hosts conclave_runner_hosts permit/checkpoint.cc permit/drain_machine.cc permit/limit_fields.cc
+  permit/pin_keeper.cc permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_run.cc
+  permit/state_directory.cc)
 conclave_batch(permits conclave_runner_permits permit/command_permit.cc permit/permit_acquirer.cc
   permit/rollout_policy.cc permit/semaphore_policy.cc permit/settling.cc policies/rollout_watch.cc)
 conclave_batch(hooks conclave_runner_hooks hooks/guarded_hooks.cc hooks/demotion_socket.cc hooks/hook_guardian.cc

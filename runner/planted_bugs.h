@@ -28,6 +28,12 @@ struct PlantedBugs {
   bool resumes_unconfirmed = false;
   // It reports a success although it has not rebooted yet.
   bool done_before_reboot = false;
+  // It begins its command again although the version was withdrawn.
+  bool begins_withdrawn_version = false;
+  // It starts its command while its instances are in service.
+  bool skips_drain = false;
+  // It puts its instances back before they report themselves up.
+  bool puts_back_before_up = false;
   // A demotion that has failed counts as done.
   bool failed_demotion_counts = false;
   // A candidate whose demotion still fails exits as if it had succeeded.

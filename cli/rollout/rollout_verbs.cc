@@ -97,6 +97,15 @@ constexpr Flag kRolloutRunFlags[] = {
      .kind = FlagKind::duration,
      .help = "instead of --until: the host is done after this time",
      .excludes = "until"},
+    {.name = "drain-host",
+     .kind = FlagKind::text,
+     .help = "take the instances with an address at this host out of service during the work",
+     .input = InputKind::word},
+    {.name = "drain-time",
+     .kind = FlagKind::duration,
+     .fallback = "3",
+     .help = "time between the drain and COMMAND, in which open requests can finish",
+     .needs = "drain-host"},
     {.name = "reboot", .help = "COMMAND reboots: keep the permit until the machine has booted"},
     {.name = "resume", .help = "only go on with a permit that this machine has; else exit with 0"},
     {.name = "timeout",
@@ -196,18 +205,29 @@ constexpr std::string_view kRolloutSkipDetails =
     "If the host is done and the next wave waits for its recheck, skip waives that recheck.";
 
 constexpr std::string_view kRolloutRunDetails =
-    "For every host, from a timer and at boot, always the same line. Waits until the plan\n"
-    "admits this host, runs COMMAND, waits for --until, and records the result. A host that\n"
-    "is done or skipped exits with 0 and runs nothing; one that has failed, or whose rollout\n"
-    "is aborted or missing, exits with 1. While the line runs, a second one exits with 120.\n"
+    "Run the same line on every host, from a timer and at boot. It waits until the plan admits\n"
+    "this host, runs COMMAND, waits for --until, and records the result. A host that is done or\n"
+    "skipped runs nothing and exits with 0. A host that has failed exits with 1, as does a host\n"
+    "whose rollout is aborted or missing. While the line runs, a second one exits with 120.\n"
     "\n"
     "Exit status 75 of COMMAND means \"not now\": the permit is given back, and nothing has\n"
-    "failed. After a signal or a crash the permit stays, and the same line goes on. No outage\n"
-    "of the store interrupts COMMAND; it is killed only if its permit is taken away.\n"
+    "failed. After a signal or a crash the permit stays, and the same line starts COMMAND again.\n"
+    "If the version was aborted or replaced meanwhile, COMMAND starts again only if it has left\n"
+    "a checkpoint (see conclave checkpoint put --help). COMMAND goes on while the cluster is\n"
+    "unreachable. It is terminated only if its permit is taken away.\n"
     "\n"
-    "With --reboot the permit stays, whatever else COMMAND returns, until the machine has\n"
-    "booted and --until succeeds. After the boot COMMAND runs again only if it has left a\n"
-    "checkpoint (see conclave checkpoint put --help).\n"
+    "With --reboot, the permit stays until the machine has booted and --until succeeds, unless\n"
+    "COMMAND exits with 75. After the boot, COMMAND runs again only if it has left a checkpoint.\n"
+    "\n"
+    "--drain-host names this machine as it appears in the addresses of its instances, such as\n"
+    "10.0.0.7. Those instances are drained before COMMAND. They are put back when --until has\n"
+    "succeeded and they all report themselves up, and only then is the permit freed. If they are\n"
+    "not up at the plan's deadline, the host has failed. A failed host stays drained until it\n"
+    "succeeds, or until you run conclave override --host HOST --clear.\n"
+    "\n"
+    "If the plan has --recheck, the line stays after its success until the wave has soaked, and\n"
+    "then runs --until once more. If the line has exited before that, as it does with --timeout\n"
+    "or --resume, its next run does the recheck. Until then, the next wave stays closed.\n"
     "\n"
     "Without --state-dir, the permit is kept in /var/lib/conclave-pinned or, for other users\n"
     "than root, in ~/.local/state/conclave-pinned.\n"

@@ -34,6 +34,7 @@ struct PlantedBugs {
   bool holders_count_as_up = false;       // instances of hosts at work count towards keep_up
   bool instances_not_compared = false;    // an admission under way passes the death of an instance
   bool list_ignored = false;              // a host that is not listed is admitted
+  bool old_file_admits = false;  // a host's old state file brings back a permit that has ended
 };
 
 inline thread_local PlantedBugs planted_bugs;

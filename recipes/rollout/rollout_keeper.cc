@@ -1,5 +1,7 @@
 #include "conclave/rollout/rollout_keeper.h"
 
+#include <algorithm>
+
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/planted_bugs.h"
 
@@ -9,16 +11,19 @@ Txn RolloutKeeper::read_request() const {
   return Snapshot::request(keys_, permit_.holder.id, permit_.holder.token);
 }
 
-Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(const TxnResult& answer) {
-  Result<Snapshot> snapshot = Snapshot::read(keys_, permit_.holder.id, answer);
+Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(machine::Clocks clocks,
+                                                             const TxnResult& answer) {
+  Result<Snapshot> snapshot =
+      Snapshot::read(keys_, permit_.holder.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return snapshot.error();
+  has_gone_back_ = has_gone_back_ || snapshot->revision < snapshot_.revision;
   snapshot_ = *std::move(snapshot);
   const Holder* own = snapshot_.own();
   const bool is_pinned = !permit_.holder.machine.empty();
-  return Evidence{
-      .held = own != nullptr && own->token == permit_.holder.token && snapshot_.plan,
-      .receipt = snapshot_.receipt,
-      .superseded = !is_pinned || is_held_elsewhere() || CONCLAVE_PLANTED(forgotten_permit)};
+  return Evidence{.held = own != nullptr && own->token == permit_.holder.token && snapshot_.plan,
+                  .receipt = snapshot_.receipt,
+                  .superseded = !is_pinned || is_held_elsewhere() || is_outdated() ||
+                                CONCLAVE_PLANTED(forgotten_permit)};
 }
 
 bool RolloutKeeper::is_held_elsewhere() const {
@@ -26,11 +31,35 @@ bool RolloutKeeper::is_held_elsewhere() const {
   return other != nullptr && (other->machine != permit_.holder.machine || !snapshot_.plan);
 }
 
+// A permit of release 0.2.0 has no serial. But a serial is at least the time of its admission, and
+// both times are from this host's clock.
+bool RolloutKeeper::has_later_admission() const {
+  const Holder& holder = permit_.holder;
+  if (holder.serial != 0) return snapshot_.latest_serial > holder.serial;
+  const Holder* other = snapshot_.own();
+  return snapshot_.latest_serial > holder.since_ms || snapshot_.round() > holder.round ||
+         (other != nullptr && other->since_ms > holder.since_ms);
+}
+
+// For a pinned permit that is gone: whether the store has moved on since, and has not gone back.
+bool RolloutKeeper::is_outdated() const {
+  if (CONCLAVE_PLANTED(old_file_admits)) return false;
+  const Holder& holder = permit_.holder;
+  if (has_later_admission() || snapshot_.deleted_round >= holder.round) return true;
+  if (holder.serial != 0) return snapshot_.latest_serial == holder.serial;
+  return snapshot_.round() == holder.round && snapshot_.record.attempts >= holder.attempt;
+}
+
 void RolloutKeeper::on_held(machine::Clocks clocks) {
   const Holder& own = *snapshot_.own();
+  Change change(keys_, snapshot_, clocks.wall_ms);
+  if (has_gone_back_) {
+    change.pause_after_restore(std::max(permit_.plan.approval(), own.approval),
+                               own.id + " has seen the store go back");
+    return send(clocks.now, Request::update, change.txn());
+  }
   permit_.holder = own;
   if (snapshot_.round() == own.round) permit_.plan = snapshot_.plan.value();
-  Change change(keys_, snapshot_, clocks.wall_ms);
   // A status may have shown the stop already, so no result may come before the count.
   if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
     change.settle_overdue(own);
@@ -54,6 +83,9 @@ bool RolloutKeeper::lacks_result() const {
   const Holder& holder = permit_.holder;
   if (holder.version.empty() || snapshot_.round() != holder.round) return false;
   if (snapshot_.record.state == RolloutHost::State::done || is_held_elsewhere()) return false;
+  // With its receipt, the permit was taken away before the store had the result.
+  const bool is_pinned = !holder.machine.empty();
+  if (is_pinned && (snapshot_.receipt ? has_later_admission() : is_outdated())) return false;
   if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
   return result_.kind == RolloutResult::Kind::failure && snapshot_.record.attempts < holder.attempt;
 }
@@ -82,8 +114,11 @@ bool RolloutKeeper::conclude(machine::Clocks clocks) {
 
 void RolloutKeeper::reinstate(machine::Clocks clocks) {
   if (free_earlier_permit(clocks)) return;
+  // A host's role cannot write the plan, and a permit means nothing without one.
+  if (was_denied() && !snapshot_.plan) return wait(clocks.now, keys_.plan, snapshot_.revision);
   Change change(keys_, snapshot_, clocks.wall_ms);
-  change.reinstate(permit_);
+  change.reinstate(permit_, /*may_write_plan=*/!was_denied());
+  has_gone_back_ = false;
   send(clocks.now, Request::reinstatement, change.txn());
 }
 
@@ -98,8 +133,11 @@ bool RolloutKeeper::free_earlier_permit(machine::Clocks clocks) {
 }
 
 std::string RolloutKeeper::why_revoked() const {
-  return "the permit of " + permit_.holder.id + " in " + keys_.name +
-         " was taken away, by an operator or at its deadline";
+  const std::string permit = "the permit of " + permit_.holder.id + " in " + keys_.name;
+  if (!snapshot_.receipt && !permit_.holder.machine.empty() && is_outdated()) {
+    return permit + " has ended already: the host's state file is older than the store";
+  }
+  return permit + " was taken away, by an operator or at its deadline";
 }
 
 }  // namespace conclave::rollout

@@ -1,11 +1,14 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
 #include <variant>
 
+#include "conclave/machine/store_timer.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
 
@@ -15,32 +18,41 @@ namespace conclave::rollout {
 // errors are those of Rollout::confirm(), keep() and finish().
 class RolloutKeeper final : public semaphore::PermitKeeper {
  public:
-  // `result` is for Goal::record.
+  // `result` is for Goal::record. `was_recorded`: the store has acknowledged that result before.
   RolloutKeeper(const std::string& rollout, SavedPermit permit, Goal goal,
-                const RolloutResult& result = {})
+                const RolloutResult& result = {}, bool was_recorded = false)
       : PermitKeeper(goal),
         keys_(rollout),
         permit_(std::move(permit)),
-        result_{result.kind, result.reason.substr(0, kLongestReason)} {}
+        result_{result.kind, result.reason.substr(0, kLongestReason)},
+        has_gone_back_(was_recorded) {}
+
+  // The plan as of the latest read. Call it only after the keeper has ended.
+  const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
 
  private:
   static constexpr std::size_t kLongestReason = 1024;
 
   Txn read_request() const override;
-  Result<Evidence> take_snapshot(const TxnResult& answer) override;
+  Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) override;
   void on_held(machine::Clocks clocks) override;
   bool conclude(machine::Clocks clocks) override;
   void reinstate(machine::Clocks clocks) override;
+  void on_updated(std::int64_t /*revision*/) override { has_gone_back_ = false; }
   std::string why_revoked() const override;
 
   bool is_held_elsewhere() const;
+  bool has_later_admission() const;
+  bool is_outdated() const;
   bool lacks_result() const;
   bool free_earlier_permit(machine::Clocks clocks);
 
   Keys keys_;
   SavedPermit permit_;
   RolloutResult result_;
+  bool has_gone_back_;  // if the store shows the permit, it was restored from a backup
   Snapshot snapshot_{};
+  machine::TimerWatch timers_{};
 };
 
 // The line for people that a fact of a keeper or of an AcquireMachine stands for; may be empty.

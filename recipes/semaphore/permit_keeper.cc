@@ -7,6 +7,8 @@ void PermitKeeper::send(Instant now, Request request, Txn txn) {
   read_at_ = Instant::max();
   // A watch from before a restore may wait for revisions that the store has not reached.
   if (request == Request::reinstatement) watched_.clear();
+  has_reinstated_ = has_reinstated_ || request == Request::reinstatement;
+  has_sent_result_ = has_sent_result_ || request == Request::result;
   actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
 }
 
@@ -24,6 +26,9 @@ void PermitKeeper::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     if (request == Request::result && answer.error().code != Errc::unavailable) {
       result_in_doubt_ = true;
     }
+    const bool is_denied =
+        request == Request::reinstatement && answer.error().code == Errc::permission_denied;
+    if (is_denied && !std::exchange(was_denied_, true)) return read(clocks.now);
     return on_error(clocks.now, answer.error());
   }
   if (request == Request::read) return decide(clocks, *answer);
@@ -38,7 +43,7 @@ void PermitKeeper::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
 }
 
 void PermitKeeper::decide(machine::Clocks clocks, const TxnResult& answer) {
-  const Result<Evidence> evidence = take_snapshot(answer);
+  const Result<Evidence> evidence = take_snapshot(clocks, answer);
   if (!evidence) return on_error(clocks.now, evidence.error());
   revoked_ = !evidence->held && evidence->receipt;
   if (evidence->held) return on_held(clocks);

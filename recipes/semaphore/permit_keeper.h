@@ -76,6 +76,9 @@ class PermitKeeper {
   // Fires when the keeper finds the permit revoked. Unlike a fact, it does not wait for a thread
   // that is blocked on the disk.
   std::stop_token lost() const { return lost_.get_token(); }
+  // What this keeper has sent to the store. Call them only after it has ended.
+  bool has_reinstated() const { return has_reinstated_; }
+  bool has_sent_result() const { return has_sent_result_; }
 
  protected:
   static constexpr Duration kPollInterval = std::chrono::seconds(1);
@@ -94,7 +97,7 @@ class PermitKeeper {
 
   virtual Txn read_request() const = 0;
   // Keeps the answer for the three functions below, one of which is called next.
-  virtual Result<Evidence> take_snapshot(const TxnResult& answer) = 0;
+  virtual Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) = 0;
   // Each of them goes on with send(), wait() or end().
   virtual void on_held(machine::Clocks clocks) = 0;
   // For a permit that is gone. Returns false, and does nothing, unless its run is over.
@@ -114,6 +117,8 @@ class PermitKeeper {
   Goal goal() const { return goal_; }
   // Whether a request with the result went unanswered, and so may have been carried out.
   bool is_result_in_doubt() const { return result_in_doubt_; }
+  // Whether the user has lacked the rights for a reinstatement. The keeper then tries once more.
+  bool was_denied() const { return was_denied_; }
 
  private:
   void read(Instant now);
@@ -126,6 +131,9 @@ class PermitKeeper {
   bool stale_ = false;    // the permit was deleted after the pending read was sent
   bool revoked_ = false;  // according to the latest read
   bool result_in_doubt_ = false;
+  bool has_reinstated_ = false;
+  bool has_sent_result_ = false;
+  bool was_denied_ = false;
   bool ended_ = false;
   std::string watched_{};
   std::optional<Error> outage_{};

@@ -61,7 +61,8 @@ Txn PinKeeper::read_request() const {
   return txn;
 }
 
-Result<PinKeeper::Evidence> PinKeeper::take_snapshot(const TxnResult& answer) {
+Result<PinKeeper::Evidence> PinKeeper::take_snapshot(machine::Clocks /*clocks*/,
+                                                     const TxnResult& answer) {
   is_copying_ = false;
   const Holder& own = run_.holder;
   snapshot_ = {.revision = answer.revision};

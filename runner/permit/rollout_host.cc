@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/registry/host_match.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/runner/planted_bugs.h"
 
@@ -30,7 +31,9 @@ RolloutHostMachine::RolloutHostMachine(Host host, RolloutHostOptions options, st
       options_(std::move(options)),
       boot_id_(std::move(boot_id)),
       what_("the permit of " + options_.rollout),
-      files_(RolloutRun::files(host_.disk, options_.rollout, options_.request.id)) {}
+      files_(RolloutRun::files(host_.disk, options_.rollout, options_.request.id)) {
+  options_.request.rechecks = true;
+}
 
 HostStep RolloutHostMachine::start(const std::optional<RolloutRun>& saved) {
   if (!saved || (saved->phase == RunPhase::ended && options_.resume_only)) return acquire();
@@ -39,12 +42,17 @@ HostStep RolloutHostMachine::start(const std::optional<RolloutRun>& saved) {
   if (!checkpoint) return exit(checkpoint.error());
   run_.resume(boot(), *checkpoint);
   if (run_.phase >= RunPhase::ending) return record();
-  return CONCLAVE_PLANTED(resumes_unconfirmed) ? work(true) : Step::confirm;
+  plan_ = permit().plan;
+  return CONCLAVE_PLANTED(resumes_unconfirmed) ? work() : Step::confirm;
 }
 
 HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) {
   if (signal != 0) return exit(Outcome{.signal = signal});
-  if (held) return work(/*is_resumed=*/true);
+  if (held) {
+    if (keeper_) plan_ = keeper_->plan().value_or(plan_);
+    was_reinstated_ = keeper_ && keeper_->has_reinstated();
+    return work();
+  }
   if (held.error().code != Errc::not_held) return exit(held.error());
   host_.warn(held.error().message);
   return postpone(kRevokedReason);
@@ -58,6 +66,10 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
   if (answer && answer->permit) return begin(answer->permit.value(), signal);
   if (signal != 0) return exit(Outcome{.signal = signal});
   if (!answer) return exit(answer.error());
+  if (answer->recheck != 0) {
+    recheck_ticket_ = answer->recheck;
+    return Step::recheck;
+  }
   const RolloutRefusal& refusal = answer->refusal;
   if (!refusal.is_final()) {
     host_.tell("not admitted: " + refusal.text);
@@ -66,8 +78,15 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
   if (refusal.reason != RolloutReason::done && refusal.reason != RolloutReason::skipped) {
     return exit(Error{Errc::refused, refusal.text});
   }
-  host_.tell(refusal.text);
+  if (!has_worked_) host_.tell(refusal.text);
   return exit(Outcome{});
+}
+
+HostStep RolloutHostMachine::on_rechecked(std::string failure, int signal) {
+  if (signal != 0) return exit(Outcome{.signal = signal});
+  if (failure.empty()) host_.tell(options_.request.id + " has passed its recheck");
+  options_.request.rechecked = RolloutRecheck{recheck_ticket_, std::move(failure)};
+  return Step::acquire;
 }
 
 HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
@@ -76,53 +95,97 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   const Result<bool> checkpoint = has_checkpoint();
   run_ = run_.successor(given, options_.request.machine, options_.reboots,
                         keeps_checkpoint && checkpoint && *checkpoint);
+  plan_ = permit().plan;
+  was_reinstated_ = has_drained_ = has_put_back_ = false;
+  options_.request.rechecked.reset();
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
   if (run_.phase == RunPhase::ending) return record();
   if (!ready) {
     outcome_.emplace(ready.error());
     return postpone(ready.error().message);
   }
-  return signal != 0 ? postpone("interrupted before it began") : work(/*is_resumed=*/false);
+  return signal != 0 ? postpone("interrupted before it began") : work();
 }
 
-// The command starts only after the disk has the run, so that a crash cannot hide it.
-HostStep RolloutHostMachine::work(bool is_resumed) {
-  const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
-  if (run_.phase == RunPhase::working) run_.begin_command(boot());
+// Empty if the command may start. A command that goes on from its checkpoint always may.
+std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
+  if (run_.starts > 0 && has_checkpoint) return "";
+  const bool is_withdrawn = plan_.aborted || plan_.round != permit().holder.round;
+  if (is_withdrawn && !CONCLAVE_PLANTED(begins_withdrawn_version)) {
+    return (run_.version.empty() ? "its plan" : "the version " + run_.version) + " was withdrawn";
+  }
+  if (run_.starts > 0) return "";
+  if (was_reinstated_) return "the store had lost the permit before the command began";
+  const auto windows = rollout::Windows::parse(plan_.terms.windows, plan_.terms.blackouts);
+  const bool is_open = windows && windows->at(host_.executor.wall_clock_ms()).open;
+  return is_open ? "" : "the window closed before it began";
+}
+
+// Neither the drain nor the command starts before the disk has the run, so that a crash cannot hide
+// them. After a reboot the host drains again, in case the store has lost the overrides.
+HostStep RolloutHostMachine::work() {
+  const bool runs_command = run_.phase == RunPhase::working;
+  const bool is_new = runs_command && run_.starts == 0;
+  if (runs_command) {
+    const Result<bool> checkpoint = has_checkpoint();
+    if (!checkpoint) return exit(checkpoint.error());
+    if (std::string why = why_not_to_begin(*checkpoint); !why.empty()) {
+      host_.tell("giving " + what_ + " back: " + why);
+      return postpone(std::move(why));
+    }
+  }
+  const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty() &&
+                      !CONCLAVE_PLANTED(skips_drain);
+  if (runs_command && !drains) run_.begin_command(boot());
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     outcome_.emplace(saved.error());
     return is_new ? postpone(saved.error().message) : Step::exit;
   }
-  // The windows may have been changed since an earlier process got the permit.
-  if (is_new && is_resumed) return Step::read_plan;
-  if (is_new) return start_in_window(permit().is_in_window(host_.executor.wall_clock_ms()));
-  if (run_.phase == RunPhase::working) return Step::run_command;
+  if (drains) return Step::drain;
+  if (runs_command) return Step::run_command;
   outcome_.emplace(Outcome{});
   const bool skips_reboot = CONCLAVE_PLANTED(done_before_reboot);
   return run_.phase == RunPhase::checking || skips_reboot ? Step::settle : end_work(false);
 }
 
-HostStep RolloutHostMachine::on_plan(const Result<RolloutTerms>& terms) {
-  const std::int64_t now_ms = host_.executor.wall_clock_ms();
-  if (!terms) return start_in_window(permit().is_in_window(now_ms));
-  const auto windows = rollout::Windows::parse(terms->plan.windows, terms->plan.blackouts);
-  return start_in_window(windows && windows->at(now_ms).open);
-}
-
-HostStep RolloutHostMachine::start_in_window(bool is_open) {
-  return is_open ? Step::run_command : postpone("the window closed before it began");
+HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal, bool lost) {
+  const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
+  has_drained_ = true;
+  may_undo_drain_ = is_new && !drainer_->has_found_drain();
+  if (drained && signal == 0 && !lost) {
+    const std::string instances = drainer_->instances();
+    if (run_.phase == RunPhase::working && instances.empty()) {
+      host_.warn("nothing is drained: no instance has an address at " + drain_host());
+    } else if (run_.phase == RunPhase::working) {
+      host_.tell("drained " + instances);
+    }
+    return work();
+  }
+  if (signal != 0 || lost) {
+    outcome_.emplace(Outcome{.signal = signal});
+    return is_new && !lost ? postpone("interrupted before it began") : end_work(lost);
+  }
+  const Error error{drained.error().code,
+                    "cannot drain " + drain_host() + ": " + drained.error().message,
+                    drained.error().reason};
+  outcome_.emplace(error);
+  return is_new ? postpone(error.message) : end_work(false);
 }
 
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
                                             bool lost) {
   outcome_.emplace(outcome);
+  const bool was_in_service = std::exchange(may_undo_drain_, false);
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());
+  // A command that says "not now" has changed nothing.
+  may_undo_drain_ = was_in_service && run_.result.kind == RolloutResult::Kind::postponed;
   save_or_warn();
   return run_.phase == RunPhase::checking ? Step::settle : end_work(lost);
 }
 
 HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) {
+  if (settled == Settled::yes && !drain_host().empty()) return Step::put_back;
   run_.end_check(settled);
   outcome_.emplace(Outcome{.signal = signal});
   if (settled == Settled::check_cannot_run) {
@@ -130,6 +193,29 @@ HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) 
     outcome_.emplace(Outcome{.status = static_cast<int>(ExitStatus::failed)});
   }
   return end_work(lost);
+}
+
+HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, bool lost) {
+  outcome_.emplace(Outcome{.signal = signal});
+  if (done) {
+    has_put_back_ = true;
+    const std::string instances = drainer_->instances();
+    if (!instances.empty()) host_.tell("back in service: " + instances);
+    run_.end_check(Settled::yes);
+  } else if (signal == 0 && !lost) {
+    outcome_.emplace(Error{Errc::refused, options_.request.id + " has failed, and stays drained: " +
+                                              done.error().message});
+    run_.break_off(done.error().message);
+  }
+  return end_work(lost);
+}
+
+HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signal) {
+  if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
+  if (!done && done.error().code != Errc::permission_denied) {
+    host_.warn("instances at " + drain_host() + " may stay drained: " + done.error().message);
+  }
+  return record();
 }
 
 HostStep RolloutHostMachine::end_work(bool lost) {
@@ -156,12 +242,18 @@ HostStep RolloutHostMachine::postpone(std::string why) {
 // A result that the store has had is recorded again, in case the store was restored from a backup.
 HostStep RolloutHostMachine::record() {
   if (run_.phase == RunPhase::ending) save_or_warn();
-  return Step::record;
+  return std::exchange(may_undo_drain_, false) ? Step::undo_drain : Step::record;
 }
 
 HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signal) {
   const bool is_new = run_.phase == RunPhase::ending;
   const RolloutResult result = run_.result;
+  const bool is_success = result.kind == RolloutResult::Kind::success;
+  // A store that lacked the success may have been restored to a time when the host was drained.
+  if (recorded && is_success && signal == 0 && keeper_ && keeper_->has_sent_result() &&
+      !drain_host().empty() && !std::exchange(has_put_back_, true)) {
+    return Step::undo_drain;
+  }
   const bool is_over = recorded || recorded.error().code == Errc::not_held;
   if (is_new && is_over) note_recorded(recorded.has_value());
   if (is_new && !is_over) {
@@ -174,12 +266,16 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   if (!has_failed && !is_over) return exit(recorded.error());
   if (!is_over && signal == 0) host_.warn(recorded.error().message);
   if (was_lost_) host_.warn(what_ + " was taken away, by an operator or at its deadline");
+  if (outcome_ && recorded && is_success && !has_failed && may_owe_recheck()) {
+    options_.request.rechecks_only = true;
+    return acquire();
+  }
   if (outcome_) return Step::exit;
   if (result.kind == RolloutResult::Kind::broken) {
     return exit(Error{Errc::refused, options_.request.id + " has failed: " + result.reason});
   }
   // In a standing plan, to ask again would be a second reboot for one request.
-  const bool has_served = run_.version.empty() && result.kind == RolloutResult::Kind::success;
+  const bool has_served = run_.version.empty() && is_success;
   return is_new && has_served ? exit(Outcome{}) : acquire();
 }
 
@@ -201,9 +297,28 @@ HostStep RolloutHostMachine::exit(Result<Outcome> outcome) {
 }
 
 std::shared_ptr<rollout::RolloutKeeper> RolloutHostMachine::keeper(
-    rollout::RolloutKeeper::Goal goal) const {
-  return std::make_shared<rollout::RolloutKeeper>(
-      options_.rollout, rollout::SavedPermit::decode(run_.permit).value(), goal, run_.result);
+    rollout::RolloutKeeper::Goal goal) {
+  keeper_ = std::make_shared<rollout::RolloutKeeper>(options_.rollout, permit(), goal, run_.result,
+                                                     run_.phase == RunPhase::ended);
+  return keeper_;
+}
+
+// After a reboot no request is under way that the instances would have to finish.
+std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goal) {
+  const bool waits = goal == DrainMachine::Goal::drain && run_.phase == RunPhase::working;
+  drainer_ = std::make_shared<DrainMachine>(options_.rollout, permit().holder, drain_host(), goal,
+                                            waits ? Duration(options_.drain_time) : Duration());
+  return drainer_;
+}
+
+// The permit remembers the host, so a line without --drain-host still puts the instances back.
+std::string RolloutHostMachine::drain_host() const {
+  const std::string admitted = permit().holder.drain_host;
+  return registry::canonical_host(admitted.empty() ? options_.request.drain_host : admitted);
+}
+
+bool RolloutHostMachine::may_owe_recheck() const {
+  return keeper_ && keeper_->plan().value_or(plan_).terms.recheck;
 }
 
 Boot RolloutHostMachine::boot() const {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -8,6 +9,7 @@
 #include "conclave/base/result.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/rollout_keeper.h"
+#include "conclave/runner/permit/drain_machine.h"
 #include "conclave/runner/permit/host.h"
 #include "conclave/runner/permit/rollout_run.h"
 
@@ -19,23 +21,30 @@ struct RolloutHostOptions {
   bool reboots = false;      // --reboot
   bool resume_only = false;  // --resume
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
+  std::chrono::milliseconds drain_time{0};
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each
 // input returns the next step, and the caller reports the end of that step by the input beside it.
 // A `signal` is the one that has interrupted the step, or 0.
 //
-//   no saved run ──► acquire ───┬─► run_command ──► settle ──► record ──► exit
-//   unfinished run ► confirm ───┘        └─► exit, if the host reboots or is interrupted
-//   finished run ──► record ──► acquire
+//   no saved run ──► acquire ─┬─► drain ──► run_command ──► settle ──► put_back ──► record ──► exit
+//   unfinished run ► confirm ─┘                  └─► exit, if the host reboots or is interrupted
+//   finished run ──► record ──► acquire ──► recheck ──► acquire
+//
+// `drain` and `put_back` are only for a host with --drain-host. Under a plan with --recheck, a
+// process that has recorded a success goes on as for a finished run, but takes no other permit.
 class RolloutHostMachine {
  public:
   enum class Step : std::uint8_t {
-    acquire,      // on_admission(): ask for a permit
+    acquire,      // on_admission(): ask with request()
     confirm,      // on_confirmed(): run a keeper with that goal
-    read_plan,    // on_plan()
+    drain,        // on_drained(): run drainer(), while a keeper keeps the permit
     run_command,  // on_command_end(), while a keeper keeps the permit
     settle,       // on_settled(): --until or --settle, while a keeper keeps the permit
+    put_back,     // on_put_back(): run drainer(), while a keeper keeps the permit
+    undo_drain,   // on_drain_undone(): run drainer()
+    recheck,      // on_rechecked(): run --until once
     record,       // on_recorded(): run a keeper with that goal
     exit,         // outcome() says how
   };
@@ -49,14 +58,21 @@ class RolloutHostMachine {
   Step start(const std::optional<RolloutRun>& saved);
   Step on_admission(const Result<RolloutAdmission>& answer, int signal);
   Step on_confirmed(const Result<void>& held, int signal);
-  Step on_plan(const Result<RolloutTerms>& terms);
+  Step on_drained(const Result<void>& drained, int signal, bool lost);
   // `outcome` is what the command's end alone would make of this process. `lost`: the keeper has
   // found the permit revoked.
   Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost);
   Step on_settled(Settled settled, int signal, bool lost);
+  Step on_put_back(const Result<void>& done, int signal, bool lost);
+  Step on_drain_undone(const Result<void>& done, int signal);
+  // `failure` is empty if the check has passed.
+  Step on_rechecked(std::string failure, int signal);
   Step on_recorded(const Result<void>& recorded, int signal);
 
-  std::shared_ptr<rollout::RolloutKeeper> keeper(rollout::RolloutKeeper::Goal goal) const;
+  // The machine looks at the latest keeper and drainer when their step has ended.
+  std::shared_ptr<rollout::RolloutKeeper> keeper(rollout::RolloutKeeper::Goal goal);
+  std::shared_ptr<DrainMachine> drainer(DrainMachine::Goal goal);
+  const RolloutRequest& request() const { return options_.request; }
   // Whether --timeout ends the step. It does not end the wait to record the work of this process.
   bool is_timed() const { return !has_worked_; }
   const RolloutRun& run() const { return run_; }
@@ -66,13 +82,15 @@ class RolloutHostMachine {
 
  private:
   Boot boot() const;
-  RolloutPermit permit() const { return RolloutPermit::restore(run_.permit).value(); }
+  rollout::SavedPermit permit() const { return rollout::SavedPermit::decode(run_.permit).value(); }
+  std::string drain_host() const;
+  std::string why_not_to_begin(bool has_checkpoint) const;
+  bool may_owe_recheck() const;
   Result<bool> has_checkpoint() const;
   void save_or_warn();
 
   Step begin(const RolloutPermit& given, int signal);
-  Step work(bool is_resumed);
-  Step start_in_window(bool is_open);
+  Step work();
   Step end_work(bool lost);
   Step postpone(std::string why);
   Step record();
@@ -86,6 +104,15 @@ class RolloutHostMachine {
   std::string what_;
   PermitFiles files_;
   RolloutRun run_{};
+  rollout::StoredPlan plan_{};  // as the store had it when it gave or confirmed the permit
+  std::shared_ptr<rollout::RolloutKeeper> keeper_{};
+  std::shared_ptr<DrainMachine> drainer_{};
+  std::int64_t recheck_ticket_ = 0;
+  bool was_reinstated_ = false;  // the store had lost the permit when this process started
+  bool has_drained_ = false;
+  // This process has drained a host that was in service, and no command has changed the host since.
+  bool may_undo_drain_ = false;
+  bool has_put_back_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // during the work
   // Once it is set, the process exits after it has recorded the result.

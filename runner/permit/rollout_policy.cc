@@ -4,6 +4,7 @@
 #include <chrono>
 #include <thread>
 #include <utility>
+#include <variant>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
@@ -38,16 +39,20 @@ class RolloutPolicy {
  private:
   using Step = RolloutHostMachine::Step;
   using Goal = rollout::RolloutKeeper::Goal;
+  using DrainGoal = DrainMachine::Goal;
 
   Step take(Step step) {
-    if (step != Step::settle) keeper_.reset();
+    if (step != Step::drain && step != Step::run_command && step != Step::settle &&
+        step != Step::put_back) {
+      keeper_.reset();
+    }
     switch (step) {
       case Step::acquire:
         return acquire();
       case Step::confirm:
         return reach(Goal::confirm);
-      case Step::read_plan:
-        return machine_.on_plan(rollout_.terms());
+      case Step::drain:
+        return change_drain(DrainGoal::drain);
       case Step::run_command: {
         const HeldTurn turn = keep();
         const CommandEnd end = supervisor_.run_command(turn);
@@ -59,6 +64,12 @@ class RolloutPolicy {
         const Settling::End end = settling_.wait(supervisor_, turn, 0);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
+      case Step::put_back:
+        return change_drain(DrainGoal::put_back);
+      case Step::undo_drain:
+        return change_drain(DrainGoal::undo);
+      case Step::recheck:
+        return recheck();
       case Step::record:
         return reach(Goal::record);
       case Step::exit:
@@ -68,8 +79,12 @@ class RolloutPolicy {
   }
 
   Step acquire() {
-    const RolloutRequest& request = options_.host.request;
-    const bool tries_once = options_.supervisor.timeout == std::chrono::milliseconds(0);
+    const RolloutRequest& request = machine_.request();
+    // Around a recheck the time may be over, and the host still has something to report.
+    const bool reports = request.rechecks_only || request.rechecked;
+    const bool tries_once =
+        options_.supervisor.timeout == std::chrono::milliseconds(0) ||
+        (reports && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
     RolloutWait wait{
         .deadline = deadline_,
         .on_refusal = [this](const RolloutRefusal& why) { tell("waiting: " + why.text); },
@@ -93,18 +108,63 @@ class RolloutPolicy {
                                  : machine_.on_recorded(ended, signal);
   }
 
+  Step change_drain(DrainGoal goal) {
+    const bool undoes = goal == DrainGoal::undo;
+    const std::stop_token lost = undoes ? std::stop_token() : keep().lost;
+    const auto deadline = undoes && machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
+    const auto tell_fact = [&](const DrainMachine::Fact& fact) {
+      if (const auto* waiting = std::get_if<DrainMachine::Waiting>(&fact)) {
+        tell("waiting until the instance " + waiting->instance + " reports itself up");
+      }
+      // Otherwise the keeper tells of an outage.
+      const auto* outage = std::get_if<machine::Outage>(&fact);
+      if (undoes || (outage != nullptr && machine::is_store_full(outage->error))) {
+        tell(rollout::note_of(fact));
+      }
+    };
+    Result<void> ended;
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      std::stop_source over;
+      const auto end_wait = [&over] { over.request_stop(); };
+      const std::stop_callback signalled(stop, end_wait);
+      const std::stop_callback revoked(lost, end_wait);
+      ended = machine::run_operation(store_, machine_.drainer(goal), over.get_token(), deadline,
+                                     tell_fact);
+    });
+    if (undoes) return machine_.on_drain_undone(ended, signal);
+    return goal == DrainGoal::drain ? machine_.on_drained(ended, signal, lost.stop_requested())
+                                    : machine_.on_put_back(ended, signal, lost.stop_requested());
+  }
+
+  // The state file may be missing or old, so the version comes from the store.
+  Step recheck() {
+    const Result<RolloutTerms> terms = rollout_.terms();
+    const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = machine_.run().version};
+    const Instant deadline =
+        plan.deadline.count() == 0 ? Instant::max() : BootClock::now() + plan.deadline;
+    std::string failure;
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      failure = settling_.check_once(environment(plan.version), stop, deadline);
+    });
+    return machine_.on_rechecked(std::move(failure), signal);
+  }
+
   // Starts the keeper, unless it runs already.
   HeldTurn keep() {
     if (!keeper_) keeper_.emplace(store_, machine_.keeper(Goal::keep), tell_fact_);
-    HeldTurn turn{
-        .what = machine_.what(), .lost = keeper_->lost(), .environment = options_.environment};
-    turn.environment.insert(
-        turn.environment.end(),
-        {{"CONCLAVE_ROLLOUT_NAME", options_.host.rollout},
-         {"CONCLAVE_ROLLOUT_VERSION", machine_.run().version},
-         {"CONCLAVE_ROLLOUT_HOST", options_.host.request.id},
-         {kCheckpointFileVariable, machine_.files().checkpoint_path().string()}});
-    return turn;
+    return {.what = machine_.what(),
+            .lost = keeper_->lost(),
+            .environment = environment(machine_.run().version)};
+  }
+
+  Variables environment(const std::string& version) const {
+    Variables variables = options_.environment;
+    variables.insert(variables.end(),
+                     {{"CONCLAVE_ROLLOUT_NAME", options_.host.rollout},
+                      {"CONCLAVE_ROLLOUT_VERSION", version},
+                      {"CONCLAVE_ROLLOUT_HOST", options_.host.request.id},
+                      {kCheckpointFileVariable, machine_.files().checkpoint_path().string()}});
+    return variables;
   }
 
   void tell(const std::string& text) const {

@@ -70,12 +70,17 @@ void RolloutRun::end_check(Settled settled) {
   if (settled == Settled::interrupted || settled == Settled::lost) return;
   phase = Phase::ending;
   result = {};
-  if (settled == Settled::check_cannot_run) result = {RunKind::broken, "its check cannot be run"};
+  if (settled == Settled::check_cannot_run) break_off("its check cannot be run");
 }
 
 void RolloutRun::postpone(std::string why) {
   phase = Phase::ending;
   result = {RunKind::postponed, std::move(why)};
+}
+
+void RolloutRun::break_off(std::string why) {
+  phase = Phase::ending;
+  result = {RunKind::broken, std::move(why)};
 }
 
 void RolloutRun::recorded() {

@@ -55,6 +55,8 @@ struct RolloutRun {
   void end_check(Settled settled);
   // Ends the run without a success or a failure.
   void postpone(std::string why);
+  // Ends it with a failure after which the host keeps its permit.
+  void break_off(std::string why);
   // The store has the result.
   void recorded();
 

@@ -42,6 +42,15 @@ Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn,
   return {can_check ? Settled::yes : Settled::check_cannot_run};
 }
 
+std::string Settling::check_once(const Variables& environment, const std::stop_token& stop,
+                                 Instant deadline) {
+  if (!check_) return "";
+  const CommandEnd end = run_once(*check_, environment, stop, deadline);
+  if (BootClock::now() >= deadline) return "--until has not ended within the deadline";
+  const RunResult result = result_of({.end = end});
+  return result.is_success() ? "" : "--until: " + result.failure;
+}
+
 bool Settling::until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     const CommandEnd end = run_once(check_.value(), turn.environment, stop);

@@ -35,6 +35,10 @@ class Settling {
   };
   // Blocks. `asked_to_end`: a signal that came before, or 0; it ends the wait at once.
   End wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end);
+  // Runs the shell line once, and terminates it at `deadline` or at a stop request. Returns why it
+  // has failed. The result is empty if it has succeeded, or if there is no line.
+  std::string check_once(const Variables& environment, const std::stop_token& stop,
+                         Instant deadline);
 
  private:
   explicit Settling(const PermitRunOptions& options) : options_(&options) {}

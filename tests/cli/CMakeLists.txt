@@ -30,6 +30,8 @@ conclave_python_test(elect_failover_slow long elect_failover_test.OnEtcd elect_f
   elect_failover_test.SlowOnEtcd)
 conclave_python_test(rollout_command processes rollout_test.OnConclaved)
 conclave_python_test(rollout_units processes rollout_test.Units)
+conclave_python_test(rollout_host processes rollout_host_test.OnConclaved)
+conclave_python_test(rollout_host_etcd long rollout_host_test.OnEtcd)
 conclave_python_test(rollout_plan processes rollout_plan_test.OnConclaved)
 conclave_python_test(rollout_command_etcd long rollout_test.OnEtcd rollout_plan_test.OnEtcd)
 conclave_python_test(moving processes moving_test.Files moving_test.WithCurrentEtcd)

@@ -9,7 +9,7 @@ conclave_test(rollout_sim_test
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
-          ${runner}/run_end.cc
+          ${runner}/permit/drain_machine.cc ${runner}/run_end.cc
   LINKS recipe_process conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)

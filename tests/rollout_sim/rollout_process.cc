@@ -5,6 +5,7 @@
 
 #include <sys/wait.h>
 
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/acquire_machine.h"
 
 namespace conclave::sim {
@@ -20,6 +21,9 @@ RolloutProcess::RolloutProcess(RolloutSetting& setting, Weather weather, Rollout
       checker_(setting.checker),
       computer_(computer) {
   ++computer.boot;
+  if (setting.calm || computer.options.request.machine.empty() || !world_.chance(1, 3)) return;
+  if (computer.disk.files != computer.disk.snapshot) simulation_.count("rolled back");
+  computer.disk.roll_back();
 }
 
 rollout::Holder RolloutProcess::holder() {
@@ -33,6 +37,9 @@ void RolloutProcess::run_later() {
 }
 
 void RolloutProcess::start() {
+  computer_.disk.is_full = false;
+  first_revision_ = simulation_.server.store().revision();
+  first_round_ = checker_.known().plan ? checker_.known().plan->round : 0;
   const auto ignore = [](const std::string&) {};
   host_.emplace(runner::Host{computer_.disk, executor_, ignore, ignore}, computer_.options,
                 std::to_string(computer_.boot));
@@ -44,6 +51,8 @@ void RolloutProcess::start() {
 
 void RolloutProcess::take(Step step) {
   operation_.reset();
+  drain_.reset();
+  if (step != Step::acquire && world_.chance(1, 8)) computer_.disk.take_snapshot();
   setting_.kept.erase(computer_.options.request.id);
   switch (step) {
     case Step::acquire:
@@ -51,11 +60,14 @@ void RolloutProcess::take(Step step) {
     case Step::confirm:
       return run_keeper(Goal::confirm,
                         [this](const Result<void>& held) { take(host().on_confirmed(held, 0)); });
-    case Step::read_plan: {
-      const auto& plan = checker_.known().plan;
-      return take(plan ? host().on_plan(RolloutTerms{plan->terms})
-                       : host().on_plan(rollout::no_such_rollout(checker_.keys())));
-    }
+    case Step::drain:
+      return change_drain(DrainGoal::drain);
+    case Step::put_back:
+      return change_drain(DrainGoal::put_back);
+    case Step::undo_drain:
+      return change_drain(DrainGoal::undo);
+    case Step::recheck:
+      return recheck();
     case Step::run_command:
       return run_command();
     case Step::settle:
@@ -80,7 +92,7 @@ void RolloutProcess::acquire() {
   const auto signal = std::make_shared<int>(0);
   const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
       client_,
-      std::make_shared<AcquireMachine>(checker_.keys().name, computer_.options.request, waits,
+      std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
                                        world_.random().next()),
       [this, signal, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {
         if (answer && answer->permit) {
@@ -133,7 +145,11 @@ void RolloutProcess::run_keeper(Goal goal, const std::function<void(const Result
         if (goal == Goal::keep && ended) simulation_.fail("a keeper has ended without an error");
         if (goal != Goal::record && !ended && ended.error().code != Errc::refused) {
           simulation_.count("taken away");
-          if (ended.error().code != Errc::not_held || !checker_.was_freed(holder().token)) {
+          // After a restore, an operator may have deleted the plan of a permit that was lost.
+          const bool is_void = ended.error().message.ends_with("older than the store");
+          if (is_void) simulation_.count("an old state file");
+          if (ended.error().code != Errc::not_held ||
+              !(checker_.was_freed(holder().token) || (is_void && checker_.restores() > 0))) {
             simulation_.fail("nobody has freed a permit, but: " + ended.error().message);
           }
         }
@@ -143,10 +159,77 @@ void RolloutProcess::run_keeper(Goal goal, const std::function<void(const Result
   driver->start();
 }
 
-void RolloutProcess::run_command() {
-  if (holder().token == freed_token_ && checker_.restores() == 0) {
-    simulation_.fail(holder().id + " has started its command under a permit that was freed");
+const KeyValue* RolloutProcess::own_entry(bool is_override) {
+  const std::string& id = computer_.options.request.id;
+  return simulation_.server.store().find(is_override ? registry::override_key("web", id)
+                                                     : registry::instance_key("web", id));
+}
+
+void RolloutProcess::check_start_of_command() {
+  if (checker_.restores() > 0) return;
+  const rollout::Holder own = holder();
+  if (own.token == freed_token_) {
+    simulation_.fail(own.id + " has started its command under a permit that was freed");
   }
+  if (own.round < first_round_) simulation_.fail(own.id + " has begun a withdrawn version");
+  const KeyValue* instance = own_entry(false);
+  if (instance != nullptr && instance->create_revision <= first_revision_ &&
+      own_entry(true) == nullptr && !own.machine.empty() && !checker_.was_freed(own.token)) {
+    simulation_.fail(own.id + " has started its command while it was in service");
+  }
+}
+
+// The instance may need longer than the deadline to come up again.
+void RolloutProcess::restart_instance() {
+  const KeyValue* instance = own_entry(false);
+  if (instance == nullptr || setting_.calm || !world_.chance(1, 6)) return;
+  const std::string address = "address=" + computer_.options.request.drain_host + ":80\n";
+  const Put up{.key = instance->key, .value = address};
+  simulation_.apply(Put{.key = up.key, .value = address + "status=down\nversion=restarting\n"});
+  world_.after(world_.between(1s, 20s), [this, up] { simulation_.apply(up); });
+}
+
+void RolloutProcess::change_drain(DrainGoal goal) {
+  using runner::DrainMachine;
+  const auto go_on = [this, goal](const Result<void>& ended, bool lost) {
+    if (goal == DrainGoal::undo) return take(host().on_drain_undone(ended, 0));
+    take(goal == DrainGoal::drain ? host().on_drained(ended, 0, lost)
+                                  : host().on_put_back(ended, 0, lost));
+  };
+  const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
+  const auto driver = std::make_shared<machine::OperationDriver<DrainMachine>>(
+      client_, drainer, [this, goal, drainer, go_on](const Result<void>& ended) {
+        if (!ended) simulation_.count("not up at the deadline");
+        if (ended && goal == DrainGoal::undo) simulation_.count("drain undone");
+        if (ended && goal == DrainGoal::put_back && !drainer->instances().empty()) {
+          simulation_.count("back in service");
+          const KeyValue* instance = own_entry(false);
+          if (instance != nullptr && instance->value.ends_with("restarting\n") &&
+              checker_.restores() == 0 && !computer_.shares_id) {
+            simulation_.fail(holder().id + " was put back before its instance was up");
+          }
+        }
+        go_on(ended, false);
+      });
+  drain_ = driver;
+  driver->start();
+  if (goal == DrainGoal::undo) return;
+  setting_.kept[computer_.options.request.id] = holder().token;
+  run_keeper(Goal::keep, [go_on](const Result<void>& ended) { go_on(ended, true); });
+}
+
+void RolloutProcess::recheck() {
+  executor_.run_at(executor_.now() + world_.between(0ms, 500ms), [this] {
+    const bool passes = setting_.calm || world_.chance(4, 5);
+    simulation_.count(passes ? "recheck passed" : "recheck failed");
+    take(host().on_rechecked(passes ? "" : "exit status 1", 0));
+  });
+}
+
+void RolloutProcess::run_command() {
+  check_start_of_command();
+  restart_instance();
+  computer_.disk.is_full = !setting_.calm && world_.chance(1, 10);
   if (host().run().starts > 1) simulation_.count("command resumed");
   computer_.command_boot = computer_.boot;
   const bool reboots = computer_.options.reboots;
@@ -189,6 +272,12 @@ void RolloutProcess::record() {
       setting_.needs_new_version = true;
     } else if (!ended && ended.error().code != Errc::not_held) {
       simulation_.fail("recording a result ended with " + ended.error().message);
+    }
+    const bool is_new_success = ended && host().run().phase == RolloutRun::Phase::ending &&
+                                host().run().result == RolloutResult{} && checker_.restores() == 0;
+    if (is_new_success && own_entry(true) != nullptr && !holder().machine.empty() &&
+        !computer_.shares_id && checker_.state_of(holder().id) == RolloutHost::State::done) {
+      simulation_.fail(holder().id + " has succeeded, and is still drained");
     }
     take(host().on_recorded(ended, 0));
   });

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -39,6 +40,7 @@ struct RolloutComputer {
 
 // One boot of a host, whose timer starts `rollout run` again and again. The shipped machine decides
 // each step. This class carries the steps out, with a command whose length and end are random.
+// The host's disk is sometimes full, and a boot sometimes rolls it back to a snapshot.
 class RolloutProcess final : public RecipeProcess {
  public:
   RolloutProcess(RolloutSetting& setting, Weather weather, RolloutComputer& computer);
@@ -49,6 +51,7 @@ class RolloutProcess final : public RecipeProcess {
  private:
   using Step = runner::RolloutHostMachine::Step;
   using Goal = rollout::RolloutKeeper::Goal;
+  using DrainGoal = runner::DrainMachine::Goal;
 
   runner::RolloutHostMachine& host() { return host_.value(); }
   rollout::Holder holder();
@@ -58,6 +61,11 @@ class RolloutProcess final : public RecipeProcess {
   void check_permit(const RolloutPermit& permit, Instant asked_at);
   void run_keeper(Goal goal, const std::function<void(const Result<void>&)>& then);
   void run_command();
+  void check_start_of_command();
+  void restart_instance();
+  void change_drain(DrainGoal goal);
+  void recheck();
+  const KeyValue* own_entry(bool is_override);
   int draw_wait_status();
   void work_for(Duration longest, const std::function<void(bool lost)>& then);
   void record();
@@ -68,6 +76,10 @@ class RolloutProcess final : public RecipeProcess {
   RolloutComputer& computer_;
   std::optional<runner::RolloutHostMachine> host_;
   std::shared_ptr<void> operation_;
+  std::shared_ptr<void> drain_;
+  // As the store had them when this process started.
+  std::int64_t first_revision_ = 0;
+  std::int64_t first_round_ = 0;
   std::string freed_token_;  // of the saved permit, if it was freed before this process started
   int restores_when_told_ = 0;
 };

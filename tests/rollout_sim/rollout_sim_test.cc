@@ -31,6 +31,13 @@ TEST(RolloutSimulation, HoldsUnderFaults) {
                        "taken away",
                        "released at the deadline",
                        "command resumed",
+                       "rolled back",
+                       "an old state file",
+                       "back in service",
+                       "drain undone",
+                       "not up at the deadline",
+                       "recheck passed",
+                       "recheck failed",
                        "settled after a reboot",
                        "failure",
                        "postponed",
@@ -75,6 +82,7 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, forgotten_permit)},
       {PLANTED_BUG(rollout, any_machine_resumes)},
       {PLANTED_BUG(rollout, held_host_blocks)},
+      {PLANTED_BUG(rollout, old_file_admits)},
       {PLANTED_BUG(rollout, deadline_by_wall_clock), "deadline"},
       {PLANTED_BUG(rollout, soak_by_wall_clock), "soak"},
       {PLANTED_BUG(rollout, holders_count_as_up), "too few instances"},
@@ -92,6 +100,9 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
   expect_bugs_found(1000, rollout_on(RolloutDay::restores), after_restores);
   expect_bugs_found(1000, rollout_on(RolloutDay::faults),
                     {{PLANTED_BUG(runner, resumes_unconfirmed), "a permit that was freed"},
+                     {PLANTED_BUG(runner, begins_withdrawn_version), "a withdrawn version"},
+                     {PLANTED_BUG(runner, skips_drain), "in service"},
+                     {PLANTED_BUG(runner, puts_back_before_up), "before its instance was up"},
                      {PLANTED_BUG(runner, done_before_reboot), "has not installed"}});
 }
 

@@ -220,6 +220,7 @@ class RolloutSimulation final : public Simulation {
       if (world.chance(1, 3)) plan.canaries = {host(1)};
       if (world.chance(1, 8)) plan.canaries = {host(2), host(0)};
       if (world.chance(1, 2)) plan.soak = 7s;
+      plan.recheck = !plan.waves.empty() && world.chance(1, 2);
     }
     if (world.chance(1, 3))
       plan.keep_up = {{kService, std::max<std::int64_t>(fleet_ - 2 - draw(2), 1)}};

@@ -1,0 +1,105 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/machine/actions.h"
+#include "conclave/machine/operation.h"
+#include "conclave/registry/entries.h"
+#include "conclave/rollout/entries.h"
+
+namespace conclave::runner {
+
+// Takes the instances of a rollout's host out of service, or puts them back. This is an operation;
+// see machine/operation.h.
+//
+// The drain is a layer on each instance's override (registry/entries.h), which names the rollout
+// and the host's id. So the store remembers what has to be put back, also after a reboot or a
+// failure, and an operator's own override comes out unchanged.
+//
+// Each operation first rewrites the permit's receipt, and all its writes compare that key. A
+// delayed request of an earlier operation therefore has no effect.
+//
+// Errors: timed_out: the permit became overdue before all instances were up; cancelled after
+// give_up(); a refusal by the store. Outages only delay it.
+class DrainMachine {
+ public:
+  enum class Goal : std::uint8_t {
+    drain,     // ends when the instances have been out of service for the drain time
+    put_back,  // first waits until all of them report themselves up
+    undo,      // puts them back at once, and needs no permit
+  };
+  // An instance that is not up yet. It is reported whenever that changes.
+  struct Waiting {
+    std::string instance;
+  };
+  using Value = void;
+  using Fact = std::variant<Waiting, machine::Outage, machine::OutageOver, machine::Ended<void>>;
+  using Action = std::variant<machine::SendTxn, Fact>;
+
+  // `host` is the machine's name in the instances' addresses, in its canonical form.
+  DrainMachine(const std::string& rollout, const rollout::Holder& holder, std::string host,
+               Goal goal, Duration drain_time);
+
+  void start(machine::Clocks clocks) { proceed(clocks.now); }
+  void give_up(machine::Clocks clocks, bool cancelled);
+  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_timer(machine::Clocks clocks);
+
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  Instant timer() const { return proceed_at_; }
+
+  // The instances that it has found, as "web/web-3, api/api-3".
+  std::string instances() const;
+  // Whether an earlier run has left an instance drained.
+  bool has_found_drain() const { return has_found_drain_; }
+
+ private:
+  // In their order. `await` and `edit` each go through all instances.
+  enum class Stage : std::uint8_t { fence, scan, await, edit, linger, ended };
+  // What one read says about the present instance and the permit.
+  struct Reading {
+    KeyValue instance{};
+    KeyValue override_{};
+    std::int64_t receipt_revision = 0;
+    std::optional<rollout::Holder> holder{};
+  };
+
+  void proceed(Instant now);
+  void send(Instant now, Txn txn);
+  void on_page(Instant now, const GetResult& page);
+  void on_reading(Instant now, const TxnResult& answer);
+  void await(Instant now, const Reading& reading);
+  void edit(Instant now, const Reading& reading);
+  void next_instance(Instant now);
+  bool has_own_layer(const KeyValue& override_kv) const;
+  void end(Result<void> result);
+
+  std::string holder_key_;
+  std::string receipt_key_;
+  std::string token_;
+  std::string host_;
+  std::string owner_;
+  InstanceOverride drained_;
+  Goal goal_;
+  Duration drain_time_;
+
+  Stage stage_ = Stage::fence;
+  std::string scan_from_ = registry::registry_prefix();
+  std::vector<registry::EntryName> instances_{};
+  std::size_t present_ = 0;  // the index of the instance that is awaited or edited
+  bool is_writing_ = false;
+  bool has_found_drain_ = false;
+  std::string awaited_{};
+  bool in_outage_ = false;
+  Backoff backoff_ = machine::kRetryBackoff;
+  Instant proceed_at_ = Instant::max();
+  std::vector<Action> actions_{};
+};
+
+}  // namespace conclave::runner

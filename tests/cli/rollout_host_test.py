@@ -1,0 +1,129 @@
+"""What a host of a rollout does about old state files, its instances and its recheck."""
+import shutil
+
+from rig import PEERS
+from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
+
+SNAPSHOT = f"{NOTE}; cp -r a snapshot"
+DRAIN = ("--drain-host", "10.0.0.7", "--drain-time", "100ms")
+
+
+class OnConclaved(Fleet):
+    def roll_back(self) -> None:
+        shutil.rmtree(self.folder / "a")
+        shutil.copytree(self.folder / "snapshot", self.folder / "a")
+
+    def announce(self, name: str, status: str = "up", host: str = "10.0.0.7") -> None:
+        self.do("put", f"+svc/{name}/instance", f"address={host}:80\nstatus={status}\n")
+
+    def overrides(self) -> dict[str, str]:
+        keys = self.output("get", "--prefix", "+svc/", "--keys-only").split()
+        return {key[5:-9]: self.output("get", key, "--print-value-only") for key in keys if key.endswith("/override")}
+
+    def drained(self) -> list[str]:
+        return [name for name, value in self.overrides().items() if "status=draining" in value.splitlines()]
+
+    def test_an_old_state_file_is_void_whatever_has_happened_since(self) -> None:
+        self.order("start", "--version", "v1", "--failure-budget", 9)
+        self.ends(self.host("a", f"{SNAPSHOT}; false"), 1)
+        for order, status in (((), 1), (("start", "--version", "v2"), 120), (("delete",), 1)):
+            if order:
+                self.order("pause")
+                self.order(*order)
+            self.roll_back()
+            self.ends(self.host("a", NOTE, "--timeout", 0), status)
+        self.order("status", status=1)
+        self.assertEqual(self.lines(), ["a v1"])
+
+    def test_an_old_state_file_is_void_in_a_standing_plan(self) -> None:
+        self.order("start")
+        self.ends(self.host("a", SNAPSHOT))
+        self.roll_back()
+        self.ends(self.host("a", NOTE, "--resume"))
+        self.assertEqual((self.hosts(), self.obstacles(), self.lines()), ({}, [], ["a "]))
+
+    def test_an_interrupted_host_does_not_begin_a_withdrawn_version_again(self) -> None:
+        self.order("start", "--version", "bad")
+        host = self.host("a", BLOCK)
+        self.until("its start", self.lines)
+        host.terminate()
+        self.ends(host, -15)
+        self.order("start", "--version", "good")
+        self.ends(self.host("a"))
+        self.assertEqual(self.lines(), ["a bad", "a good"])
+
+    def test_a_host_that_is_done_runs_again_after_a_retry_or_on_a_new_machine(self) -> None:
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a"))
+        self.order("retry", "a")
+        self.ends(self.host("a"))
+        for directory in ("new", "a", "new"):
+            self.ends(self.host("a", NOTE, "--state-dir", directory))
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1"] * 3))
+
+    def test_instances_stay_drained_across_a_reboot_until_they_are_up(self) -> None:
+        for name in ("web/a", "api/a", "old/a"):
+            self.announce(name)
+        self.announce("web/b", host="10.0.0.8")
+        self.do("override", "api", "a", "--weight", 5)
+        self.do("override", "old", "a", "--status", "down", "--reason", "broken")
+        before = self.overrides()
+        self.order("start", "--version", "v1")
+        line = f"{CONCLAVE} discover web > seen"
+        self.ends(self.host("a", line, "--reboot", *DRAIN))
+        self.assertEqual([each.split()[2] for each in self.lines("seen")], ["draining", "up"])
+        self.assertEqual(self.drained(), ["api/a", "web/a"])
+        self.announce("web/a", "starting")
+        self.announce("old/a", "down")
+        self.boot("a")
+        booted = self.host("a", line, "--resume")
+        self.until("its wait", lambda: "web/a reports itself up" in self.recent())
+        self.assertEqual((self.hosts(), self.drained()), ({"a": "running"}, ["api/a", "web/a"]))
+        self.announce("web/a")
+        self.ends(booted)
+        self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, before))
+
+    def test_a_failed_host_stays_drained_and_an_untouched_host_does_not(self) -> None:
+        self.announce("web/a")
+        self.order("start", "--version", "v1", "--failure-budget", 9)
+        waiting = self.host("a", NOTE, *DRAIN, "--drain-time", "1h")
+        self.until("the drain", self.drained)
+        waiting.terminate()
+        self.ends(waiting, -15)
+        self.assertEqual(self.overrides(), {})
+        for status, drained in ((75, []), (3, ["web/a"]), (75, ["web/a"]), (0, [])):
+            self.ends(self.host("a", f"exit {status}", *DRAIN), status)
+            self.assertEqual(self.drained(), drained)
+            if status == 3:
+                self.order("retry", "a")
+
+    def test_the_deadline_bounds_the_wait_for_an_instance(self) -> None:
+        self.announce("web/a", "down")
+        self.order("start", "--version", "v1", "--deadline", "1s")
+        self.ends(self.host("a", NOTE, *DRAIN), 1)
+        self.assertIn("web/a was not up at the deadline", self.recent())
+        self.assertEqual((self.hosts(), self.drained()), ({"a": "failed"}, ["web/a"]))
+        self.do("override", "--host", "10.0.0.7", "--clear")
+        self.assertEqual(self.overrides(), {})
+
+    def test_a_recheck_is_done_by_the_same_process_or_by_the_next_run(self) -> None:
+        terms = ("--fleet", 2, "--waves", "1,100%", "--soak", "1s", "--recheck")
+        check = ("--until", "echo $CONCLAVE_ROLLOUT_VERSION >> checked; test ! -e sick")
+        self.order("start", "--version", "v1", *terms)
+        self.ends(self.host("a", NOTE, *check))
+        self.ends(self.host("b", NOTE, *check))
+        self.assertEqual(self.lines("checked"), ["v1"] * 3)
+
+        self.order("start", "--version", "v2", *terms, "--soak", "1h")
+        self.ends(self.host("a", NOTE, *check, "--timeout", 0))
+        self.order("set", "--soak", "1s")
+        self.until("the end of the soak", lambda: self.obstacles() == ["rechecking"])
+        (self.folder / "sick").touch()
+        self.ends(self.host("a", NOTE, *check), 1)
+        self.ends(self.host("a", NOTE, *check), 1)
+        self.assertEqual((self.hosts(), self.obstacles()), ({"a": "failed"}, ["stopped"]))
+        self.assertEqual(self.lines(), ["a v1", "b v1", "a v2"])
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
