@@ -152,13 +152,10 @@ bool RedisDirector::boot(const Machine& machine) {
   std::filesystem::remove(stage().directory() / (machine.name + ".rdb"), ignored);
   // clang-format off
   const std::vector<std::string> elect = {
-      "/usr/bin/env", "-C", CONCLAVE_REDIS_HOOKS, "PATH=" + programs_ + ":/usr/bin:/bin",
-      "REDIS_PORT=" + machine.port,
+      "/usr/bin/env", "PATH=" + programs_ + ":/usr/bin:/bin", "REDIS_PORT=" + machine.port,
       play::own_directory() + "/conclave", "--endpoints", machine.relay_address,
       "elect", "db", machine.address(), "--stay", "--ttl", "8", "--register", "db",
-      "--check", "./check.sh", "--fall", "2", "--check-timeout", "3s",
-      "--priority-from", "./offset.sh",
-      "--on-leader", "./promote.sh", "--on-follower", "./follow.sh", "--on-demote", "./demote.sh"};
+      "--hooks", CONCLAVE_REDIS_HOOKS, "--fall", "2", "--check-timeout", "3s"};
   // clang-format on
   return checked(stage().start(machine.redis(), redis)) &&
          wait_for("Redis listens", [&] { return play::accepts_connections(machine.address()); }) &&

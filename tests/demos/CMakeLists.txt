@@ -8,7 +8,6 @@ set_tests_properties(master_slave_demo os_upgrade_demo api_gateway_demo PROPERTI
 add_test(NAME master_slave_redis COMMAND $<TARGET_FILE:master_slave> --redis ${CONCLAVE_PEERS_DIR})
 set_tests_properties(master_slave_redis PROPERTIES
   LABELS processes TIMEOUT 300 SKIP_REGULAR_EXPRESSION "The act with Redis is skipped")
-conclave_python_test(master_slave_redis_hooks processes redis_hooks_test)
 add_test(NAME master_slave_without_redis COMMAND master_slave --redis ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(master_slave_without_redis PROPERTIES
   LABELS processes PASS_REGULAR_EXPRESSION "^The act with Redis is skipped: there is no .*redis-server")

@@ -7,7 +7,7 @@ import subprocess
 
 from rig import PEERS, Rig
 
-HOOKS = pathlib.Path(__file__).resolve().parents[2] / "demos/master_slave/redis"
+HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks/redis"
 
 
 class Follow(Rig):
@@ -30,10 +30,26 @@ class Follow(Rig):
         """Returns the copies that the follower has made so far."""
         environment = {**os.environ, "PATH": f"{PEERS}:{os.environ['PATH']}", "REDIS_PORT": str(port),
                        "CONCLAVE_LEADER": f"{host}:{leader}"}
-        self.until("the hook", lambda: subprocess.run([HOOKS / "follow.sh"], env=environment, stdout=self.log,
+        self.until("the hook", lambda: subprocess.run([HOOKS / "on-follower"], env=environment, stdout=self.log,
                                                       stderr=self.log, check=False).returncode == 0)
-        self.until("a link", lambda: "master_link_status:up" in self.ask(port, "info", "replication"))
+        self.assertIn("master_link_status:up", self.ask(port, "info", "replication"))
         return list((self.folder / str(port)).glob("*.saved-*"))
+
+    def hook(self, name: str, port: int, role: str = "none", leader: str = "") -> int:
+        environment = {"PATH": f"{PEERS}:{os.environ['PATH']}", "CONCLAVE_VALUE": f"127.0.0.1:{port}",
+                       "CONCLAVE_ROLE": role, "CONCLAVE_LEADER": leader}
+        return subprocess.run([HOOKS / name], env=environment, stdout=self.log, stderr=self.log).returncode
+
+    def test_the_check_knows_the_role_and_the_leader_must_be_an_address(self) -> None:
+        master, replica = self.redis(), self.redis()
+        leader = f"127.0.0.1:{master}"
+        for value in "no one", "-x:1", "127.0.0.1:1 2", "":
+            self.assertEqual(self.hook("on-follower", replica, leader=value), 1)
+        self.assertEqual(self.recent().count("must be HOST:PORT"), 4)
+        self.assertEqual(self.hook("check", replica, "follower", leader), 1)
+        self.follow(replica, master)
+        self.assertEqual([self.hook("check", replica, role, leader) for role in ("none", "follower", "leader")], [0, 0, 1])
+        self.assertEqual(self.hook("check", master, "leader", leader), 0)
 
     def test_an_empty_leader_does_not_cost_the_data(self) -> None:
         full, empty = self.redis(), self.redis()

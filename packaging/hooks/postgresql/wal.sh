@@ -1,0 +1,57 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Reads the write-ahead log (WAL) on disk, which also works while the server is stopped.
+
+# Turns a position such as 1/6B374D48 into a number of bytes.
+bytes_of() {
+  [[ $1 =~ ^([0-9A-F]{1,8})/([0-9A-F]{1,8})$ ]] || fail "${1@Q} is not a position in the WAL"
+  echo $((16#${BASH_REMATCH[1]} << 32 | 16#${BASH_REMATCH[2]}))
+}
+
+# Sets `timeline`, `last_start` and `last_end` from the last complete record, and `segment_size`. Call read_control first.
+read_last_record() {
+  local files=() pages=() i name record length
+  local pattern='tot\): *[0-9]+/ *([0-9]+),.* lsn: ([0-9A-F/]+), prev'
+  mapfile -t files < <(run find "$data/pg_wal/" -maxdepth 1 -regextype egrep -regex '.*/[0-9A-F]{24}' | LC_ALL=C sort -r)
+  ((${#files[@]} > 0)) || return 1
+  segment_size=${control[Bytes per WAL segment]:-}
+  [[ $segment_size =~ ^[0-9]+$ ]] || return 1
+  # A file that waits to be reused has a future name, but its first page still carries an old position.
+  mapfile -t pages < <(run head -qc 16 "${files[@]}" | od -An -v -w16 -tu8)
+  for i in "${!pages[@]}"; do
+    name=${files[i]##*/}
+    ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
+    record=$(LC_ALL=C run "$bin/pg_waldump" "${files[i]}" 2> /dev/null | tail -n 1) || true
+    [[ $record =~ $pattern ]] || continue
+    timeline=$((16#${name:0:8})) length=${BASH_REMATCH[1]}
+    last_start=$(bytes_of "${BASH_REMATCH[2]}")
+    # Each further page of 8 kB begins with a header of 24 bytes, and records are padded to 8 bytes.
+    local further_pages=$(((last_start % 8192 + length - 1) / 8192))
+    last_end=$(((last_start + length + further_pages * 24 + 7) & ~7))
+    if [[ $record == *'desc: SWITCH'* ]]; then last_end=$(((last_end + segment_size - 1) & -segment_size)); fi
+    return 0
+  done
+  return 1
+}
+
+# Whether a transaction has ended at or after the position $1 on our timeline. If the WAL cannot tell, the answer is yes.
+has_commits_since() {
+  local records
+  records=$(run "$bin/pg_waldump" -p "$data/pg_wal" -t "$timeline" -s "$1" 2> /dev/null |
+    awk '$2 == "Transaction" { exit } { count++ } END { if ($2 != "Transaction") print count + 0 }') || true
+  [[ ${records:-0} == 0 ]]
+}
+
+# Two servers that are promoted without knowing of each other choose the same number for their new timelines, and may
+# even branch off at the same position. PostgreSQL copies the present timeline's history into the new one, so a comment
+# that is added before the promotion tells the two apart.
+sign_next_timeline() {
+  local file earlier=
+  file=$(run find "$data/pg_wal/" -maxdepth 1 -name '????????.history' | LC_ALL=C sort | tail -n 1)
+  if [[ -n $file ]]; then earlier=$(run cat "$file")$'\n'; fi
+  write_file "${file:-$data/pg_wal/00000001.history}" <<< "$earlier# promotion $(< /proc/sys/kernel/random/uuid)"
+}
+
+# Reduces a history file to its entries and signatures. A signature without an entry is of no timeline yet.
+entries_of() {
+  awk '/^# promotion/ { pending = pending $0 "\n" } /^[0-9]/ { printf "%s%s %s\n", pending, $1, $2; pending = "" }'
+}
