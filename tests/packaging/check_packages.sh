@@ -28,7 +28,7 @@ if hash lintian 2> /dev/null; then lintian --fail-on error "$root"/opt/first/*.d
 REVISION=2 "$here/../../packaging/package.sh" "$build" "$root/opt/second"
 cp "$here"/{in_container,move_in}.sh "$here/../install/locker/main.cc" "$root/opt"
 "$here/../install/manual_example.sh" > "$root/opt/manual_example.h"
-chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb etcd-server g++ cmake make'
+chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb etcd-server postgresql g++ cmake make'
 
 cat > "$root/etc/systemd/system/check.service" << 'END'
 [Unit]

@@ -77,7 +77,7 @@ class Files(Rig):
             self.assertIn(f"\nPartOf={whole}\n", (PACKAGING / f"systemd/{unit}.service").read_text())
 
     def test_systemd_leaves_the_ending_of_commands_to_conclave(self) -> None:
-        for unit in ("conclave-rollout@", "examples/db-master"):
+        for unit in ("conclave-elect@", "conclave-rollout@", "examples/db-master"):
             self.assertIn("\nKillMode=process\n", (PACKAGING / f"systemd/{unit}.service").read_text())
 
     def test_needrestart_spares_the_units_that_hold_something(self) -> None:

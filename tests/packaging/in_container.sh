@@ -48,6 +48,18 @@ eventually test -e reloaded -a -e copy/ing -a -e promote
 systemctl kill --kill-who=main -s KILL db-master
 eventually test -e demote
 
+# The manual's one line, on Debian's own cluster.
+apt_get install postgresql
+runuser -u postgres -- createdb app
+sed 's/10.0.0.7/127.0.0.1/' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
+systemctl stop db-master
+systemctl enable --now conclave-elect@db
+is_primary() { says f runuser -u postgres -- psql -Atc 'SELECT pg_is_in_recovery()'; }
+eventually says 5432 conclave discover db -w addr
+systemctl restart conclave-elect@db
+eventually is_primary
+systemctl is-active postgresql@15-main
+
 # The rollout's command upgrades these very packages.
 conclave rollout start upgrades --version 2 --fleet 1
 echo 'ARGUMENTS=-- /bin/sh -c "apt-get -y install /opt/second/*.deb"' > /etc/conclave/rollout-upgrades
@@ -74,7 +86,7 @@ apt_get purge conclaved
 test ! -e /etc/default/conclaved
 apt_get install ./second/conclaved_*.deb
 says hello conclave get greeting
-systemctl stop web-register db-master
+systemctl stop web-register
 apt_get purge conclave conclaved libconclave-dev
 test -z "$(systemctl list-units --no-legend --state=running 'conclave*')"
 test -d /var/lib/conclave/data
