@@ -40,6 +40,8 @@ case "$what" in
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format mold)
+    packages+=(postgresql-15 iputils-arping) # for the hooks that we ship
+    packages+=(python3-etcd3gw) # for the manual
     packages+=(chromium chromium-driver fonts-inter) # for the console
     ;;
   package)
@@ -162,6 +164,13 @@ if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
   fi
   "${as_root[@]}" apt-get update -q
   if [ ${#missing[@]} -gt 0 ]; then
+    if [[ " ${missing[*]} " == *" postgresql-15 "* ]]; then
+      # Without this file, the package would create a cluster and start it.
+      no_cluster=/etc/postgresql-common/createcluster.d/conclave-setup.conf
+      trap '"${as_root[@]}" rm -f "$no_cluster"' EXIT
+      "${as_root[@]}" mkdir -p "${no_cluster%/*}"
+      echo 'create_main_cluster = false' | "${as_root[@]}" tee "$no_cluster" > /dev/null
+    fi
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
       apt-get install -y -q --no-install-recommends "${missing[@]}"
   fi

@@ -1,0 +1,13 @@
+# The hooks that we ship, with real PostgreSQL servers and real network interfaces.
+conclave_python_test(failover_postgresql processes postgresql_test.Short hooks_test.Refusals)
+conclave_python_test(failover_virtual_ip processes virtual_ip_test)
+conclave_python_test(failover_redis_hooks processes redis_hooks_test)
+foreach(group IN ITEMS Roles Repairs Debian)
+  string(TOLOWER ${group} name)
+  conclave_python_test(failover_hooks_${name} long hooks_test.${group})
+endforeach()
+foreach(group IN ITEMS Crashes Partitions Restarts Etcd)
+  string(TOLOWER ${group} name)
+  conclave_python_test(failover_${name} long postgresql_test.${group})
+  set_tests_properties(failover_${name} PROPERTIES TIMEOUT 1800)
+endforeach()

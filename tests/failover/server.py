@@ -1,0 +1,167 @@
+"""A real PostgreSQL server with the shipped hooks."""
+import contextlib
+import os
+import pathlib
+import pwd
+import signal
+import socket
+import struct
+import subprocess
+import time
+
+from network import Host
+from rig import Rig
+
+HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks"
+PROGRAMS = pathlib.Path("/usr/lib/postgresql/15/bin")
+# PostgreSQL refuses to run as root.
+OWNER = pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
+
+
+class Refused(Exception):
+    """The server has answered with an error."""
+
+
+class Connection:
+    """The simple queries of PostgreSQL's protocol. A Unix socket reaches a server in any network namespace."""
+
+    def __init__(self, path: pathlib.Path, timeout_s: float | None = 60) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.stream = self.socket.makefile("rb")
+        try:
+            self.socket.settimeout(timeout_s)
+            self.socket.connect(str(path))
+            self.exchange(b"", struct.pack("!i", 3 << 16) + f"user\0{OWNER.pw_name}\0database\0postgres\0\0".encode())
+        except (OSError, Refused):
+            self.close()
+            raise
+
+    def exchange(self, kind: bytes, body: bytes) -> list[str]:
+        """Returns the first column of the answer."""
+        self.socket.sendall(kind + struct.pack("!i", len(body) + 4) + body)
+        column, error = [], b""
+        while len(head := self.stream.read(5)) == 5:
+            body = self.stream.read(int.from_bytes(head[1:]) - 4)
+            if head[:1] == b"D":
+                column.append(body[6:6 + max(0, int.from_bytes(body[2:6], signed=True))].decode())
+            elif head[:1] == b"E":
+                error = body
+            elif head[:1] == b"Z":
+                if error:
+                    raise Refused(error)
+                return column
+        raise ConnectionError(error)
+
+    def query(self, text: str) -> list[str]:
+        return self.exchange(b"Q", text.encode() + b"\0")
+
+    def close(self) -> None:
+        self.stream.close()
+        self.socket.close()
+
+
+class Server:
+    def __init__(self, rig: Rig, name: str, host: Host | None = None) -> None:
+        if not PROGRAMS.exists():
+            rig.skipTest("there is no PostgreSQL 15: see scripts/setup.sh")
+        self.rig, self.name = rig, name
+        self.enter = host.enter if host else []
+        self.port = rig.port()
+        self.value = f"{host.address if host else '127.0.0.1'}:{self.port}"
+        self.folder = rig.folder / name
+        self.data = self.folder / "data"
+        self.environment = {"PGDATA": str(self.data)}
+        self.folder.mkdir()
+        for folder in rig.folder, self.folder:
+            os.chown(folder, OWNER.pw_uid, OWNER.pw_gid)
+        rig.addCleanup(self.power_off)
+
+    def as_owner(self, *words: object) -> None:
+        become = ["setpriv", "--reuid", str(OWNER.pw_uid), "--regid", str(OWNER.pw_gid), "--clear-groups"]
+        done = subprocess.run([*self.enter, *(become if os.geteuid() == 0 else []), *map(str, words)], cwd=self.folder,
+                              env={**os.environ, **self.environment}, stdout=self.rig.log, stderr=self.rig.log)
+        self.rig.assertEqual(done.returncode, 0, self.rig.recent())
+
+    def settings(self) -> list[str]:
+        return [f"port = {self.port}", f"unix_socket_directories = '{self.rig.folder}'", "wal_log_hints = on",
+                f"listen_addresses = '{self.value.partition(':')[0] if not self.enter else '*'}'", "wal_keep_size = 256MB",
+                "fsync = off", "shared_buffers = 16MB", "dynamic_shared_memory_type = mmap", "log_min_messages = log"]
+
+    def create(self, *settings: str, has_table: bool = True) -> None:
+        """Makes a new database, and leaves it running as a primary."""
+        self.as_owner(PROGRAMS / "initdb", "--no-sync", "--no-locale", "--auth", "trust", "-D", self.data)
+        self.append("postgresql.conf", *self.settings(), *settings)
+        self.append("pg_hba.conf", "host all all 10.47.0.0/24 trust", "host replication all 10.47.0.0/24 trust")
+        self.start()
+        if has_table:
+            self.sql("SET synchronous_commit = local; CREATE TABLE writes (id int)")
+
+    def append(self, file: str, *lines: str) -> None:
+        with open(self.data / file, "a") as output:
+            print(*lines, sep="\n", file=output)
+
+    def start(self) -> None:
+        """Starts the server as a machine does when it boots."""
+        self.as_owner(PROGRAMS / "pg_ctl", "start", "-s", "-D", self.data, "-l", f"{self.data}.log")
+
+    def stop(self) -> None:
+        self.as_owner(PROGRAMS / "pg_ctl", "stop", "-s", "-D", self.data)
+
+    def connect(self, timeout_s: float | None = 60) -> Connection:
+        return Connection(self.rig.folder / f".s.PGSQL.{self.port}", timeout_s)
+
+    def sql(self, text: str) -> list[str]:
+        with contextlib.closing(self.connect()) as connection:
+            return connection.query(text)
+
+    def answers(self, query: str, expected: str) -> bool:
+        with contextlib.suppress(OSError, Refused), contextlib.closing(self.connect(2)) as connection:
+            return connection.query(query) == [expected]
+        return False
+
+    def is_primary(self) -> bool:
+        return self.answers("SELECT pg_is_in_recovery()", "f")
+
+    def follows(self, leader: "Server") -> bool:
+        return self.answers("SELECT sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming'", str(leader.port))
+
+    def saved(self) -> list[pathlib.Path]:
+        return sorted(self.folder.glob("data.saved-*"))
+
+    def hook(self, name: str, **variables: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([*self.enter, HOOKS / "postgresql" / name], capture_output=True, text=True, timeout=200,
+                              env={**os.environ, **self.environment, "CONCLAVE_VALUE": self.value, **variables})
+
+    def processes(self, title: str = "") -> list[int]:
+        """Those that work in this server's folder, and their descendants, if their command line contains `title`."""
+        parents, found = {}, set()
+        for entry in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                parents[int(entry.name)] = int((entry / "stat").read_bytes().rpartition(b")")[2].split()[1])
+                if (entry / "cwd").readlink().is_relative_to(self.folder):
+                    found.add(int(entry.name))
+        while children := {child for child, parent in parents.items() if parent in found} - found:
+            found |= children
+        matching = []
+        for process in sorted(found):
+            with contextlib.suppress(OSError):
+                line = pathlib.Path(f"/proc/{process}/cmdline").read_text(errors="replace")
+                if line and (not title or line.startswith(("postgres: ", f"{PROGRAMS}/postgres")) and title in line):
+                    matching.append(process)
+        return matching
+
+    def signal(self, number: signal.Signals, title: str = "") -> None:
+        """Without a title, the whole machine gets the signal. With one, only those processes of PostgreSQL do."""
+        for process in self.processes(title):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process, number)
+
+    def power_off(self) -> None:
+        # Stopped processes cannot react to each other's death.
+        self.signal(signal.SIGSTOP)
+        while self.processes():
+            self.signal(signal.SIGKILL)
+            time.sleep(0.05)
+        # A reboot would clear the process ids that these files name.
+        for lock in self.data / "postmaster.pid", self.rig.folder / f".s.PGSQL.{self.port}.lock":
+            lock.unlink(missing_ok=True)

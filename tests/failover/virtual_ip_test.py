@@ -1,0 +1,81 @@
+"""The hooks for a virtual address, on machines in network namespaces."""
+import os
+import subprocess
+import sys
+
+from network import Host, Network
+from rig import BIN, Rig
+from server import HOOKS
+
+ADDRESS = "10.47.0.100"
+
+
+class VirtualIp(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.network = Network(self, 2)
+
+    def hook(self, host: Host, name: str, value: str, role: str = "none", **variables: str) -> tuple[int, str]:
+        done = subprocess.run([*host.enter, HOOKS / "virtual-ip" / name], capture_output=True, text=True,
+                              env={**os.environ, "CONCLAVE_VALUE": value, "CONCLAVE_ROLE": role, **variables})
+        return done.returncode, done.stderr
+
+    def holders(self, address: str) -> list[Host]:
+        return [host for host in self.network.hosts if host.ip(f"address show to {address}")]
+
+    def hub_sends_to(self, host: Host, address: str) -> bool:
+        return host.ip("link show eth0").split("link/ether ")[1][:17] in self.network.hub.ip(f"neighbour show {address}")
+
+    def contact(self, address: str) -> None:
+        program = "import socket, sys; socket.create_connection((sys.argv[1], 1), 30)"
+        said = subprocess.run([*self.network.hub.enter, sys.executable, "-c", program, address], capture_output=True, text=True)
+        self.assertIn("Connection refused", said.stderr)
+
+    def test_the_address_follows_the_leader(self) -> None:
+        hub, endpoint = self.network.hub, f"{self.network.hub.address}:2379"
+        self.start(*hub.enter, BIN / "conclaved", "--data-dir", "store", "--listen-client-urls", f"http://{endpoint}")
+        for host in self.network.hosts:
+            candidate = self.start(*host.enter, BIN / "conclave", "--endpoints", endpoint, "elect", "web", ADDRESS, "--stay",
+                                   "--ttl", 8, "--check-timeout", "10s", "--hooks", HOOKS / "virtual-ip")
+            self.addCleanup(candidate.wait)
+            self.addCleanup(candidate.terminate)
+        self.until("a holder", lambda: self.holders(ADDRESS))
+        [first] = self.holders(ADDRESS)
+        [second] = set(self.network.hosts) - {first}
+        self.contact(ADDRESS)
+        self.assertTrue(self.hub_sends_to(first, ADDRESS))
+
+        self.network.cut(first, hub)
+        self.until("the move", lambda: second in self.holders(ADDRESS))
+        self.assertEqual(self.holders(ADDRESS), [second])
+        # The hub has sent nothing since, so only an announcement can have changed its table.
+        self.until("the announcement", lambda: self.hub_sends_to(second, ADDRESS))
+        self.network.heal()
+        second.ip(f"address del {ADDRESS}/32 dev eth0")
+        self.until("the address again", lambda: self.holders(ADDRESS))
+
+    def test_ipv6(self) -> None:
+        for index, host in enumerate((self.network.hub, *self.network.hosts), 1):
+            host.ip(f"address add fd47::{index}/64 dev eth0 nodad")
+        first, second = self.network.hosts
+        self.assertEqual(self.hook(first, "on-leader", "[fd47::100]:80")[0], 0)
+        self.contact("fd47::100")
+        self.assertIn("another machine", self.hook(second, "on-leader", "fd47::100")[1])
+        self.assertEqual(self.hook(second, "on-demote", "fd47::100"), (0, ""))
+        self.assertEqual(self.hook(first, "check", "fd47::100", "follower")[0], 1)
+        for _ in range(2):
+            self.assertEqual(self.hook(first, "on-demote", "fd47::100"), (0, ""))
+            self.assertEqual(self.hook(second, "on-leader", "fd47::100")[0], 0)
+        self.assertEqual(self.holders("fd47::100"), [second])
+        self.until("the announcement", lambda: self.hub_sends_to(second, "fd47::100"))
+
+    def test_wrong_settings_are_named_and_cost_no_address(self) -> None:
+        host = self.network.hosts[0]
+        for value, variables, cause in (("web; reboot", {}, "not an IP address"), ("10.48.0.1", {}, "VIRTUAL_IP_DEVICE"),
+                                        (ADDRESS, {"VIRTUAL_IP_DEVICE": "eth9"}, "down or missing"),
+                                        (f"{host.address}:80", {}, "ordinary address")):
+            status, said = self.hook(host, "on-leader", value, **variables)
+            self.assertEqual((status, len(said.splitlines())), (1, 1), said)
+            self.assertIn(cause, said)
+            self.hook(host, "on-demote", value, **variables)
+        self.assertEqual(self.holders(host.address), [host])
