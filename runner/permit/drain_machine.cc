@@ -97,6 +97,7 @@ void DrainMachine::on_page(Instant now, const GetResult& page) {
     if (!name) continue;
     const bool is_drained = name->kind == registry::EntryName::Kind::override_ && has_own_layer(kv);
     has_found_drain_ = has_found_drain_ || is_drained;
+    if (registry::is_leader_on(*name, kv, host_)) led_services_.push_back(name->service);
     if (goal_ == Goal::drain ? registry::is_instance_on(*name, kv, host_) : is_drained) {
       instances_.push_back(*name);
     }

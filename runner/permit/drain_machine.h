@@ -56,6 +56,9 @@ class DrainMachine {
 
   // The instances that it has found, as "web/web-3, api/api-3".
   std::string instances() const;
+  // The services whose election this machine leads. A drain would also hide the next leader, so it
+  // leaves their shared entries alone.
+  const std::vector<std::string>& led_services() const { return led_services_; }
   // Whether an earlier run has left an instance drained.
   bool has_found_drain() const { return has_found_drain_; }
 
@@ -92,6 +95,7 @@ class DrainMachine {
   Stage stage_ = Stage::fence;
   std::string scan_from_ = registry::registry_prefix();
   std::vector<registry::EntryName> instances_{};
+  std::vector<std::string> led_services_{};
   std::size_t present_ = 0;  // the index of the instance that is awaited or edited
   bool is_writing_ = false;
   bool has_found_drain_ = false;

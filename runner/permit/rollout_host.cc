@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/runner/planted_bugs.h"
@@ -153,12 +154,7 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
   has_drained_ = true;
   may_undo_drain_ = is_new && !drainer_->has_found_drain();
   if (drained && signal == 0 && !lost) {
-    const std::string instances = drainer_->instances();
-    if (run_.phase == RunPhase::working && instances.empty()) {
-      host_.warn("nothing is drained: no instance has an address at " + drain_host());
-    } else if (run_.phase == RunPhase::working) {
-      host_.tell("drained " + instances);
-    }
+    if (run_.phase == RunPhase::working) tell_of_drain();
     return work();
   }
   if (signal != 0 || lost) {
@@ -170,6 +166,19 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
                     drained.error().reason};
   outcome_.emplace(error);
   return is_new ? postpone(error.message) : end_work(false);
+}
+
+void RolloutHostMachine::tell_of_drain() const {
+  const std::string instances = drainer_->instances();
+  if (!instances.empty()) {
+    host_.tell("drained " + instances);
+  } else if (drainer_->led_services().empty()) {
+    host_.warn("nothing is drained: no instance has an address at " + drain_host());
+  }
+  for (const std::string& service : drainer_->led_services()) {
+    host_.warn(printable(service) + " is not drained, because this machine leads its election; " +
+               "COMMAND can move the leadership with conclave elect NAME --hand-over");
+  }
 }
 
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,

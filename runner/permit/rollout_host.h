@@ -88,6 +88,7 @@ class RolloutHostMachine {
   bool may_owe_recheck() const;
   Result<bool> has_checkpoint() const;
   void save_or_warn();
+  void tell_of_drain() const;
 
   Step begin(const RolloutPermit& given, int signal);
   Step work();

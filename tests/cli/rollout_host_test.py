@@ -97,6 +97,14 @@ class OnConclaved(Fleet):
             if status == 3:
                 self.order("retry", "a")
 
+    def test_the_entry_of_an_election_is_not_drained(self) -> None:
+        self.conclave("elect", "db", "10.0.0.7:5432", "--register", "db", "--stay")
+        self.until("a leader", lambda: self.output("get", "--prefix", "+svc/db/leader/"))
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", "false", *DRAIN), 1)
+        self.assertIn("db is not drained, because this machine leads", self.recent())
+        self.assertNotIn("db/leader", self.overrides())
+
     def test_the_deadline_bounds_the_wait_for_an_instance(self) -> None:
         self.announce("web/a", "down")
         self.order("start", "--version", "v1", "--deadline", "1s")

@@ -14,6 +14,7 @@
 
 #include "conclave/session/turn/key_removal.h"
 
+#include "tests/rollout_sim/direct_commit.h"
 #include "tests/support/simulated/model_store.h"
 
 namespace conclave::semaphore {
@@ -46,8 +47,9 @@ class Contender {
   }
   // Carries out and answers all requests, until the machine has nothing to ask.
   void run() {
+    const auto grant = [this](Duration ttl) { return store_.grant(ttl, 0, moment.now); };
     while (const std::optional<SendTxn> next = request()) {
-      answer(*next, store_.txn(with_timer_leases(next->txn)));
+      answer(*next, store_.txn(sim::with_timer_leases(next->txn, grant).value()));
     }
   }
   void wake() {
@@ -102,15 +104,6 @@ class Contender {
     config.lease = static_cast<LeaseId>(nonce);
     EXPECT_TRUE(store_.grant(1h, config.lease, {}));
     return config;
-  }
-  // Does the part of machine::send_txn().
-  Txn with_timer_leases(Txn txn) {
-    for (Op& op : txn.success) {
-      auto* timer = std::get_if<Put>(&op);
-      if (timer == nullptr || !std::exchange(timer->ignore_lease, false)) continue;
-      timer->lease = store_.grant(std::chrono::seconds(timer->lease), 0, moment.now).value().id;
-    }
-    return txn;
   }
   void collect() {
     for (ClaimAction& action : machine_.take_actions()) {
