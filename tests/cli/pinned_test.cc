@@ -134,7 +134,7 @@ TEST_F(PinnedTest, AnotherMachineGetsItOnlyByTakingItOver) {
   EXPECT_THAT(other.output(), HasSubstr("taking over the permit of web"));
   EXPECT_EQ(contents("got"), "half");
   EXPECT_EQ(status_of(on("a", "exit 9", {"--resume"})), 120) << "it must not come back";
-  EXPECT_EQ(run({"get", "--prefix", prefix() + "e/"}).output, "");
+  EXPECT_EQ(run({"get", "--prefix", prefix() + "e/web+"}).output, "");
 }
 
 TEST_F(PinnedTest, ASecondProcessOfTheMachineWaitsAlthoughTheFirstHasNoSession) {

@@ -50,7 +50,10 @@ class RunnerSimulation final : public Simulation {
     weather_ = {};
     server.store().set_full(false);
     for (const auto& process : processes_) process->heal();
-    advance(29s);
+    advance(19s);
+    // As after a restore from a backup that has the permit, but not yet its checkpoint.
+    if (loses_history_) apply(Delete{.key = keys_.checkpoint(any_of(hosts_).id)});
+    advance(10s);
     check_in_step();
     advance(60s);
     check_nothing_left();
