@@ -85,6 +85,9 @@ void warn_of_change(const rollout::PlanChange::Committed& change, const RolloutP
       warn_operator("the former plan had " + flag + ", and this one does not");
     }
   }
+  if (before.version == after.version && !before.recheck && after.recheck) {
+    warn_operator("hosts that are done already will not be rechecked");
+  }
   if (!named.canaries.empty() || !named.hosts.empty()) {
     for (const std::string& canary : after.canaries) warn_unless_listed(after, canary);
   }

@@ -235,12 +235,16 @@ bool AcquireMachine::learn_place(machine::Clocks clocks, const Reading& reading)
 
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
-  // Canaries and hosts that try again go first, since those behind them may be waiting for them.
-  // The same holds for a host that is exempt from keep_up; its "x" sorts after every digit of a
-  // ticket.
+  // Canaries and hosts that try again go first, since those behind them may be waiting for them. So
+  // does a host that is exempt from keep_up, whose repair may make room for all others. The digits
+  // of a ticket sort after "-" and before the letters.
   const bool canary = std::ranges::count(canaries_due(snapshot), request_.id) > 0;
   std::string rank = canary ? "2" : (snapshot.record.begun ? "1" : "0");
-  if (!services.empty() && own_instance_.empty()) rank += "x";
+  if (!services.empty() && own_instance_.empty()) {
+    rank = canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
+  } else if (!services.empty() && lets_others_pass_) {
+    rank = canary ? "2-" : "0-";
+  }
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
   zone_queue_ = keys_.zone_queue(zone);

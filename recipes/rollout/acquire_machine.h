@@ -145,6 +145,7 @@ class AcquireMachine {
   std::vector<RolloutPlan::KeepUp> services_known_{};  // those that `own_instance_` is from
   std::string own_instance_{};
   std::int64_t own_instance_revision_ = 0;
+  bool lets_others_pass_ = false;  // keep_up has kept it out although no host was at work
 
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;

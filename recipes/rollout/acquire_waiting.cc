@@ -43,6 +43,11 @@ void AcquireMachine::queue_up(machine::Clocks clocks, const Reading& reading) {
     return send(clocks, Request::update, std::move(txn));
   }
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
+  // No permit will end and make room, but the service may do without a host further back.
+  if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
+      !std::exchange(lets_others_pass_, true)) {
+    return read(clocks);
+  }
   if (!reading.obstacles.empty() || clocks.now < grace_until_) {
     return wait(clocks, reading, keys_.shared, true);
   }

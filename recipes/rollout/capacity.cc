@@ -53,11 +53,17 @@ Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
 void Capacity::take(const std::vector<KeyValue>& kvs) {
   for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
-    if (!name || name->kind != registry::EntryName::Kind::instance) continue;
+    if (!name) continue;
+    if (name->kind == registry::EntryName::Kind::override_) {
+      known_machines_.insert(registry::host_mark_of(*kv).host);
+      continue;
+    }
     const auto service = std::ranges::find_if(
         services_, [&name](const Service& one) { return one.term.service == name->service; });
     Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (service == services_.end() || !instance) continue;
+    const std::string machine = machine_of(*instance);
+    known_machines_.insert(machine);
     UpInstance up{name->id, kv->mod_revision};
     if (const auto next = kv + 1;
         next != kvs.end() && next->key == registry::override_key(name->service, name->id)) {
@@ -68,7 +74,7 @@ void Capacity::take(const std::vector<KeyValue>& kvs) {
       }
     }
     if (instance->status != InstanceStatus::up || instance->weight == 0) continue;
-    service->machines[machine_of(*instance)].instances.push_back(std::move(up));
+    service->machines[machine].instances.push_back(std::move(up));
     ++service->up;
     ++service->staying;
   }
@@ -116,6 +122,10 @@ std::optional<RolloutRefusal> Capacity::obstacle_for_all() const {
     if (auto found = obstacle(service, *smallest)) return found;
   }
   return std::nullopt;
+}
+
+bool Capacity::knows(const std::string& drain_host) const {
+  return known_machines_.contains(machine_named(drain_host));
 }
 
 std::string Capacity::instance_on(const std::string& drain_host) const {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,8 @@ class Capacity {
   std::optional<RolloutRefusal> obstacle(const std::string& drain_host) const;
   // Why no machine that has an instance of some service up may go down now.
   std::optional<RolloutRefusal> obstacle_for_all() const;
+  // Whether the services have an instance on this machine, in any status, or the drain of one.
+  bool knows(const std::string& drain_host) const;
   // The prefix of the keys of one instance that is up on this machine. Empty: it has none, and so
   // is exempt.
   std::string instance_on(const std::string& drain_host) const;
@@ -58,6 +61,7 @@ class Capacity {
   std::optional<RolloutRefusal> obstacle(const Service& service, const Machine& machine) const;
 
   std::vector<Service> services_;
+  std::set<std::string> known_machines_;
   std::string unknown_holder_;  // has a permit without a drain host, so it may be any machine
 };
 

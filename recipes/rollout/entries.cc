@@ -36,6 +36,22 @@ std::vector<std::string> lines_in(std::string_view text) {
   return items;
 }
 
+// The command calls a machine HOST-CRC-NUMBER, whose last two parts are hexadecimal and outlast a
+// change of the host's name. Any other text is returned whole.
+std::string_view without_host_name(std::string_view machine) {
+  constexpr std::size_t kShortestIdentity = 16;
+  const std::size_t last = machine.rfind('-');
+  if (last == std::string_view::npos || last == 0) return machine;
+  const std::size_t before = machine.rfind('-', last - 1);
+  if (before == std::string_view::npos) return machine;
+  const std::string_view identity = machine.substr(before);
+  const bool is_hexadecimal =
+      identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
+  // UUIDs of one computer may differ only in their first parts.
+  const bool is_uuid = last - before == 5 && machine.size() - last == 13;
+  return is_hexadecimal && identity.size() >= kShortestIdentity && !is_uuid ? identity : machine;
+}
+
 void set_unless_empty(Fields& fields, const char* name, const std::string& text) {
   if (!text.empty()) fields.set(name, text);
 }
@@ -299,7 +315,7 @@ Record Record::decode(std::string_view value, std::int64_t round) {
 }
 
 bool is_same_machine(std::string_view one, std::string_view other) {
-  return one == other;
+  return without_host_name(one) == without_host_name(other);
 }
 
 std::string Waiter::encode() const {

@@ -96,7 +96,7 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
     return RolloutRefusal{Reason::soaking, name + " soaks until " + windows.text(soaked_ms),
                           soaked_ms};
   }
-  if (!plan.recheck || snapshot.rechecks.empty()) {
+  if (!plan.recheck || snapshot.rechecks.empty() || CONCLAVE_PLANTED(recheck_ignored)) {
     return std::nullopt;
   }
   return recheck_obstacle(snapshot, name);
@@ -227,7 +227,7 @@ bool owes_recheck(const Snapshot& snapshot) {
 bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   return is_wave_full(plan.wave_sizes(), snapshot.tally) && !is_wave_at_work(snapshot) &&
-         !is_soaking(snapshot, plan, now_ms);
+         (!is_soaking(snapshot, plan, now_ms) || CONCLAVE_PLANTED(recheck_comes_early));
 }
 
 std::vector<std::string> canaries_due(const Snapshot& snapshot) {

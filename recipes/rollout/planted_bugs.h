@@ -33,6 +33,8 @@ struct PlantedBugs {
   bool going_back_ignored = false;        // a waiter that sees the store go back does not pause it
   bool holders_count_as_up = false;       // instances of hosts at work count towards keep_up
   bool instances_not_compared = false;    // an admission under way passes the death of an instance
+  bool recheck_ignored = false;           // a wave opens before the rechecks
+  bool recheck_comes_early = false;       // a host is checked again before the soak has passed
   bool list_ignored = false;              // a host that is not listed is admitted
   bool old_file_admits = false;  // a host's old state file brings back a permit that has ended
 };

@@ -25,8 +25,8 @@ constexpr int kMostWindowsAhead = 2000;
 
 struct Census {
   std::map<std::string, RolloutHost> hosts;
-  std::int64_t took_ms = 0;                // the sum, of the hosts that are done
-  std::set<std::string> waiting_machines;  // the drain hosts of those in a queue
+  std::int64_t took_ms = 0;                        // the sum, of the hosts that are done
+  std::map<std::string, std::string> drain_hosts;  // of those in a queue or at work, by id
 
   // Of a host that has asked.
   RolloutHost& of(const std::string& id) {
@@ -84,7 +84,7 @@ void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<K
     if (host.state != ShownState::due) continue;
     host.zone = std::move(waiter.zone);
     if (!waits) continue;
-    if (!note) census.waiting_machines.insert(std::move(waiter.drain_host));
+    if (!note) census.drain_hosts[waiter.id] = std::move(waiter.drain_host);
     host.state = ShownState::waiting;
     host.since_ms = waiter.since_ms;
     if (!host.held) host.note = note ? "for the window" : "";
@@ -104,6 +104,7 @@ void take_holders(Census& census, const rollout::Snapshot& snapshot, std::int64_
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
     host.address = holder.address;
+    census.drain_hosts[holder.id] = holder.drain_host;
   }
 }
 
@@ -208,14 +209,19 @@ std::vector<RolloutRefusal> shown_obstacles(const rollout::Snapshot& snapshot,
 }
 
 // `services` is the answer to Capacity::request(). An operator's role may lack the right to it.
-void explain_capacity(RolloutState& state, const rollout::Snapshot& snapshot, const Census& census,
+void explain_capacity(RolloutState& state, const rollout::Snapshot& snapshot, Census& census,
                       const Result<TxnResult>& services) {
-  if (!services) return;
+  if (!services || state.plan.keep_up.empty()) return;
   const rollout::Capacity capacity(state.plan.keep_up, snapshot.holders, *services);
   state.instances_up = capacity.instances_up();
   std::optional<RolloutRefusal> lack = capacity.obstacle_for_all();
-  for (const std::string& machine : census.waiting_machines) {
-    if (!lack) lack = capacity.obstacle(machine);
+  for (const auto& [id, machine] : census.drain_hosts) {
+    RolloutHost& host = census.of(id);
+    if (!lack && !host.holds_permit) lack = capacity.obstacle(machine);
+    // A wrong --drain-host would otherwise switch keep-up off without a sign.
+    if (host.note.empty() && !machine.empty() && !capacity.knows(machine)) {
+      host.note = "keep-up does not cover it, because no instance has an address at " + machine;
+    }
   }
   if (lack) state.obstacles.push_back(*std::move(lack));
 }

@@ -405,7 +405,7 @@ class OnConclaved(Fleet):
                 ("--soak", "30m", "--soak"),
                 ("--on-overdue", "drop", "drop"), ("--on-overdue", "release", "deadline"),
                 ("--version", "", "--version"), ("--version", "v2\r", "--version")):
-            for verb in (("start", "--version", "v2"), ("set",)):
+            for verb in (("start",) if flag == "--version" else ("start", "--version", "v2"), ("set",)):
                 error = self.order(*verb, flag, value, status=123)
                 self.assertIn(named, error)
                 self.assertEqual(error.count("\n"), 1, error)

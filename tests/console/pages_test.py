@@ -176,8 +176,22 @@ class Pages(Acting):
         self.host("reboots", MARKUP, "sleep", "600")
         self.visit("rollout?name=reboots")
         self.sees("is overdue")
+        # A retry starts the deadline's timer again, for which the console needs a lease.
+        self.act("Retry", "onerror", ["rollout", "retry", "reboots", MARKUP])
+        self.until("its second failure", lambda: "failures 2 of" in self.output("rollout", "status", "reboots"))
+        self.sees("2 of the 1 that stop it")
         self.act("Release", "onerror", ["rollout", "release", "reboots", MARKUP])
         self.assertEqual(self.item("rollouts", "reboots")["running"], 0)
+
+    def test_a_rollout_names_silent_hosts_and_the_service_that_it_keeps_up(self) -> None:
+        (self.folder / "hosts").write_text("web-1\nweb-2\n")
+        self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80")})
+        self.do("rollout", "start", "os", "--version", 1, "--hosts", "hosts", "--keep-up", "web=1")
+        self.visit("rollout?name=os")
+        self.sees("web-1 and 1 more have never asked")
+        self.sees("only 0 instances would stay up")
+        self.put_all({"+svc/web/b/instance": fields(address="10.0.0.2:80")})
+        self.sees("Nothing holds it up")
 
     def test_services(self) -> None:
         self.put_all({f"+svc/{service}/{name}/instance": fields(address=address, zone=MARKUP, version=MARKUP)

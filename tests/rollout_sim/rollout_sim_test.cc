@@ -87,6 +87,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, soak_by_wall_clock), "soak"},
       {PLANTED_BUG(rollout, holders_count_as_up), "too few instances"},
       {PLANTED_BUG(rollout, instances_not_compared), "too few instances"},
+      {PLANTED_BUG(rollout, recheck_ignored), "before the recheck"},
+      {PLANTED_BUG(rollout, recheck_comes_early), "its recheck before the soak"},
       {PLANTED_BUG(rollout, list_ignored), "not listed"}};
   const std::vector<PlantedBug> on_calm_days{{PLANTED_BUG(rollout, closed_window_blocks)}};
   const std::vector<PlantedBug> after_restores{

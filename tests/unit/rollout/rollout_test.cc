@@ -225,6 +225,35 @@ TEST_F(RolloutTest, ABrokenHostPassesThoseWhoWaitForCapacity) {
   WaitingHost::await(rollout, "a", RolloutHost::State::running);
 }
 
+TEST_F(RolloutTest, AHostThatTheServiceCannotSpareLetsOthersPass) {
+  for (const char* id : {"a1", "a2"}) announce(id, "a");
+  announce("b", "b");
+  start({.version = "1", .keep_up = {{"web", 2}}});
+  const WaitingHost large(rollout, {.id = "a", .drain_host = "a"});
+  EXPECT_TRUE(rollout.acquire({.id = "b", .drain_host = "b"}).value().permit);
+}
+
+TEST_F(RolloutTest, ABrokenHostPassesARetryAndTheStatusSaysThatItIsNotCovered) {
+  for (const char* host : {"a", "b"}) announce(host, host);
+  start({.version = "1", .keep_up = {{"web", 1}}});
+  upgrade("a");
+  order(Order::retry, "a");
+  announce("b", "b", "down");
+  const WaitingHost again(rollout, {.id = "a", .drain_host = "a"});
+  ASSERT_TRUE(rollout.acquire({.id = "c", .drain_host = "c"}).value().permit);
+  EXPECT_TRUE(rollout.status().value().hosts.at(0).note.starts_with("keep-up does not cover it"));
+}
+
+TEST(RolloutMachines, StayTheSameWhenTheHostIsRenamed) {
+  EXPECT_TRUE(
+      rollout::is_same_machine("web-1-9a3f01c2-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_FALSE(
+      rollout::is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_FALSE(rollout::is_same_machine("east-1-a", "west-1-a"));
+  EXPECT_FALSE(rollout::is_same_machine("00000001-0000-1000-8000-0123456789ab",
+                                        "00000002-0000-1000-8000-0123456789ab"));
+}
+
 TEST_F(RolloutTest, TheNextWaveWaitsForTheRechecks) {
   start({.version = "1",
          .limit = {2},
