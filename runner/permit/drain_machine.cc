@@ -105,6 +105,7 @@ void DrainMachine::on_page(Instant now, const GetResult& page) {
   if (page.more && !page.kvs.empty()) {
     scan_from_ = page.kvs.back().key + '\0';
   } else {
+    if (goal_ == Goal::drain && !has_found_drain_) actions_.emplace_back(Fact(FoundInService{}));
     const bool awaits = goal_ == Goal::put_back && !CONCLAVE_PLANTED(puts_back_before_up);
     stage_ = awaits ? Stage::await : Stage::edit;
   }

@@ -38,8 +38,11 @@ class DrainMachine {
   struct Waiting {
     std::string instance;
   };
+  // No earlier run has left an instance drained. It is reported before the drain begins.
+  struct FoundInService {};
   using Value = void;
-  using Fact = std::variant<Waiting, machine::Outage, machine::OutageOver, machine::Ended<void>>;
+  using Fact = std::variant<Waiting, FoundInService, machine::Outage, machine::OutageOver,
+                            machine::Ended<void>>;
   using Action = std::variant<machine::SendTxn, Fact>;
 
   // `host` is the machine's name in the instances' addresses, in its canonical form.
@@ -59,8 +62,6 @@ class DrainMachine {
   // The services whose election this machine leads. A drain would also hide the next leader, so it
   // leaves their shared entries alone.
   const std::vector<std::string>& led_services() const { return led_services_; }
-  // Whether an earlier run has left an instance drained.
-  bool has_found_drain() const { return has_found_drain_; }
 
  private:
   // In their order. `await` and `edit` each go through all instances.

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <utility>
+#include <variant>
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
@@ -97,7 +98,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   run_ = run_.successor(given, options_.request.machine, options_.reboots,
                         keeps_checkpoint && checkpoint && *checkpoint);
   plan_ = permit().plan;
-  was_reinstated_ = has_drained_ = has_put_back_ = false;
+  was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
   options_.request.rechecked.reset();
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
   if (run_.phase == RunPhase::ending) return record();
@@ -137,9 +138,11 @@ HostStep RolloutHostMachine::work() {
   }
   const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty() &&
                       !CONCLAVE_PLANTED(skips_drain);
+  was_in_service_ = run_.may_undo_drain;
   if (runs_command && !drains) run_.begin_command(boot());
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     outcome_.emplace(saved.error());
+    run_.may_undo_drain = was_in_service_;
     return is_new ? postpone(saved.error().message) : Step::exit;
   }
   if (drains) return Step::drain;
@@ -149,10 +152,19 @@ HostStep RolloutHostMachine::work() {
   return run_.phase == RunPhase::checking || skips_reboot ? Step::settle : end_work(false);
 }
 
+void RolloutHostMachine::on_drain_fact(const DrainMachine::Fact& fact) {
+  if (const auto* waiting = std::get_if<DrainMachine::Waiting>(&fact)) {
+    host_.tell("waiting until the instance " + waiting->instance + " reports itself up");
+  } else if (std::holds_alternative<DrainMachine::FoundInService>(fact) &&
+             run_.phase == RunPhase::working && run_.starts == 0) {
+    run_.may_undo_drain = true;
+    save_or_warn();
+  }
+}
+
 HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal, bool lost) {
   const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
   has_drained_ = true;
-  may_undo_drain_ = is_new && !drainer_->has_found_drain();
   if (drained && signal == 0 && !lost) {
     if (run_.phase == RunPhase::working) tell_of_drain();
     return work();
@@ -184,11 +196,10 @@ void RolloutHostMachine::tell_of_drain() const {
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
                                             bool lost) {
   outcome_.emplace(outcome);
-  const bool was_in_service = std::exchange(may_undo_drain_, false);
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());
   // A command that says "not now" has changed nothing.
-  may_undo_drain_ = was_in_service && run_.result.kind == RolloutResult::Kind::postponed;
+  run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;
   save_or_warn();
   return run_.phase == RunPhase::checking ? Step::settle : end_work(lost);
 }
@@ -221,6 +232,7 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
 
 HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signal) {
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
+  if (done && std::exchange(run_.may_undo_drain, false)) save_or_warn();
   if (!done && done.error().code != Errc::permission_denied) {
     host_.warn("instances at " + drain_host() + " may stay drained: " + done.error().message);
   }
@@ -251,7 +263,8 @@ HostStep RolloutHostMachine::postpone(std::string why) {
 // A result that the store has had is recorded again, in case the store was restored from a backup.
 HostStep RolloutHostMachine::record() {
   if (run_.phase == RunPhase::ending) save_or_warn();
-  return std::exchange(may_undo_drain_, false) ? Step::undo_drain : Step::record;
+  return run_.may_undo_drain && !std::exchange(has_tried_undo_, true) ? Step::undo_drain
+                                                                      : Step::record;
 }
 
 HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signal) {

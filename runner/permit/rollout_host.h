@@ -58,6 +58,8 @@ class RolloutHostMachine {
   Step start(const std::optional<RolloutRun>& saved);
   Step on_admission(const Result<RolloutAdmission>& answer, int signal);
   Step on_confirmed(const Result<void>& held, int signal);
+  // For each fact of a drainer.
+  void on_drain_fact(const DrainMachine::Fact& fact);
   Step on_drained(const Result<void>& drained, int signal, bool lost);
   // `outcome` is what the command's end alone would make of this process. `lost`: the keeper has
   // found the permit revoked.
@@ -111,8 +113,8 @@ class RolloutHostMachine {
   std::int64_t recheck_ticket_ = 0;
   bool was_reinstated_ = false;  // the store had lost the permit when this process started
   bool has_drained_ = false;
-  // This process has drained a host that was in service, and no command has changed the host since.
-  bool may_undo_drain_ = false;
+  bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started
+  bool has_tried_undo_ = false;
   bool has_put_back_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // during the work

@@ -113,10 +113,8 @@ class RolloutPolicy {
     const std::stop_token lost = undoes ? std::stop_token() : keep().lost;
     const auto deadline = undoes && machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
     const auto tell_fact = [&](const DrainMachine::Fact& fact) {
-      if (const auto* waiting = std::get_if<DrainMachine::Waiting>(&fact)) {
-        tell("waiting until the instance " + waiting->instance + " reports itself up");
-      }
-      // Otherwise the keeper tells of an outage.
+      machine_.on_drain_fact(fact);
+      // While a keeper runs, it tells of every outage but a full store.
       const auto* outage = std::get_if<machine::Outage>(&fact);
       if (undoes || (outage != nullptr && machine::is_store_full(outage->error))) {
         tell(rollout::note_of(fact));
@@ -138,6 +136,7 @@ class RolloutPolicy {
 
   // The state file may be missing or old, so the version comes from the store.
   Step recheck() {
+    if (options_.until.empty()) remark("there is no --until, so the recheck checks nothing");
     const Result<RolloutTerms> terms = rollout_.terms();
     const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = machine_.run().version};
     const Instant deadline =

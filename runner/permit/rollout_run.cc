@@ -43,6 +43,7 @@ void RolloutRun::resume(const Boot& now, bool has_checkpoint) {
 void RolloutRun::begin_command(const Boot& now) {
   boot = now;
   ++starts;
+  may_undo_drain = false;
 }
 
 void RolloutRun::end_command(const CommandEnd& end, const Boot& now) {
@@ -128,6 +129,7 @@ std::string RolloutRun::encode() const {
   fields.set("uptime_ms", boot.uptime_ms);
   fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
   fields.set("reason", result.reason);
+  if (may_undo_drain) fields.set("may_undo_drain", 1);
   return with_checksum(fields);
 }
 
@@ -146,7 +148,8 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .starts = fields->number("starts").value_or(1),
       .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
       .boot = {fields->text("boot_id"), fields->number("uptime_ms").value_or(0)},
-      .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")}};
+      .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")},
+      .may_undo_drain = fields->has("may_undo_drain")};
 }
 
 }  // namespace conclave::runner

@@ -46,6 +46,8 @@ struct RolloutRun {
   Boot boot{};  // of the command's latest start or end; without an id it has not begun
   // While rebooting: what counts if the host does not go down.
   RolloutResult result{};
+  // This run has drained a host that was in service, and no command has changed the host since.
+  bool may_undo_drain = false;
 
   // A new process has found the run.
   void resume(const Boot& now, bool has_checkpoint);

@@ -97,6 +97,16 @@ class OnConclaved(Fleet):
             if status == 3:
                 self.order("retry", "a")
 
+    def test_the_next_run_undoes_the_drain_of_a_command_that_never_began(self) -> None:
+        self.announce("web/a")
+        self.order("start", "--version", "v1")
+        waiting = self.host("a", NOTE, *DRAIN, "--drain-time", "1h")
+        self.until("the drain", lambda: self.drained() and "may_undo" in next(self.folder.glob("a/*.run")).read_text())
+        waiting.kill()
+        self.order("abort")
+        self.ends(self.host("a", NOTE, *DRAIN), 1)
+        self.assertEqual((self.overrides(), self.lines()), ({}, []))
+
     def test_the_entry_of_an_election_is_not_drained(self) -> None:
         self.conclave("elect", "db", "10.0.0.7:5432", "--register", "db", "--stay")
         self.until("a leader", lambda: self.output("get", "--prefix", "+svc/db/leader/"))

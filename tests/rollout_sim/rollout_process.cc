@@ -198,7 +198,8 @@ void RolloutProcess::change_drain(DrainGoal goal) {
   };
   const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
   const auto driver = std::make_shared<machine::OperationDriver<DrainMachine>>(
-      client_, drainer, [this, goal, drainer, go_on](const Result<void>& ended) {
+      client_, drainer,
+      [this, goal, drainer, go_on](const Result<void>& ended) {
         if (!ended) simulation_.count("not up at the deadline");
         if (ended && goal == DrainGoal::undo) simulation_.count("drain undone");
         if (ended && goal == DrainGoal::put_back && !drainer->instances().empty()) {
@@ -210,7 +211,8 @@ void RolloutProcess::change_drain(DrainGoal goal) {
           }
         }
         go_on(ended, false);
-      });
+      },
+      [this](const DrainMachine::Fact& fact) { host().on_drain_fact(fact); });
   drain_ = driver;
   driver->start();
   if (goal == DrainGoal::undo) return;
