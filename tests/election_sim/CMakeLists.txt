@@ -5,6 +5,7 @@ conclave_test(election_sim_test
           failover_checker.cc failover_sim_test.cc replica.cc model_guardian.cc ${standing}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
           ${CMAKE_SOURCE_DIR}/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy.cc
+          ${CMAKE_SOURCE_DIR}/runner/hooks/service_health.cc
   LINKS recipe_process
   LABELS sim core
   TIMEOUT 300)

@@ -83,7 +83,6 @@ void FailoverChecker::check_preference(const Replica& replica, const Mark& given
     // It may have been cut off before it could tell the store that it follows.
     if (&other != leader_ && record->second.synced != election::term_id(leader_key_)) continue;
     if (is_new) simulation_.fail(who + " does not wait for a better candidate");
-    simulation_.count("better candidates given up");
   }
 }
 

@@ -1,268 +1,16 @@
-#include <deque>
-#include <memory>
-#include <utility>
+#include <algorithm>
 #include <vector>
 
 #include <gtest/gtest.h>
 
 #include "conclave/election/planted_bugs.h"
-#include "conclave/election/standing/hand_over.h"
-#include "conclave/election/standing/pause.h"
-#include "conclave/machine/operation.h"
+#include "conclave/election/standing/succession.h"
 
-#include "tests/election_sim/failover_checker.h"
+#include "tests/election_sim/failover_simulation.h"
 #include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
 
 namespace conclave::sim {
 namespace {
-
-using namespace std::chrono_literals;
-
-enum class Incident : std::uint8_t {
-  stall,
-  illness,
-  hand_over,
-  step_down,
-  maintenance,
-  // The next four can make every running candidate miss a change, and so are not mixed with the
-  // loss of the store, after which only those candidates know the past.
-  quit,
-  kill,
-  cold_start,
-  cut,
-  restart,
-  full,
-  wipe,
-  restore,
-};
-
-// Replicas of a database with candidates that the cluster remembers, under faults and operators.
-// ElectionSimulation checks that there is one leader; this checks that it is the right one.
-class FailoverSimulation final : public Simulation {
- public:
-  FailoverSimulation(std::uint64_t seed, bool trace)
-      : Simulation(seed), smooth_(world.chance(2, 3)), checker_(*this, replicas_, smooth_) {
-    if (trace) server.on_change = [this](const auto& events) { print_events(world, events); };
-    if (!smooth_) weather_ = draw_weather(world);
-    const auto perhaps = [this](std::uint64_t most) {
-      return world.chance(1, 3) ? below(most + 1) : 0;
-    };
-    faults_ = {perhaps(30), perhaps(40), perhaps(90), perhaps(40)};
-    const bool loses_store = smooth_ && world.chance(1, 4);
-    for (int number = 0; number <= static_cast<int>(Incident::restore); ++number) {
-      const auto kind = static_cast<Incident>(number);
-      const bool fits = loses_store ? kind < Incident::quit || kind >= Incident::wipe
-                                    : kind < (smooth_ ? Incident::full : Incident::wipe);
-      if (fits && world.chance(1, 2)) incidents_.push_back(kind);
-    }
-    const election::Rank max_lag =
-        world.chance(1, 2) ? election::Rank(world.chance(1, 2) ? 0 : 15) : std::nullopt;
-    const bool preempts = world.chance(1, 4);
-    const Duration ttl = world.between(2s, 4s);
-    for (int i = 0; i < 3; ++i) {
-      const std::string host = "host-" + std::to_string(i);
-      replicas_.push_back({.config = {.name = kElectionName,
-                                      .value = host,
-                                      .process = {.label = "", .host = host},
-                                      .rank = std::nullopt,
-                                      .changing = true,
-                                      .preempts = preempts,
-                                      .patience = 200ms,
-                                      .healthy = false,
-                                      .awaits_rank = true,
-                                      .stays = true,
-                                      .follows = true,
-                                      .needs_entry = true,
-                                      .outlasts_refusals = true,
-                                      .stop_margin = ttl / 5,
-                                      .requeue_delay = ttl / 2,
-                                      .as_leader = {kMaster, host},
-                                      .remembers = true,
-                                      .has_follow_hook = true,
-                                      .cleans_up = true,
-                                      .is_only_process = world.chance(1, 2),
-                                      .may_pause = true,
-                                      .never_leads = i == 2 && world.chance(1, 5),
-                                      .max_lag = max_lag,
-                                      .ttl = ttl}});
-    }
-  }
-
-  SimReport run(bool settles) {
-    tend_replicas();
-    repeat(100ms, 4s, [this] {
-      if (!incidents_.empty()) befall(any_of(incidents_), draw_victim());
-    });
-    advance(30s);
-    if (!settles) return report;
-    ending = true;
-    faults_ = {};
-    weather_ = {};
-    for (const auto& process : processes_) process->client().set_weather({});
-    // The longest rest after a failed promotion is 30 s, but few runs need that long.
-    advance(12s);
-    for (int i = 0; i < 12 && !failed() && !is_calm(); ++i) advance(5s);
-    if (!failed()) checker_.check_settled();
-    return report;
-  }
-
- private:
-  void check() override { checker_.check(); }
-
-  bool is_calm() const {
-    return !in_maintenance_ && checker_.snapshot().acting_leader() != nullptr &&
-           checker_.quiet_for() > 4s;
-  }
-
-  // Leaders write, followers replicate with some delay, and ended processes are started again.
-  void tend_replicas() {
-    for (Replica& replica : replicas_) {
-      if (replica.takes_writes) ++replica.position;
-      const Replica* source = replica.source;
-      if (source != nullptr && source->source == nullptr && world.now() >= replica.stalled_until &&
-          world.chance(1, 2)) {
-        replica.position = std::max(replica.position, source->position);
-      }
-      if (replica.process == nullptr && (ending || replica.position == 0 || world.chance(1, 30))) {
-        start(replica);
-      }
-    }
-    world.after(100ms, [this] { tend_replicas(); });
-  }
-
-  void start(Replica& replica) {
-    const auto find = [this](const std::string& value) {
-      return &replicas_.at(static_cast<std::size_t>(value.back() - '0'));
-    };
-    processes_.push_back(std::make_unique<ReplicaProcess>(
-        server, weather_, replica,
-        ReplicaProcess::Surroundings{
-            faults_, [this](const auto& of, const auto& order) { checker_.on_order(of, order); },
-            find, sessions_lost_}));
-  }
-
-  // The leader, more often than not.
-  Replica& draw_victim() {
-    for (Replica& replica : replicas_) {
-      if (replica.takes_writes && world.chance(1, 2)) return replica;
-    }
-    return any_of(replicas_);
-  }
-
-  void befall(Incident incident, Replica& victim) {
-    switch (incident) {
-      case Incident::stall:
-        any_of(replicas_).stalled_until = world.now() + world.between(500ms, 10s);
-        return;
-      case Incident::illness:
-        victim.healthy = false;
-        return world.after(world.between(1s, 6s), [&victim] { victim.healthy = true; });
-      case Incident::hand_over:
-      case Incident::step_down:
-        return operate<election::HandOverMachine>(
-            election::HandOverConfig{.name = kElectionName,
-                                     .successor = any_of(replicas_).config.value,
-                                     .steps_down = incident == Incident::step_down,
-                                     .force = world.chance(1, 4)},
-            [this](const Result<HandOver>& done) {
-              if (done) count("hand-overs");
-            });
-      case Incident::maintenance:
-        return pause();
-      case Incident::quit:
-        if (victim.process != nullptr) victim.process->quit();
-        return;
-      case Incident::kill:
-        if (victim.process != nullptr) victim.process->kill();
-        return;
-      case Incident::cold_start:
-        for (Replica& replica : replicas_) befall(Incident::kill, replica);
-        return;
-      case Incident::cut:
-        for (Replica& replica : replicas_) {
-          if (replica.process == nullptr || (&replica != &victim && world.chance(1, 3))) continue;
-          replica.process->client().cut_off(world.between(3s, 8s));
-        }
-        return;
-      case Incident::restart:
-        return restart_store(server, world.between(50ms, 8s));
-      case Incident::full:
-        return fill_store(server, world.between(50ms, 5s));
-      case Incident::wipe:
-      case Incident::restore:
-        return lose_store(incident == Incident::wipe);
-    }
-  }
-
-  void lose_store(bool is_wiped) {
-    if (!is_wiped && !backup) {
-      backup = server.store();
-      return;
-    }
-    if (checker_.quiet_for() < 1s || operations_ > 0) return;
-    count(checker_.snapshot().memory.pause ? "stores lost in a pause" : "stores lost");
-    checker_.on_restore();
-    is_wiped ? wipe_store(server, false)
-             : restore_store(server, std::exchange(backup, std::nullopt).value(), false);
-    lost_store_at_ = world.now();
-  }
-
-  void pause() {
-    if (std::exchange(in_maintenance_, true)) return;
-    operate<election::PauseMachine>(election::PauseConfig{.name = kElectionName},
-                                    [this](const Result<PauseChange>& change) {
-                                      if (change) checker_.on_paused(*change);
-                                      world.after(world.between(1ms, 10s), [this] { resume(); });
-                                    });
-  }
-
-  void resume() {
-    const bool force = world.chance(1, 3);
-    if (!is_store_settled()) return world.after(1s, [this] { resume(); });
-    checker_.on_resuming();
-    operate<election::PauseMachine>(
-        election::PauseConfig{.name = kElectionName, .resumes = true, .force = force},
-        [this, force, asked_at = world.now()](const Result<PauseChange>& change) {
-          if (!change) return world.after(1s, [this] { resume(); });
-          checker_.on_resumed(*change, force, asked_at);
-          in_maintenance_ = false;
-        });
-  }
-
-  // An operator who has just replaced the store waits until the candidates have found it.
-  bool is_store_settled() const { return world.now() > lost_store_at_ + 6s; }
-
-  template <class Machine, class Config>
-  void operate(Config config, std::function<void(Result<typename Machine::Value>)> done) {
-    if (!is_store_settled()) return done(Error{Errc::unavailable, "the store is new"});
-    RecipeProcess& process = *processes_.emplace_back(
-        std::make_unique<RecipeProcess>(server, weather_, false, sessions_lost_));
-    config.deadline = process.executor().now() + 15s;
-    ++operations_;
-    const auto driver = std::make_shared<machine::OperationDriver<Machine>>(
-        process.client(), std::make_shared<Machine>(std::move(config)),
-        [this, done = std::move(done)](Result<typename Machine::Value> result) {
-          --operations_;
-          done(std::move(result));
-        });
-    operators_.push_back(driver);
-    driver->start();
-  }
-
-  bool smooth_;
-  std::deque<Replica> replicas_;
-  FailoverChecker checker_;
-  Weather weather_;
-  ServiceFaults faults_;
-  std::vector<Incident> incidents_;
-  bool in_maintenance_ = false;
-  int operations_ = 0;  // that are under way
-  Instant lost_store_at_{};
-  int sessions_lost_ = 0;
-  std::vector<std::unique_ptr<RecipeProcess>> processes_;
-  std::vector<std::shared_ptr<void>> operators_;
-};
 
 TEST(FailoverSimulation, HoldsUnderFaults) {
   const auto [first, last] = seeds(100);
@@ -270,25 +18,183 @@ TEST(FailoverSimulation, HoldsUnderFaults) {
   expect_no_violation(
       100, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
       {"terms", "terms resumed", "terms forced", "hand-overs", "hand-overs cancelled for lag",
-       "preemptions", "better candidates given up", "leftovers demoted", "pauses",
-       "keys taken back", "pauses ended by force", "stores lost", "stores lost in a pause"});
+       "preemptions", "leftovers demoted", "pauses", "keys taken back", "pauses ended by force",
+       "stores lost", "stores lost in a pause"});
+}
+
+// Each hook and each reading takes up to 80 ms of simulated time, and a TTL is at least 2 s.
+TEST(FailoverSimulation, AnOrdinaryFailoverWaitsForNobody) {
+  for (const election::Rank max_lag : {election::Rank(), election::Rank(15)}) {
+    for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+      FailoverSimulation simulation(seed, false);
+      simulation.start_calm(max_lag);
+      EXPECT_LT(simulation.fail_over(10s), max_lag ? 400ms : 300ms) << "seed " << seed;
+      EXPECT_FALSE(simulation.failed());
+    }
+  }
+}
+
+TEST(FailoverSimulation, AStaleCandidateWaitsOneTtlOrUntilItsDeadline) {
+  for (const bool has_deadline : {false, true}) {
+    FailoverSimulation simulation(1, false);
+    simulation.start_calm(std::nullopt);
+    simulation.stop_checking();
+    Replica* former = simulation.leader();
+    Replica& stale = simulation.replicas().at(former == &simulation.replicas().front() ? 1 : 0);
+    for (Replica& replica : simulation.replicas()) {
+      replica.process->kill();
+      replica.is_retired = true;
+      replica.takes_writes = false;
+      replica.source = nullptr;
+    }
+    stale.position = 1;
+    simulation.advance(6s);
+    stale.timeout = has_deadline ? 1500ms : 0ms;
+    stale.is_retired = false;
+    stale.starts_at = {};
+    simulation.advance(has_deadline ? 500ms : stale.config.ttl * 9 / 10);
+    EXPECT_TRUE(simulation.snapshot().queue.empty());
+    simulation.advance(1s);
+    EXPECT_EQ(simulation.leader(), &stale);
+  }
+}
+
+TEST(FailoverSimulation, AReadingCostsOneWrite) {
+  FailoverSimulation simulation(1, false);
+  simulation.start_calm(100);
+  const std::int64_t revision = simulation.snapshot().revision;
+  const std::int64_t memory_revision = simulation.snapshot().memory_revision;
+  simulation.advance(10s);
+  EXPECT_LE(simulation.snapshot().revision - revision, 3 * 11);
+  EXPECT_EQ(simulation.snapshot().memory_revision, memory_revision);
+}
+
+TEST(FailoverSimulation, AFullStoreBlocksNoPromotionWithoutAMaximumLag) {
+  FailoverSimulation simulation(1, false);
+  simulation.start_calm(std::nullopt);
+  // The followers begin anew and fall behind, so that they wait for the leader that has left.
+  for (Replica& replica : simulation.replicas()) {
+    if (&replica == simulation.leader()) continue;
+    replica.process->quit();
+    simulation.advance(200ms);
+    replica.starts_at = {};
+  }
+  simulation.advance(500ms);
+  for (Replica& replica : simulation.replicas()) replica.position += replica.takes_writes ? 50 : 0;
+  for (Replica& replica : simulation.replicas()) replica.source = nullptr;
+  simulation.advance(1s);
+  simulation.server.store().set_full(true);
+  const Duration took = simulation.fail_over(10s);
+  EXPECT_GT(took, 300ms);
+  EXPECT_LT(took, 5s);
+}
+
+TEST(FailoverSimulation, ForgetsOldTermsAndACandidateThatMissedThemAll) {
+  FailoverSimulation simulation(1, false);
+  simulation.start_calm(std::nullopt);
+  simulation.fail_over(10s);
+  for (int term = 2; term <= 22; ++term) {
+    simulation.advance(1s);
+    const election::Memory& memory = simulation.snapshot().memory;
+    ASSERT_EQ(std::ssize(memory.terms), std::min(term, 20));
+    EXPECT_EQ(memory.terms.rbegin()[1].reason, term == 2 ? "quit" : "hand-over");
+    EXPECT_TRUE(memory.terms.rbegin()[1].demoted);
+    EXPECT_EQ(std::ssize(simulation.snapshot().records), term <= 20 ? 3 : 2) << "term " << term;
+    simulation.step_down();
+  }
+}
+
+TEST(FailoverSimulation, ALeaderThatLostItsDataInAPauseIsNotPromotedAgain) {
+  FailoverSimulation simulation(1, false);
+  simulation.start_calm(15);
+  simulation.set_paused(true);
+  Replica* former = simulation.leader();
+  former->takes_writes = false;
+  simulation.advance(1s);
+  former->position = 0;
+  simulation.set_paused(false);
+  simulation.advance(8s);
+  ASSERT_NE(simulation.leader(), nullptr);
+  EXPECT_NE(simulation.leader(), former);
+  EXPECT_EQ(former->source, simulation.leader());
+}
+
+TEST(FailoverSimulation, OneLeaderRemainsIfAnotherIsElectedBeforeAPauseIsWrittenBack) {
+  for (const bool is_foreign : {false, true}) {
+    FailoverSimulation simulation(1, false);
+    simulation.start_calm(15);
+    simulation.stop_checking();
+    simulation.set_paused(true);
+    simulation.advance(1s);
+    Replica* paused = simulation.leader();
+    for (Replica& replica : simulation.replicas()) {
+      &replica == paused ? replica.process->client().cut_off(3s) : replica.process->kill();
+      replica.starts_at = {};
+    }
+    simulation.wipe();
+    if (is_foreign) simulation.add_foreigner(60s);
+    simulation.advance(2s);
+    const auto writers = [&] {
+      return std::ranges::count(simulation.replicas(), true, &Replica::takes_writes);
+    };
+    ASSERT_EQ(writers(), is_foreign ? 1 : 2);
+    simulation.advance(8s);
+    EXPECT_EQ(writers(), is_foreign ? 0 : 1);
+    if (is_foreign) continue;
+    simulation.set_paused(false);
+    simulation.advance(2s);
+    for (const Replica& replica : simulation.replicas()) {
+      EXPECT_EQ(replica.source, &replica == paused ? nullptr : paused);
+    }
+  }
+}
+
+TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
+  election::Memory memory;
+  for (election::TermId id = 2; id < 30; ++id) {
+    election::Term& term = memory.terms.emplace_back();
+    term.id = term.ended_ms = id;
+    term.promoted = true;
+    term.leader = "a";
+    term.host = "host-a";
+  }
+  memory.terms.front().position = 1000;
+  memory.trim();
+  EXPECT_EQ(memory.mark(), 1000);
+  election::Entry entry{
+      .process = {.label = "a", .host = "host-a"}, .candidate = "1", .must_follow = true};
+  EXPECT_TRUE(election::is_in_sync(memory, entry));
+  entry.process.host = "host-b";
+  EXPECT_FALSE(election::is_in_sync(memory, entry));
 }
 
 TEST(FailoverSimulation, FindsEachPlantedBug) {
+  // Runs with the incidents that matter find a bug in a tenth of the time.
+  const auto under = [](const std::vector<Incident>& incidents) {
+    return [incidents](std::uint64_t seed) {
+      FailoverSimulation simulation(seed, false);
+      simulation.limit_to(incidents);
+      return simulation.run(false);
+    };
+  };
+  expect_bugs_found(200, under({Incident::stall, Incident::illness}),
+                    {{PLANTED_BUG(election, everybody_is_in_sync), "out of sync"},
+                     {PLANTED_BUG(election, ignores_max_lag), "too far behind"},
+                     {PLANTED_BUG(election, chooses_by_old_positions), "by an old position"},
+                     {PLANTED_BUG(election, failed_follower_is_in_sync), "out of sync"},
+                     {PLANTED_BUG(election, preempts_out_of_sync), "preempts before it is in sync"},
+                     {PLANTED_BUG(election, never_lead_leads), "must never lead"}});
+  expect_bugs_found(200, under({Incident::step_down}),
+                    {{PLANTED_BUG(election, hands_over_at_once), "loses data"}});
   expect_bugs_found(
-      500, [](std::uint64_t seed) { return FailoverSimulation(seed, false).run(false); },
-      {{PLANTED_BUG(election, everybody_is_in_sync), "out of sync"},
-       {PLANTED_BUG(election, failed_follower_is_in_sync), "out of sync"},
-       {PLANTED_BUG(election, preempts_out_of_sync), "preempts before it is in sync"},
-       {PLANTED_BUG(election, waits_for_nobody), "does not wait for a better candidate"},
-       {PLANTED_BUG(election, ignores_max_lag), "too far behind"},
-       {PLANTED_BUG(election, chooses_by_old_positions), "by an old position"},
-       {PLANTED_BUG(election, hands_over_at_once), "loses data"},
-       {PLANTED_BUG(election, never_lead_leads), "must never lead"},
-       {PLANTED_BUG(election, trusts_wiped_store), "in a pause"},
-       {PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"},
-       {PLANTED_BUG(election, promotes_in_pause), "promoted in a pause"},
-       {PLANTED_BUG(election, resumes_without_leader), "has no process"}});
+      200, under({Incident::stall, Incident::cold_start}),
+      {{PLANTED_BUG(election, waits_for_nobody), "does not wait for a better candidate"},
+       {PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"}});
+  expect_bugs_found(200, under({Incident::maintenance, Incident::cold_start}),
+                    {{PLANTED_BUG(election, promotes_in_pause), "promoted in a pause"},
+                     {PLANTED_BUG(election, resumes_without_leader), "has no process"}});
+  expect_bugs_found(200, under({Incident::maintenance, Incident::wipe}),
+                    {{PLANTED_BUG(election, trusts_wiped_store), "in a pause"}});
 }
 
 }  // namespace

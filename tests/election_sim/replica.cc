@@ -16,6 +16,7 @@ ReplicaProcess::ReplicaProcess(ModelServer& server, Weather weather, Replica& re
   const Duration ttl = replica.config.ttl;
   const session::SessionConfig sessions{
       .ttl = ttl, .margin = session::default_margin(ttl), .open_timeout = 5s, .close_timeout = 2s};
+  if (replica.timeout > 0s) replica.config.deadline = executor_.now() + replica.timeout;
   core_ = std::make_shared<election::CandidateCore>(client_, replica.config, sessions,
                                                     world_.random().next());
   election::CandidateListener listener;
@@ -38,6 +39,7 @@ void ReplicaProcess::kill() {
   executor_.crash();
   replica_.process = nullptr;
   replica_.has_process_at = world_.now();
+  replica_.starts_at = world_.now() + world_.between(0ms, world_.chance(1, 2) ? 3s : 15s);
 }
 
 void ReplicaProcess::check_and_read() {
@@ -112,6 +114,8 @@ void ReplicaProcess::follow(const Order& order) {
   run_hook(around_.faults.following_fails, [this, order](bool succeeded) {
     Replica* leader = around_.find(order.value);
     if (!succeeded || !leader->takes_writes || world_.now() < replica_.stalled_until) {
+      // A history that was abandoned may be longer than the leader's.
+      if (!replica_.has_data_of.contains(order.key)) replica_.position = leader->position + 100;
       follow(order);
       return core_->on_report(Report::following_failed, order.fence);
     }

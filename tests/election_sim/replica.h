@@ -21,6 +21,9 @@ struct Replica {
   election::CandidateConfig config;
   ReplicaProcess* process = nullptr;  // null: none runs
   Instant has_process_at{};           // the last time at which one ran
+  Instant starts_at{};                // when the next process starts
+  bool is_retired = false;            // no further process starts
+  Duration timeout{};                 // of the next process; 0: none
   std::int64_t position = 0;
   bool healthy = true;
   bool takes_writes = false;

@@ -99,7 +99,7 @@ void CandidateMachine::take_stock(Moment moment) {
 
 bool CandidateMachine::is_eligible() const {
   if (!goes_on() || !role_.may_lead()) return false;
-  if (place_.resumes()) return true;
+  if (place_.resumes()) return !merit_.is_behind();
   if (context_.config.remembers && !memory_.is_current()) return false;
   return merit_.hindrance().empty() && pause_.kept_key().empty();
 }
@@ -156,6 +156,11 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   // A candidate that has given its key up has not lost it.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
   if (!holds || session_.is_rolled_back()) return StopReason::lost;
+  // It was promoted in a wiped store, before the pause had been written back.
+  const Term* paused = memory_.view().awaited_term();
+  if (context_.config.remembers && paused != nullptr && paused->id != memory_.own_term()) {
+    return StopReason::lost;
+  }
   if (!moment.session_valid() ||
       context_.is_due(moment.now, moment.valid_until - context_.config.stop_margin)) {
     return StopReason::out_of_time;
@@ -173,7 +178,7 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
   if (config.preempts || config.max_lag) return Interest::entries;
   if (config.remembers && config.changing && is_vacant_) return Interest::entries;
-  if (config.follows || config.remembers) return Interest::queue;
+  if (config.follows || config.remembers || memory_.view().pause) return Interest::queue;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
 }
 

@@ -71,7 +71,7 @@ class CandidateMachine {
   CandidateMemory memory_{context_};
   CandidateMerit merit_{context_, memory_, role_};
   CandidatePlace place_{context_, session_, memory_, merit_, role_};
-  CandidatePause pause_{context_, session_, memory_, role_, place_};
+  CandidatePause pause_{context_, session_, memory_, merit_, role_, place_};
   bool is_vacant_ = true;  // nobody acted as leader in the latest snapshot
   std::optional<Instant> finishing_since_;
   bool finished_ = false;  // Finished was the last action

@@ -69,10 +69,9 @@ Entry CandidateMerit::entry() const {
 
 void CandidateMerit::advance(Instant now, const Situation& situation) {
   const CandidateConfig& config = context_.config;
-  if (config.never_leads) hindrance_ = kNeverLeads;
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!config.remembers || !memory_.is_current() || snapshot == nullptr) return;
-  note_terms();
+  if (!memory_.is_current() || snapshot == nullptr) return;
+  if (config.remembers) note_terms();
   const Mark* request = snapshot->pending_request();
   const bool is_successor = request != nullptr && !situation.queue_key.empty() &&
                             request->to == situation.queue_key &&
@@ -86,7 +85,7 @@ void CandidateMerit::advance(Instant now, const Situation& situation) {
     is_judged_ = true;
   }
   const std::string before = std::exchange(hindrance_, find_hindrance(now, *snapshot, situation));
-  if (hindrance_ != before && !hindrance_.empty() && hindrance_ != kPaused && role_.may_lead() &&
+  if (hindrance_ != before && !hindrance_.empty() && role_.may_lead() &&
       role_.state() == CandidateRole::State::idle && snapshot->acting_leader() == nullptr) {
     context_.actions.emplace_back(Remark{"not campaigning: " + hindrance_});
   }
@@ -120,7 +119,10 @@ void CandidateMerit::note_terms() {
 }
 
 void CandidateMerit::ask_for_position(Instant now, const Situation& situation, bool is_successor) {
-  TermId ended = situation.catches_up ? memory_.own_term() : memory_.view().vacant_after();
+  const Memory& view = memory_.view();
+  const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
+                       view.paused_term()->id == memory_.own_term();
+  TermId ended = situation.catches_up || resumes ? memory_.own_term() : view.vacant_after();
   // A leader's position is final only after its demotion.
   if (!role_.has_stopped()) ended = 0;
   const bool is_new = std::exchange(to_read_after_, ended) != ended;
@@ -149,7 +151,8 @@ Rank CandidateMerit::final_position() const {
 
 bool CandidateMerit::is_behind() const {
   const Rank mark = memory_.view().mark();
-  if (!mark || !facts_.position || CONCLAVE_PLANTED(ignores_max_lag)) return false;
+  if (!context_.config.max_lag || !mark || !facts_.position || CONCLAVE_PLANTED(ignores_max_lag))
+    return false;
   return lag_of(*facts_.position, *mark) > context_.config.max_lag;
 }
 
@@ -163,6 +166,7 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
       !CONCLAVE_PLANTED(promotes_in_pause)) {
     return std::string(kPaused);
   }
+  if (!config.remembers) return {};
   if (!first_ttl_ends_ && role_.may_lead()) {
     const Duration left = std::max(situation.deadline, now) - now;
     first_ttl_ends_ = std::min(std::max(now, situation.may_enter_at) + config.ttl,

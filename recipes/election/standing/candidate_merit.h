@@ -40,14 +40,17 @@ class CandidateMerit {
   Rank position() const { return is_unread_ ? std::nullopt : facts_.position; }
   // Whether its position was read after the last term had ended, or need not be.
   bool is_fresh() const;
-  // The highest position of its own last term, once it has read its position after the demotion.
+  // The highest position of its own last term, once it has read its position after the demotion or
+  // the pause.
   Rank final_position() const;
+  // Whether its last position is too far below the mark. For a leader the mark is its own, so its
+  // service has lost data.
+  bool is_behind() const;
 
  private:
   void note_terms();
   void ask_for_position(Instant now, const Situation& situation, bool is_successor);
   std::string find_hindrance(Instant now, const Snapshot& snapshot, const Situation& situation);
-  bool is_behind() const;
 
   CandidateContext& context_;
   const CandidateMemory& memory_;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/digest.h"
-#include "conclave/election/planted_bugs.h"
 
 namespace conclave::election {
 namespace {
@@ -29,7 +28,7 @@ void CandidatePause::advance(session::Moment moment, bool goes_on) {
   if (taken_to_ != 0 && memory_.owes_demotion()) {
     const bool is_in_time = session_.link().lease == taken_to_ && moment.session_valid() &&
                             !context_.is_due(now, moment.valid_until - context_.config.stop_margin);
-    if (!is_in_time || !goes_on || !role_.may_lead()) clean_up();
+    if (!is_in_time || !goes_on || !role_.may_lead() || merit_.is_behind()) clean_up();
   }
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot == nullptr || !memory_.is_current()) return;
@@ -67,7 +66,18 @@ void CandidatePause::advance(session::Moment moment, bool goes_on) {
                            ? pause->lease == 0 || (!snapshot->ready && !pause->resuming)
                            : pause->lease == 0 && snapshot->queue.empty();
   if (is_lost) return keep(now, *snapshot, *pause);
-  if (pause->resuming) resume(now, *snapshot, *pause);
+  if (pause->resuming) return resume(now, *snapshot, *pause);
+  const Place* other = pause->lease == 0 ? snapshot->acting_leader() : nullptr;
+  const Term* term = other != nullptr ? memory_.view().find(other->term()) : nullptr;
+  if (term != nullptr && term->candidate.empty() && !term->has_ended())
+    yield(now, *snapshot, *pause);
+}
+
+// A client that knows no pauses has been elected in a wiped store. There must not be two leaders.
+void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& pause) {
+  clean_up();
+  if (!role_.has_stopped() || !may_send(now)) return;
+  request_ = context_.send(now, replacing(snapshot, Pause{.since_ms = pause.since_ms}));
 }
 
 // Puts the leader's keys on the long lease.
@@ -102,9 +112,12 @@ void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if (pause.lease != 0) long_lease_ = pause.lease;
   const bool has_key = snapshot.is_head(pause.key);
   const bool may_recover = has_key && !config.never_leads;
-  const bool takes_back = may_recover && role_.may_lead();
+  // The service may have come back without its data.
+  const bool has_data = !config.max_lag || (merit_.final_position() && !merit_.is_behind());
+  const bool takes_back = may_recover && role_.may_lead() && has_data;
   if (!takes_back) {
-    const Duration patience = role_.is_ill() ? std::min(kRecoveryTime, config.ttl) : config.ttl;
+    const Duration patience =
+        role_.is_ill() || merit_.is_behind() ? std::min(kRecoveryTime, config.ttl) : config.ttl;
     if (may_recover && !context_.is_due(now, since + patience)) return;
     clean_up();
     if (!role_.has_stopped()) return;
@@ -112,6 +125,8 @@ void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if (!may_send(now)) return;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
+  // An older release may have asked for a hand-over meanwhile, which nobody expects any more.
+  txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
     taken_to_ = session_.link().lease;
     taken_over_ = snapshot.memory_revision;
@@ -151,7 +166,8 @@ void CandidatePause::revoke_long_lease(Instant now) {
 
 void CandidatePause::clean_up() {
   if (!memory_.owes_demotion() || role_.state() != CandidateRole::State::idle) return;
-  if (context_.config.cleans_up) role_.clean_up();
+  const Term* term = memory_.view().find(memory_.own_term());
+  if (context_.config.cleans_up) role_.clean_up(term != nullptr ? term->fence : Fence{});
 }
 
 Txn CandidatePause::replacing(const Snapshot& snapshot, std::optional<Pause> pause) const {

@@ -7,6 +7,7 @@
 #include "conclave/base/backoff.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/candidate_memory.h"
+#include "conclave/election/standing/candidate_merit.h"
 #include "conclave/election/standing/candidate_place.h"
 #include "conclave/election/standing/candidate_role.h"
 #include "conclave/election/standing/candidate_session.h"
@@ -23,8 +24,13 @@ namespace conclave::election {
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
-                 CandidateRole& role, CandidatePlace& place)
-      : context_(context), session_(session), memory_(memory), role_(role), place_(place) {}
+                 const CandidateMerit& merit, CandidateRole& role, CandidatePlace& place)
+      : context_(context),
+        session_(session),
+        memory_(memory),
+        merit_(merit),
+        role_(role),
+        place_(place) {}
 
   // `goes_on`: the candidate neither ends nor has to close its session.
   void advance(session::Moment moment, bool goes_on);
@@ -37,6 +43,7 @@ class CandidatePause {
 
  private:
   void keep(Instant now, const Snapshot& snapshot, const Pause& pause);
+  void yield(Instant now, const Snapshot& snapshot, const Pause& pause);
   void resume(Instant now, const Snapshot& snapshot, const Pause& pause);
   bool take_back(const Snapshot& snapshot);
   void after_pause(Instant now, const Snapshot& snapshot);
@@ -50,6 +57,7 @@ class CandidatePause {
   CandidateContext& context_;
   CandidateSession& session_;
   CandidateMemory& memory_;
+  const CandidateMerit& merit_;
   CandidateRole& role_;
   CandidatePlace& place_;
 

@@ -50,7 +50,7 @@ bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
     memory_.on_demoted();
   }
   // While a service that was left promoted is being demoted, its key keeps the others back.
-  const bool must_leave = !is_eligible && role_.has_stopped();
+  const bool must_leave = !is_eligible && role_.has_stopped() && !lingers();
   switch (state_) {
     case State::out:
       if (is_eligible && role_.has_stopped() &&
@@ -181,7 +181,6 @@ bool CandidatePlace::decide(session::Moment moment) {
       return false;
     }
     const bool chooses = !resumes && !is_recording_;
-    if (!resumes && memory_.view().pause && !CONCLAVE_PLANTED(promotes_in_pause)) return false;
     if (chooses && waits_for_others(moment.now, *snapshot)) return false;
     // A service that a pause has left promoted has to be demoted in a term before it hands over.
     const bool is_guarded = takes_back_ || (resumes && is_lag_guarded());
@@ -209,6 +208,16 @@ bool CandidatePlace::decide(session::Moment moment) {
   state_ = State::holding;
   has_led_ = true;
   return true;
+}
+
+// A candidate that only waits for a better one keeps its place until the store has taken its
+// hindrance. A full store would not let it enter again when the wait is over.
+bool CandidatePlace::lingers() const {
+  if (!merit_.hindrance().starts_with(kWaitingFor) || !role_.may_lead() || context_.ending)
+    return false;
+  const Snapshot* snapshot = context_.reader.snapshot();
+  const Place* own = snapshot != nullptr ? snapshot->find(key_) : nullptr;
+  return own == nullptr || !own->entry || !own->entry->waits_for_better();
 }
 
 bool CandidatePlace::waits_for_others(Instant now, const Snapshot& snapshot) {

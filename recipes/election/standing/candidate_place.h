@@ -88,6 +88,7 @@ class CandidatePlace {
   bool may_send(Instant now) { return request_ == 0 && context_.is_due(now, send_at_); }
   void enter();
   bool decide(session::Moment moment);
+  bool lingers() const;
   bool waits_for_others(Instant now, const Snapshot& snapshot);
   const Place* better_waiter(const Snapshot& snapshot) const;
   bool is_lag_guarded() const;

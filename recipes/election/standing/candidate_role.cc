@@ -70,14 +70,17 @@ void CandidateRole::promote(const std::string& key, Fence fence) {
       Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
 }
 
-void CandidateRole::clean_up() {
+void CandidateRole::clean_up(Fence fence) {
   // The service is at that demotion already.
   if (inherits_demotion_) return;
   state_ = State::demoting;
   stop_reason_ = StopReason::lost;
   is_cleaning_up_ = true;
   forget_leader();
-  context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up, .reason = stop_reason_});
+  context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up,
+                                      .reason = stop_reason_,
+                                      .value = context_.config.value,
+                                      .fence = fence});
 }
 
 void CandidateRole::let_go() {

@@ -38,7 +38,7 @@ class CandidateRole {
   // `is_withdrawn`: the store no longer announces the service as leader.
   void finish_withdrawal(Instant now, bool is_withdrawn);
   // Demotes a service that has no order to lead. Only while idle.
-  void clean_up();
+  void clean_up(Fence fence);
   // Leaves the service promoted, for a pause. Only while leading.
   void let_go();
   // `own_key`: the latest key of this candidate in the queue.

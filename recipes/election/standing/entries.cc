@@ -283,7 +283,12 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     if (leader->entry) term.candidate = leader->entry->candidate;
   }
   // A paused leader makes its key again after the store has lost it.
-  const Term* awaited = known.pause && known.pause->lease == 0 ? known.paused_term() : nullptr;
+  // If another candidate has led in the meantime, the paused term becomes the latest again.
+  if (const Term* paused = known.awaited_term(); paused != nullptr && queue.empty()) {
+    const auto at = known.terms.begin() + (paused - known.terms.data());
+    std::rotate(at, at + 1, known.terms.end());
+  }
+  const Term* awaited = known.awaited_term();
   for (Term& term : known.terms) {
     // A backup may bring back the key of an earlier term, which is over all the same.
     const bool runs = &term == awaited || (term.id == head && &term == &known.terms.back());

@@ -133,8 +133,19 @@ const Term* Memory::paused_term() const {
   return pause && !pause->key.empty() ? find(term_id(pause->key)) : nullptr;
 }
 
+const Term* Memory::awaited_term() const {
+  return pause && pause->lease == 0 ? paused_term() : nullptr;
+}
+
+const Term* Memory::marking_term() const {
+  for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
+    if (term->promoted && term->position) return &*term;
+  }
+  return nullptr;
+}
+
 std::optional<std::int64_t> Memory::mark() const {
-  const Term* last = last_promoted();
+  const Term* last = marking_term();
   return last != nullptr ? last->position : std::nullopt;
 }
 
@@ -182,7 +193,7 @@ void Memory::trim() {
     const bool is_owed = !term.demoted && !term.candidate.empty() &&
                          last_of(term.candidate) == &term && terms.size() - i <= 2 * kTermsMax;
     if (terms.size() - i <= kTermsMax || is_owed || &term == last_promoted() ||
-        &term == last_promoted(1)) {
+        &term == last_promoted(1) || &term == marking_term()) {
       kept.push_back(term);
     }
   }

@@ -65,8 +65,11 @@ struct Memory {
   const Term* last_promoted(std::size_t skipped = 0) const;
   const Term* last_of(std::string_view candidate) const;
   const Term* paused_term() const;
+  // The paused term, if the store has lost its key and the leader has yet to make it again.
+  const Term* awaited_term() const;
 
-  // The position of the present or the last leader.
+  // The position of the present or the last leader that had one. A leader without a position, such
+  // as etcdctl, makes no replica's data newer.
   std::optional<std::int64_t> mark() const;
   // The latest term, if it has ended and no other has begun; otherwise 0.
   TermId vacant_after() const;
@@ -78,6 +81,9 @@ struct Memory {
   // Whether `stored` says the same. The position of a running term does not count, because it
   // changes all the time and the leader's own record has it.
   bool is_stored_as(const Memory& stored) const;
+
+ private:
+  const Term* marking_term() const;
 };
 
 // How far `position` is below `mark`. It is never negative, and does not overflow.

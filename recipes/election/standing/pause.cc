@@ -19,7 +19,7 @@ std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
     }
     if (is_head && !(place.entry && place.entry->may_pause)) {
       return "the leader " + place.label() +
-             " cannot be paused: it runs a command, or its service ends with its process";
+             " cannot be paused: it runs a command, or has no hooks for a service that outlives it";
     }
   }
   return {};
@@ -111,7 +111,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
     return end(Error{Errc::refused,
                      "the leader " + term->leader + " has no process on " + term->host +
                          ", and its service was never demoted; start that candidate again, or "
-                         "stop its service and resume with force; the pause stands"});
+                         "stop its service and resume with --force; the pause stands"});
   }
   Txn txn;
   if (!pause->key.empty()) txn.success.emplace_back(Delete{.key = pause->key});

@@ -26,7 +26,8 @@ struct Order {
     follow,  // it replaces an earlier one that is still due
     wait,    // nobody leads, or the election is paused; an attempt to follow is terminated
     // Demote although no `lead` came before, because an earlier process or a pause has left the
-    // service promoted. It ends with Report::demoted, and a failure is reported as after `stop`.
+    // service promoted. The order has that term's fence but no key. It ends with Report::demoted,
+    // and a failure is reported as after `stop`.
     clean_up,
     // The election is paused. The term is over for the service's guardian, but the service is not
     // demoted. The next order is `lead` or `clean_up`.

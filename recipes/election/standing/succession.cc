@@ -39,8 +39,11 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
 
 bool has_followed(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
-  return !entry.must_follow || last == nullptr || entry.synced == last->id ||
-         last->candidate == entry.candidate;
+  if (!entry.must_follow || last == nullptr || entry.synced == last->id) return true;
+  // It may have led that term with an earlier release, which has no candidate ids.
+  return last->candidate.empty()
+             ? last->leader == entry.process.label && last->host == entry.process.host
+             : last->candidate == entry.candidate;
 }
 
 bool is_in_sync(const Memory& memory, const Entry& entry) {

@@ -1,0 +1,325 @@
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/election/standing/hand_over.h"
+#include "conclave/election/standing/pause.h"
+#include "conclave/machine/operation.h"
+
+#include "tests/election_sim/failover_checker.h"
+#include "tests/recipes_sim/store_faults.h"
+
+namespace conclave::sim {
+
+using namespace std::chrono_literals;
+
+enum class Incident : std::uint8_t {
+  stall,
+  illness,
+  hand_over,
+  step_down,
+  maintenance,
+  // The next four can make every running candidate miss a change, and so are not mixed with the
+  // loss of the store, after which only those candidates know the past.
+  quit,
+  kill,
+  cold_start,
+  cut,
+  restart,
+  full,
+  wipe,
+  restore,
+};
+
+// Replicas of a database with candidates that the cluster remembers, under faults and operators.
+// ElectionSimulation checks that there is one leader; this checks that it is the right one.
+class FailoverSimulation final : public Simulation {
+ public:
+  FailoverSimulation(std::uint64_t seed, bool trace)
+      : Simulation(seed), smooth_(world.chance(2, 3)), checker_(*this, replicas_, smooth_) {
+    if (trace) server.on_change = [this](const auto& events) { print_events(world, events); };
+    if (!smooth_) weather_ = draw_weather(world);
+    const auto perhaps = [this](std::uint64_t most) {
+      return world.chance(1, 3) ? below(most + 1) : 0;
+    };
+    faults_ = {perhaps(30), perhaps(40), perhaps(90), perhaps(40)};
+    const bool loses_store = smooth_ && world.chance(1, 4);
+    for (int number = 0; number <= static_cast<int>(Incident::restore); ++number) {
+      const auto kind = static_cast<Incident>(number);
+      const bool fits = loses_store ? kind < Incident::quit || kind >= Incident::wipe
+                                    : kind < (smooth_ ? Incident::full : Incident::wipe);
+      if (fits && world.chance(1, 2)) incidents_.push_back(kind);
+    }
+    const election::Rank max_lag =
+        world.chance(1, 2) ? election::Rank(world.chance(1, 2) ? 0 : 15) : std::nullopt;
+    const bool preempts = world.chance(1, 3);
+    const Duration ttl = world.between(2s, 4s);
+    for (int i = 0; i < 3; ++i) {
+      const std::string host = "host-" + std::to_string(i);
+      replicas_.push_back({.config = {.name = kElectionName,
+                                      .value = host,
+                                      .process = {.label = "", .host = host},
+                                      .rank = std::nullopt,
+                                      .changing = true,
+                                      .preempts = preempts,
+                                      .patience = 200ms,
+                                      .healthy = false,
+                                      .awaits_rank = true,
+                                      .stays = true,
+                                      .follows = true,
+                                      .needs_entry = true,
+                                      .outlasts_refusals = true,
+                                      .stop_margin = ttl / 5,
+                                      .requeue_delay = ttl / 2,
+                                      .as_leader = {kMaster, host},
+                                      .remembers = true,
+                                      .has_follow_hook = true,
+                                      .cleans_up = true,
+                                      .is_only_process = world.chance(1, 2),
+                                      .may_pause = true,
+                                      .never_leads = i == 2 && world.chance(1, 5),
+                                      .max_lag = max_lag,
+                                      .ttl = ttl}});
+    }
+  }
+
+  SimReport run(bool settles) {
+    tend_replicas();
+    repeat(100ms, 4s, [this] {
+      if (!incidents_.empty()) befall(any_of(incidents_), draw_victim());
+    });
+    advance(30s);
+    if (!settles) return report;
+    ending = true;
+    faults_ = {};
+    weather_ = {};
+    for (const auto& process : processes_) process->client().set_weather({});
+    // The longest rest after a failed promotion is 30 s, but few runs need that long.
+    advance(12s);
+    for (int i = 0; i < 12 && !failed() && !is_calm(); ++i) advance(5s);
+    if (!failed()) checker_.check_settled();
+    return report;
+  }
+
+  void limit_to(std::vector<Incident> incidents) {
+    incidents_ = std::move(incidents);
+    weather_ = {};
+  }
+
+  // The rest is for tests that cause each event themselves. This one starts an election without
+  // faults, and returns when the candidates' first TTL is over.
+  void start_calm(election::Rank max_lag) {
+    faults_ = {};
+    weather_ = {};
+    for (Replica& replica : replicas_) {
+      replica.config.max_lag = max_lag;
+      replica.config.preempts = replica.config.never_leads = false;
+    }
+    tend_replicas();
+    advance(6s);
+  }
+  Replica* leader() {
+    const auto found = std::ranges::find(replicas_, true, &Replica::takes_writes);
+    return found == replicas_.end() ? nullptr : &*found;
+  }
+  // Ends the leader's process for good. Returns how long it takes until another has been promoted.
+  Duration fail_over(Duration limit) {
+    Replica* former = leader();
+    former->is_retired = true;
+    former->process->quit();
+    const Instant began = world.now();
+    while ((leader() == former || leader() == nullptr) && world.now() < began + limit &&
+           !failed()) {
+      advance(10ms);
+    }
+    return world.now() - began;
+  }
+  std::deque<Replica>& replicas() { return replicas_; }
+  const election::Snapshot& snapshot() const { return checker_.snapshot(); }
+  void step_down() { befall(Incident::step_down, replicas_.front()); }
+  // The checker does not hear of it, because these tests break a pause on purpose.
+  void set_paused(bool paused) {
+    operate<election::PauseMachine>(
+        election::PauseConfig{.name = kElectionName, .resumes = !paused},
+        [](const Result<PauseChange>& change) { EXPECT_TRUE(change); });
+    advance(1s);
+  }
+  void wipe() { lose_store(true); }
+  // It leads as etcdctl does, once it is the head of the queue.
+  void add_foreigner(Duration ttl) {
+    EXPECT_TRUE(server.grant(ttl, 7));
+    apply(Put{.key = std::string(kElectionName) + "/7", .value = "foreign", .lease = 7});
+  }
+  // For events that the checker knows nothing of.
+  void stop_checking() { checks_ = false; }
+
+ private:
+  void check() override { checker_.check(); }
+
+  bool is_calm() const {
+    return !in_maintenance_ && checker_.snapshot().acting_leader() != nullptr &&
+           checker_.quiet_for() > 4s;
+  }
+
+  // Leaders write, followers replicate with some delay, and ended processes are started again.
+  void tend_replicas() {
+    for (Replica& replica : replicas_) {
+      if (replica.takes_writes) ++replica.position;
+      const Replica* source = replica.source;
+      if (source != nullptr && source->source == nullptr && world.now() >= replica.stalled_until &&
+          world.chance(1, 2)) {
+        replica.position = std::max(replica.position, source->position);
+      }
+      if (replica.process == nullptr && !replica.is_retired &&
+          (ending || world.now() >= replica.starts_at))
+        start(replica);
+    }
+    world.after(100ms, [this] { tend_replicas(); });
+  }
+
+  void start(Replica& replica) {
+    const auto find = [this](const std::string& value) {
+      // Nobody can follow a foreigner, whose place the first replica takes here.
+      return &replicas_.at(value == "foreign" ? 0 : static_cast<std::size_t>(value.back() - '0'));
+    };
+    processes_.push_back(std::make_unique<ReplicaProcess>(
+        server, weather_, replica,
+        ReplicaProcess::Surroundings{faults_,
+                                     [this](const auto& of, const auto& order) {
+                                       if (checks_) checker_.on_order(of, order);
+                                     },
+                                     find, sessions_lost_}));
+  }
+
+  // The leader, more often than not.
+  Replica& draw_victim() {
+    for (Replica& replica : replicas_) {
+      if (replica.takes_writes && world.chance(1, 2)) return replica;
+    }
+    return any_of(replicas_);
+  }
+
+  void befall(Incident incident, Replica& victim) {
+    switch (incident) {
+      case Incident::stall:
+        any_of(replicas_).stalled_until = world.now() + world.between(500ms, 10s);
+        return;
+      case Incident::illness:
+        victim.healthy = false;
+        return world.after(world.between(1s, 6s), [&victim] { victim.healthy = true; });
+      case Incident::hand_over:
+      case Incident::step_down:
+        return operate<election::HandOverMachine>(
+            election::HandOverConfig{.name = kElectionName,
+                                     .successor = any_of(replicas_).config.value,
+                                     .steps_down = incident == Incident::step_down,
+                                     .force = world.chance(1, 4)},
+            [this](const Result<HandOver>& done) {
+              if (done) count("hand-overs");
+            });
+      case Incident::maintenance:
+        return pause();
+      case Incident::quit:
+        if (victim.process != nullptr) victim.process->quit();
+        return;
+      case Incident::kill:
+        if (victim.process != nullptr) victim.process->kill();
+        return;
+      case Incident::cold_start:
+        if (checker_.quiet_for() < 2s) return;
+        for (Replica& replica : replicas_) befall(Incident::kill, replica);
+        return;
+      case Incident::cut:
+        for (Replica& replica : replicas_) {
+          if (replica.process == nullptr || (&replica != &victim && world.chance(1, 3))) continue;
+          replica.process->client().cut_off(world.between(3s, 8s));
+        }
+        return;
+      case Incident::restart:
+        return restart_store(server, world.between(50ms, 8s));
+      case Incident::full:
+        return fill_store(server, world.between(50ms, 5s));
+      case Incident::wipe:
+      case Incident::restore:
+        return lose_store(incident == Incident::wipe);
+    }
+  }
+
+  void lose_store(bool is_wiped) {
+    if (!is_wiped && !backup) {
+      backup = server.store();
+      return;
+    }
+    if (checker_.quiet_for() < 1s || operations_ > 0) return;
+    count(checker_.snapshot().memory.pause ? "stores lost in a pause" : "stores lost");
+    checker_.on_restore();
+    is_wiped ? wipe_store(server, false)
+             : restore_store(server, std::exchange(backup, std::nullopt).value(), false);
+    lost_store_at_ = world.now();
+  }
+
+  void pause() {
+    if (std::exchange(in_maintenance_, true)) return;
+    operate<election::PauseMachine>(election::PauseConfig{.name = kElectionName},
+                                    [this](const Result<PauseChange>& change) {
+                                      if (change) checker_.on_paused(*change);
+                                      world.after(world.between(1ms, 10s), [this] { resume(); });
+                                    });
+  }
+
+  void resume() {
+    const bool force = world.chance(1, 3);
+    if (!is_store_settled()) return world.after(1s, [this] { resume(); });
+    checker_.on_resuming();
+    operate<election::PauseMachine>(
+        election::PauseConfig{.name = kElectionName, .resumes = true, .force = force},
+        [this, force, asked_at = world.now()](const Result<PauseChange>& change) {
+          if (!change) return world.after(1s, [this] { resume(); });
+          checker_.on_resumed(*change, force, asked_at);
+          in_maintenance_ = false;
+        });
+  }
+
+  // An operator who has just replaced the store waits until the candidates have found it.
+  bool is_store_settled() const { return world.now() > lost_store_at_ + 6s; }
+
+  template <class Machine, class Config>
+  void operate(Config config, std::function<void(Result<typename Machine::Value>)> done) {
+    if (!is_store_settled()) return done(Error{Errc::unavailable, "the store is new"});
+    RecipeProcess& process = *processes_.emplace_back(
+        std::make_unique<RecipeProcess>(server, weather_, false, sessions_lost_));
+    config.deadline = process.executor().now() + 15s;
+    ++operations_;
+    const auto driver = std::make_shared<machine::OperationDriver<Machine>>(
+        process.client(), std::make_shared<Machine>(std::move(config)),
+        [this, done = std::move(done)](Result<typename Machine::Value> result) {
+          --operations_;
+          done(std::move(result));
+        });
+    operators_.push_back(driver);
+    driver->start();
+  }
+
+  bool smooth_;
+  std::deque<Replica> replicas_;
+  FailoverChecker checker_;
+  Weather weather_;
+  ServiceFaults faults_;
+  std::vector<Incident> incidents_;
+  bool checks_ = true;
+  bool in_maintenance_ = false;
+  int operations_ = 0;  // that are under way
+  Instant lost_store_at_{};
+  int sessions_lost_ = 0;
+  std::vector<std::unique_ptr<RecipeProcess>> processes_;
+  std::vector<std::shared_ptr<void>> operators_;
+};
+
+}  // namespace conclave::sim
