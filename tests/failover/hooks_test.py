@@ -111,6 +111,14 @@ class Roles(Hooks):
         self.assertNotIn("rewound", self.follow(leader, follower))
         self.assertEqual(leader.saved(), [])
 
+    def test_a_standby_that_lacks_nothing_needs_no_further_wal(self) -> None:
+        leader, follower = self.group(2, "autovacuum = off")
+        leader.signal(signal.SIGSTOP, "background writer")
+        leader.sql("INSERT INTO writes VALUES (1)")
+        self.until("the row", lambda: rows(follower) == ["1"])
+        follower.stop()
+        self.follow(follower, leader)
+
     def test_a_frozen_server_never_writes_again(self) -> None:
         [leader] = self.group(1)
         leader.signal(signal.SIGSTOP)
@@ -160,6 +168,12 @@ class Roles(Hooks):
         server.start()
         self.refuses(server, "check", "max_wal_senders")
 
+    def test_a_standby_that_cannot_start_names_the_setting(self) -> None:
+        leader, follower = self.group(2)
+        follower.stop()
+        follower.append("postgresql.conf", "max_connections = 20")
+        self.refuses(follower, "on-follower", "max_connections", CONCLAVE_LEADER=leader.value)
+
 
 class Repairs(Hooks):
     def test_a_rewind_keeps_what_it_discards(self) -> None:
@@ -199,7 +213,7 @@ class Repairs(Hooks):
     def test_an_interrupted_rewind_ends_in_a_clone(self) -> None:
         old, new = self.diverge()
         old.data.rename(old.folder / "data.conclave/rewind")
-        self.refuses(old, "check", "has no database")
+        self.refuses(old, "check", "is being rewound")
         self.follow(old, new)
         self.assertEqual(self.rows_in(old.saved()[0]), ["1"])
 

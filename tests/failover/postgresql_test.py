@@ -70,6 +70,10 @@ class Cluster(Rig):
         self.conclave("discover", service, "-w", "addr", output="registered").wait()
         return set((self.folder / "registered").read_text().split())
 
+    def are_in_sync(self) -> bool:
+        self.conclave("elect", "db", "--list", "-w", "json", output="candidates").wait()
+        return (self.folder / "candidates").read_text().replace(" ", "").count('"in_sync":true') == len(self.servers)
+
     @property
     def replicas(self) -> list[Server]:
         return [server for server in self.servers if server is not self.leader]
@@ -86,7 +90,7 @@ class Cluster(Rig):
             self.leader = next((server for server in self.servers if server.is_primary()), self.servers[0])
             return (self.leader.is_primary() and all(replica.follows(self.leader) for replica in self.replicas)
                     and self.registered("db") == {self.leader.value}
-                    and self.registered("db-replica") == {replica.value for replica in self.replicas})
+                    and self.registered("db-replica") == {replica.value for replica in self.replicas} and self.are_in_sync())
 
         self.until("a primary with two standbys", is_settled)
         self.work()

@@ -37,7 +37,7 @@ class Follow(Rig):
 
     def hook(self, name: str, port: int, role: str = "none", leader: str = "") -> int:
         environment = {"PATH": f"{PEERS}:{os.environ['PATH']}", "CONCLAVE_VALUE": f"127.0.0.1:{port}",
-                       "CONCLAVE_ROLE": role, "CONCLAVE_LEADER": leader}
+                       "CONCLAVE_ROLE": role, "CONCLAVE_LEADER": leader, "CONCLAVE_FENCE": "1"}
         return subprocess.run([HOOKS / name], env=environment, stdout=self.log, stderr=self.log).returncode
 
     def test_the_check_knows_the_role_and_the_leader_must_be_an_address(self) -> None:
@@ -49,7 +49,7 @@ class Follow(Rig):
         self.assertEqual(self.hook("check", replica, "follower", leader), 1)
         self.follow(replica, master)
         self.assertEqual([self.hook("check", replica, role, leader) for role in ("none", "follower", "leader")], [0, 0, 1])
-        self.assertEqual(self.hook("check", master, "leader", leader), 0)
+        self.assertEqual([self.hook(name, master, "leader", leader) for name in ("check", "on-leader", "check")], [1, 0, 0])
 
     def test_an_empty_leader_does_not_cost_the_data(self) -> None:
         full, empty = self.redis(), self.redis()

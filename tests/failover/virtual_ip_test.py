@@ -71,11 +71,24 @@ class VirtualIp(Rig):
 
     def test_wrong_settings_are_named_and_cost_no_address(self) -> None:
         host = self.network.hosts[0]
+        host.ip("address add 10.49.0.7/32 dev eth0")
         for value, variables, cause in (("web; reboot", {}, "not an IP address"), ("10.48.0.1", {}, "VIRTUAL_IP_DEVICE"),
                                         (ADDRESS, {"VIRTUAL_IP_DEVICE": "eth9"}, "down or missing"),
-                                        (f"{host.address}:80", {}, "ordinary address")):
+                                        (f"{host.address}:80", {}, "ordinary address"),
+                                        (f"{host.address}/24", {}, "ordinary address"),
+                                        ("10.49.0.7:80", {}, "ordinary address")):
             status, said = self.hook(host, "on-leader", value, **variables)
             self.assertEqual((status, len(said.splitlines())), (1, 1), said)
             self.assertIn(cause, said)
-            self.hook(host, "on-demote", value, **variables)
-        self.assertEqual(self.holders(host.address), [host])
+            for hook in "on-demote", "on-follower":
+                self.hook(host, hook, value, **variables)
+        self.assertEqual(self.holders(host.address) + self.holders("10.49.0.7"), [host, host])
+
+    def test_an_address_outside_the_network_or_added_by_hand_is_removed(self) -> None:
+        host = self.network.hosts[0]
+        self.assertEqual(self.hook(host, "on-leader", "any", VIRTUAL_IP="10.48.0.1/24", VIRTUAL_IP_DEVICE="eth0")[0], 0)
+        host.ip(f"address add {ADDRESS}/32 dev eth0")
+        for address in "10.48.0.1", ADDRESS:
+            self.assertEqual(self.holders(address), [host])
+            self.assertEqual(self.hook(host, "on-follower", address), (0, ""))
+            self.assertEqual(self.holders(address), [])

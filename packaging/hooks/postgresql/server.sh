@@ -170,7 +170,15 @@ remove_locks_of_zombie() {
   fi
 }
 
-# Returns when the server accepts connections. If it was stopped, it runs as a standby.
+fail_with_log() {
+  local cause
+  cause=$(run tail -n 20 "$(log_file)" 2> /dev/null |
+    awk '/FATAL:|PANIC:/ && !/starting up|accepting connections|shutting down/ { text = $0; getline; if (/DETAIL:/) text = text " " $0 }
+         END { gsub(/[0-9-]+ [0-9:.]+ [A-Z]+ \[[0-9]+\] /, "", text); print text }') || true
+  fail "$1; see $(log_file). ${cause:-${2:-}}"
+}
+
+# If the server is stopped, this starts it as a standby. It may still be recovering when this returns.
 start_server() {
   local said=
   if is_stopping; then
@@ -181,12 +189,11 @@ start_server() {
       # For root, this starts the cluster's systemd unit.
       said=$(pg_ctlcluster "$cluster" start 2>&1 < /dev/null) || true
     else
-      said=$(run env -u PGPASSWORD setsid "$bin/pg_ctl" start -s -t 86400 -D "$data" -l "$data.log" \
+      said=$(run env -u PGPASSWORD setsid "$bin/pg_ctl" start -s -D "$data" -l "$data.log" \
         ${port:+-o "-p $port"} 2>&1 < /dev/null) || true
     fi
   fi
-  while is_running && [[ $status == starting ]]; do sleep 0.1; done
-  if is_stopping; then fail "the server does not start; see $(log_file). ${said##*$'\n'}"; fi
+  if is_stopping; then fail_with_log "the server does not start" "${said##*$'\n'}"; fi
   [[ $status != standby ]] || fail "set hot_standby = on, and restart the server"
 }
 
