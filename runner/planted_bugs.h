@@ -42,6 +42,12 @@ struct PlantedBugs {
   bool demotes_on_order_only = false;
   // A demotion goes on beyond the deadline.
   bool demotion_outlasts_deadline = false;
+  // A follow hook runs on after its leader's term has ended.
+  bool follow_outlasts_term = false;
+  // The guardian confirms a pause, but keeps the term's deadline.
+  bool keeps_deadline_in_pause = false;
+  // Each recovery of the check repeats the follow hook, also if that hook made the check fail.
+  bool excuses_no_restart = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

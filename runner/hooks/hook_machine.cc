@@ -50,9 +50,10 @@ void HookMachine::adopt_demotion(Instant now) {
 void HookMachine::let_go(Instant now) {
   // A command must never run without a deadline.
   if (term_ == Term::leading && !command_) {
+    report(election::Report::let_go);
+    if (CONCLAVE_PLANTED(keeps_deadline_in_pause)) return advance(now);
     term_ = Term::none;
     demotion_due_ = false;
-    report(election::Report::let_go);
   }
   advance(now);
 }
@@ -113,6 +114,7 @@ void HookMachine::begin_stop(Urgency urgency) {
 
 void HookMachine::stop_following() {
   following_due_ = follows_newest_ = false;
+  if (CONCLAVE_PLANTED(follow_outlasts_term)) return;
   if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
 }
 

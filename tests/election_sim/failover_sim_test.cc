@@ -5,6 +5,7 @@
 
 #include "conclave/election/planted_bugs.h"
 #include "conclave/election/standing/succession.h"
+#include "conclave/runner/planted_bugs.h"
 
 #include "tests/election_sim/failover_simulation.h"
 #include "tests/recipes_sim/seeds.h"
@@ -57,6 +58,37 @@ TEST(FailoverSimulation, AStaleCandidateWaitsOneTtlOrUntilItsDeadline) {
     simulation.advance(1s);
     EXPECT_EQ(simulation.leader(), &stale);
   }
+}
+
+TEST(FailoverSimulation, AFollowHookThatHangsDelaysNoFailover) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    for (Replica& replica : simulation.replicas()) replica.follow_time = 1h;
+    simulation.start_calm(std::nullopt);
+    if (simulation.fail_over(10s) > 1s) simulation.fail("a follow hook delays the failover");
+    return simulation.report;
+  };
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) EXPECT_TRUE(run(seed).violations.empty());
+  expect_bugs_found(3, run, {{PLANTED_BUG(runner, follow_outlasts_term), "delays"}});
+}
+
+TEST(FailoverSimulation, AFollowHookThatRestartsTheServiceMakesNoLoop) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    for (Replica& replica : simulation.replicas()) {
+      replica.follow_time = simulation.world.between(0s, 3s);
+      replica.restart_time = simulation.world.between(1s, 4s);
+    }
+    simulation.start_calm(std::nullopt);
+    simulation.advance(20s);
+    for (const Replica& replica : simulation.replicas()) {
+      if (replica.follow_runs > 2) simulation.fail("the check and the follow hook make a loop");
+    }
+    if (simulation.snapshot().queue.size() != 3) simulation.fail("a follower stays unhealthy");
+    return simulation.report;
+  };
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) EXPECT_TRUE(run(seed).violations.empty());
+  expect_bugs_found(5, run, {{PLANTED_BUG(runner, excuses_no_restart), "loop"}});
 }
 
 TEST(FailoverSimulation, AReadingCostsOneWrite) {
@@ -192,7 +224,8 @@ TEST(FailoverSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::cold_start}),
                     {{PLANTED_BUG(election, promotes_in_pause), "promoted in a pause"},
-                     {PLANTED_BUG(election, resumes_without_leader), "has no process"}});
+                     {PLANTED_BUG(election, resumes_without_leader), "has no process"},
+                     {PLANTED_BUG(runner, keeps_deadline_in_pause), "demoted in a pause"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::wipe}),
                     {{PLANTED_BUG(election, trusts_wiped_store), "in a pause"}});
 }

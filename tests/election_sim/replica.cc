@@ -7,12 +7,15 @@ namespace conclave::sim {
 using namespace std::chrono_literals;
 using election::Order;
 using election::Report;
+using runner::HookAction;
+using runner::HookJob;
 
 ReplicaProcess::ReplicaProcess(ModelServer& server, Weather weather, Replica& replica,
                                Surroundings around)
     : RecipeProcess(server, weather, false, around.sessions_lost),
       replica_(replica),
-      around_(std::move(around)) {
+      around_(std::move(around)),
+      hooks_({.ttl = replica.config.ttl, .timeout = 1min, .demotion_timeout = 1min}) {
   const Duration ttl = replica.config.ttl;
   const session::SessionConfig sessions{
       .ttl = ttl, .margin = session::default_margin(ttl), .open_timeout = 5s, .close_timeout = 2s};
@@ -20,7 +23,13 @@ ReplicaProcess::ReplicaProcess(ModelServer& server, Weather weather, Replica& re
   core_ = std::make_shared<election::CandidateCore>(client_, replica.config, sessions,
                                                     world_.random().next());
   election::CandidateListener listener;
-  listener.order = [this](const Order& order, const auto&) { take(order); };
+  listener.order = [this](const Order& order, const auto& turn) {
+    around_.on_order(replica_, order);
+    executor_.post([this, order, turn] {
+      if (turn) turn_ = turn;
+      candidacy_.on_order(order);
+    });
+  };
   listener.finished = [this](const election::Finished&) { executor_.post([this] { kill(); }); };
   listener.read_position = [this](std::uint64_t serial) {
     asked_serial_ = serial;
@@ -43,9 +52,10 @@ void ReplicaProcess::kill() {
 }
 
 void ReplicaProcess::check_and_read() {
-  if (std::exchange(told_healthy_, replica_.healthy) != replica_.healthy) {
-    core_->set_healthy(replica_.healthy);
-  }
+  const bool passes = replica_.healthy && world_.now() >= replica_.down_until;
+  const std::optional<bool> is_healthy =
+      candidacy_.on_check(executor_.now(), candidacy_.expectation().serial, passes);
+  if (is_healthy) core_->set_healthy(*is_healthy);
   read_position();
   executor_.run_at(executor_.now() + 1s, [this] { check_and_read(); });
 }
@@ -60,72 +70,102 @@ void ReplicaProcess::read_position() {
                    });
 }
 
-void ReplicaProcess::take(const Order& order) {
-  around_.on_order(replica_, order);
-  switch (order.kind) {
-    case Order::Kind::lead:
-      return promote(order.key);
-    case Order::Kind::stop:
-    case Order::Kind::clean_up:
-      if (!std::exchange(is_demoting_, true)) demote();
-      return;
-    case Order::Kind::follow:
-      return follow(order);
-    case Order::Kind::wait:
-      if (!is_demoting_) ++hook_;
-      return;
-    case Order::Kind::let_go:
-      return run_hook(0, [this](bool) { core_->on_report(Report::let_go); });
-  }
+bool ReplicaProcess::order_hooks(const Order& order) {
+  using Kind = Order::Kind;
+  ++orders_;
+  if (order.kind == Kind::follow) followed_ = order.fence;
+  drive([this, order](Instant now) {
+    order_ = order;
+    if (order.kind == Kind::lead) return hooks_.lead(now, turn_->valid_until());
+    if (order.kind == Kind::stop) return hooks_.stop(now, order.reason);
+    if (order.kind == Kind::let_go) return hooks_.let_go(now);
+    hooks_.follow(now, order.kind == Kind::follow);
+  });
+  return true;
 }
 
-void ReplicaProcess::run_hook(std::uint64_t failures, std::function<void(bool)> then) {
-  const Duration length = world_.between(20ms, world_.chance(around_.faults.slow, 100) ? 2s : 80ms);
+void ReplicaProcess::adopt_demotion(const Order&) {
+  drive([this](Instant now) { hooks_.adopt_demotion(now); });
+}
+
+void ReplicaProcess::drive(std::function<void(Instant now)> tell) {
+  executor_.post([this, tell = std::move(tell), orders = orders_] {
+    if (turn_) hooks_.extend(executor_.now(), turn_->valid_until());
+    tell(executor_.now());
+    for (const HookAction& action : hooks_.take_actions()) {
+      if (action.kind == HookAction::Kind::start) {
+        start_hook(action.job);
+      } else if (action.kind != HookAction::Kind::report) {
+        if (!hooks_.runs_nothing()) end_hook_after(1ms, action.job, [] { return false; });
+      } else if (orders == orders_ || !runner::is_about_following(action.report)) {
+        if (action.report == Report::let_go) turn_.reset();
+        candidacy_.on_report(action.report, {});
+      }
+    }
+    const Instant when = hooks_.timer();
+    if (std::exchange(timer_, when) == when || when == Instant::max()) return;
+    executor_.run_at(when, [this, when] {
+      if (timer_ != when) return;
+      timer_ = Instant::max();
+      drive([this](Instant now) { hooks_.on_timer(now); });
+    });
+  });
+}
+
+void ReplicaProcess::start_hook(HookJob job) {
+  const ServiceFaults& faults = around_.faults;
+  const Duration length = world_.between(20ms, world_.chance(faults.slow, 100) ? 2s : 80ms);
+  if (job == HookJob::follow) {
+    ++replica_.follow_runs;
+    replica_.down_until = world_.now() + replica_.restart_time;
+    return end_hook_after(length + replica_.follow_time, job,
+                          [this, order = order_] { return follow(order); });
+  }
+  if (job == HookJob::promote) {
+    replica_.promoted_on = order_.key;
+    replica_.source = nullptr;
+    return end_hook_after(length, job, [this, &faults] {
+      if (world_.chance(faults.promotion_fails, 100)) return false;
+      replica_.takes_writes = true;
+      replica_.has_data_of.insert(replica_.promoted_on);
+      return true;
+    });
+  }
+  // The hook machine also demotes without an order, when it sees the lease run out.
+  around_.on_order(replica_, {.kind = Order::Kind::stop});
+  end_hook_after(length, job, [this, &faults] {
+    if (world_.chance(faults.demotion_fails, 100)) return false;
+    replica_.takes_writes = false;
+    replica_.promoted_on.clear();
+    return true;
+  });
+}
+
+// A later call replaces an earlier one. `effect` returns whether the hook has succeeded.
+void ReplicaProcess::end_hook_after(Duration length, HookJob job, std::function<bool()> effect) {
   executor_.run_at(executor_.now() + length,
-                   [this, hook = ++hook_, failures, then = std::move(then)] {
-                     if (hook == hook_) then(!world_.chance(failures, 100));
+                   [this, hook = ++hook_, job, effect = std::move(effect)] {
+                     drive([this, hook, job, effect](Instant now) {
+                       if (hook != hook_) return;
+                       hooks_.on_end(now, job, effect());
+                     });
                    });
 }
 
-void ReplicaProcess::promote(const std::string& key) {
-  replica_.promoted_on = key;
-  replica_.source = nullptr;
-  run_hook(around_.faults.promotion_fails, [this, key](bool succeeded) {
-    if (!succeeded) return core_->on_report(Report::promotion_failed);
-    replica_.takes_writes = true;
-    replica_.has_data_of.insert(key);
-    core_->on_report(Report::promoted);
-  });
-}
-
-void ReplicaProcess::demote() {
-  run_hook(around_.faults.demotion_fails, [this](bool succeeded) {
-    if (!succeeded) {
-      demote();
-      return core_->on_report(Report::demotion_failed);
-    }
-    replica_.takes_writes = is_demoting_ = false;
-    replica_.promoted_on.clear();
-    core_->on_report(Report::demoted);
-  });
-}
-
-void ReplicaProcess::follow(const Order& order) {
-  run_hook(around_.faults.following_fails, [this, order](bool succeeded) {
-    Replica* leader = around_.find(order.value);
-    if (!succeeded || !leader->takes_writes || world_.now() < replica_.stalled_until) {
-      // A history that was abandoned may be longer than the leader's.
-      if (!replica_.has_data_of.contains(order.key)) replica_.position = leader->position + 100;
-      follow(order);
-      return core_->on_report(Report::following_failed, order.fence);
-    }
-    replica_.takes_writes = false;
-    replica_.promoted_on.clear();
-    replica_.source = leader;
-    replica_.position = leader->position;
-    if (replica_.has_data_of.insert(order.key).second) replica_.synced_at = world_.now();
-    core_->on_report(Report::followed, order.fence);
-  });
+bool ReplicaProcess::follow(const Order& order) {
+  Replica* leader = around_.find(order.value);
+  if (world_.chance(around_.faults.following_fails, 100) || !leader->takes_writes ||
+      world_.now() < replica_.stalled_until) {
+    // A history that was abandoned may be longer than the leader's.
+    if (!replica_.has_data_of.contains(order.key)) replica_.position = leader->position + 100;
+    return false;
+  }
+  replica_.takes_writes = false;
+  replica_.promoted_on.clear();
+  replica_.source = leader;
+  replica_.position = leader->position;
+  if (replica_.has_data_of.insert(order.key).second) replica_.synced_at = world_.now();
+  return true;
 }
 
 }  // namespace conclave::sim

@@ -8,6 +8,8 @@
 #include <string>
 
 #include "conclave/election/standing/candidate_core.h"
+#include "conclave/runner/hooks/candidacy.h"
+#include "conclave/runner/hooks/hook_machine.h"
 
 #include "tests/election_sim/election_checker.h"
 #include "tests/recipes_sim/recipe_process.h"
@@ -30,13 +32,18 @@ struct Replica {
   std::string promoted_on{};  // its key, from the start of a promotion until a demotion succeeds
   Replica* source = nullptr;  // whom it replicates
   Instant stalled_until{};
+  Duration follow_time{};   // that its follow hook needs, beyond the usual
+  Duration restart_time{};  // for which the service is down from the start of its follow hook
+  Instant down_until{};
+  int follow_runs = 0;
   std::set<std::string> has_data_of{};  // the keys of the terms that it has led or followed
   Instant synced_at{};                  // when the last of these was added
   Instant read_at{};                    // when the latest finished reading of its position began
 };
 
 // A candidate that the cluster remembers, with hooks that act on a Replica, take time and fail.
-class ReplicaProcess final : public RecipeProcess {
+// The Candidacy and the HookMachine of `conclave elect` run those hooks.
+class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
  public:
   struct Surroundings {
     const ServiceFaults& faults;
@@ -46,28 +53,40 @@ class ReplicaProcess final : public RecipeProcess {
   };
   ReplicaProcess(ModelServer& server, Weather weather, Replica& replica, Surroundings around);
 
-  void quit();
+  void quit() override;
   // With its guardian, so that nothing is demoted.
   void kill();
 
  private:
-  void take(const election::Order& order);
-  void promote(const std::string& key);
-  void demote();
-  void follow(const election::Order& order);
+  bool order_hooks(const election::Order& order) override;
+  void adopt_demotion(const election::Order&) override;
+  void pass_signal(int) override {}
+  bool replace_guardian() override { return false; }
+  void report(election::Report what) override { core_->on_report(what, followed_); }
+  void tell(const std::string&) override {}
+  void warn(const std::string&) override {}
+
+  // Tells the hook machine something in a task of its own, and carries out its actions.
+  void drive(std::function<void(Instant now)> tell);
+  void start_hook(runner::HookJob job);
+  void end_hook_after(Duration length, runner::HookJob job, std::function<bool()> effect);
+  bool follow(const election::Order& order);
   void check_and_read();
   void read_position();
-  // Runs a hook, which a later one replaces.
-  void run_hook(std::uint64_t failures, std::function<void(bool succeeded)> then);
 
   Replica& replica_;
   Surroundings around_;
   std::shared_ptr<election::CandidateCore> core_;
+  runner::Candidacy candidacy_{*this, {.stays = true, .has_demote_hook = true}};
+  runner::HookMachine hooks_;
+  std::shared_ptr<session::Claim> turn_;
+  election::Order order_;  // the latest one that the hook machine has got
+  std::uint64_t orders_ = 0;
+  Fence followed_;
+  Instant timer_ = Instant::max();
   std::uint64_t hook_ = 0;
   std::uint64_t reading_ = 0;
   std::uint64_t asked_serial_ = 0;
-  bool is_demoting_ = false;
-  std::optional<bool> told_healthy_;
 };
 
 }  // namespace conclave::sim
