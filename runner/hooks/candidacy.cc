@@ -59,7 +59,7 @@ void Candidacy::on_order(const election::Order& order) {
     port_.tell("an earlier term has left the service promoted; demoting it first");
     ending_.owes_demotion = true;
     told_stop_ = true;
-    term_ = {};
+    term_ = order;
     return port_.adopt_demotion(term_);
   }
   if (order.kind == Kind::let_go) ending_.owes_demotion = false;

@@ -98,7 +98,7 @@ class Candidacy {
   Config config_;
   ServiceHealth health_;
   CandidacyEnding ending_;
-  election::Order term_;                           // the latest order to lead
+  election::Order term_;  // the latest order to lead, or to clean up after a term
   std::optional<election::Report> follow_report_;  // the latest since the hooks' last order
   CommandEnd command_end_;
   bool told_stop_ = false;

@@ -52,7 +52,9 @@ ServiceHealth::Expectation ServiceHealth::expectation() const {
   const char* const role = phase_ == Phase::leader     ? "leader"
                            : phase_ == Phase::follower ? "follower"
                                                        : "none";
-  return {role, order_.value, serial_};
+  // An order to clean up names the leader of a term that is over.
+  const bool is_of_past = order_.kind == election::Order::Kind::clean_up;
+  return {role, is_of_past ? "" : order_.value, serial_};
 }
 
 std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, bool has_passed) {

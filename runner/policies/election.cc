@@ -257,15 +257,17 @@ class ElectionPolicy final : CandidacyPort {
   // The environment of the hooks and the COMMAND that follow from `order`.
   Variables variables(const Order& order) const {
     Variables all = {{"CONCLAVE_ELECTION_NAME", name_}};
-    if (!order.key.empty()) {
+    // The cluster remembers a term's fence, but not its key.
+    const bool has_term = order.fence != Fence{};
+    if (has_term) {
       all = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_);
-      if (order.kind != Order::Kind::lead) {
+      if (order.kind == Order::Kind::follow) {
         std::erase_if(all, [](const auto& each) { return each.first.starts_with("ETCD_LOCK_"); });
       }
     }
     if (!hooks_) return all;
     all.emplace_back("CONCLAVE_VALUE", request_.candidate.value);
-    if (!order.key.empty()) all.emplace_back("CONCLAVE_LEADER", order.value);
+    if (has_term) all.emplace_back("CONCLAVE_LEADER", order.value);
     return all;
   }
 

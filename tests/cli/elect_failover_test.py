@@ -118,7 +118,7 @@ class OnConclaved(Candidates):
                 os.kill(process, how)
         leader.wait()
         self.stand(A)
-        self.sees(f"{A} demote begins")
+        self.sees(self.events(f"{A} lead {A}")[0].replace("lead", "demote"))  # with that term's fence
 
     def test_a_second_process_does_not_demote_the_first_ones_service(self) -> None:
         self.pair()
