@@ -1,6 +1,7 @@
 #include "conclave/dns/service_records.h"
 
 #include <algorithm>
+#include <cctype>
 #include <set>
 #include <utility>
 
@@ -8,6 +9,7 @@
 
 #include "conclave/base/crc32c.h"
 #include "conclave/base/random.h"
+#include "conclave/base/text/letter_case.h"
 #include "conclave/registry/impossible_host.h"
 #include "conclave/registry/other_forms.h"
 
@@ -58,11 +60,28 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
   return records;
 }
 
+// A tag such as "v1.2" is also a name of several labels. Tags that hold a gateway's rules are not.
+bool is_dotted_tag(const std::string& tag) {
+  constexpr std::size_t kBytesMax = 63;
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_';
+  };
+  return tag.find('.') != std::string::npos && tag.size() <= kBytesMax &&
+         std::ranges::all_of(tag, is_plain);
+}
+
+// The tag "v1.2" gives "v1-2" and "v1.2", and also ".2" for has_tag_below().
 std::set<std::string> tag_labels_of(const Instance& instance) {
   std::set<std::string> labels;
   for (const std::string& tag : instance.tags) {
     labels.insert(registry::dns_label(tag));
     labels.insert(underscored_label(tag));
+    if (!is_dotted_tag(tag)) continue;
+    const std::string name = lower_cased(tag);
+    labels.insert(name);
+    for (auto dot = name.find('.'); dot != std::string::npos; dot = name.find('.', dot + 1)) {
+      labels.insert(name.substr(dot));
+    }
   }
   return labels;
 }

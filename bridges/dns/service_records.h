@@ -74,6 +74,8 @@ class ServiceRecords {
   const RecordRing& available() const { return available_; }
   // Of those among them that have a tag with this label; nullptr: none has.
   const RecordRing* tagged(const std::string& label);
+  // Whether one of them has a tag that ends with a dot and this name.
+  bool has_tag_below(const std::string& name) const { return tags_.contains("." + name); }
   // Those of the instances with this label, in a fixed order. Empty: their name does not resolve.
   // nullopt: no instance has the label.
   std::optional<std::vector<Record>> of_instance(const std::string& label) const;

@@ -1,13 +1,13 @@
 #include "conclave/dns/zone.h"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <cstdlib>
 #include <utility>
 
 #include <ldns/ldns.h>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/registry/other_forms.h"
 
 namespace conclave::dns {
@@ -32,16 +32,11 @@ constexpr std::chrono::seconds kTargetGrace(5);
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
 using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
 
-std::string small_letters(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
-
 std::vector<std::string> labels_of(const std::string& domain) {
   std::vector<std::string> labels;
   for (std::size_t begin = 0; begin < domain.size();) {
     const std::size_t end = std::min(domain.find('.', begin), domain.size());
-    labels.push_back(small_letters(domain.substr(begin, end - begin)));
+    labels.push_back(lower_cased(domain.substr(begin, end - begin)));
     begin = end + 1;
   }
   return labels;
@@ -53,7 +48,7 @@ std::vector<std::string> labels_of(const ldns_rdf* name) {
   const auto* const bytes = reinterpret_cast<const char*>(ldns_rdf_data(name));
   for (std::size_t at = 0; at < ldns_rdf_size(name) && bytes[at] != 0;) {
     const auto length = static_cast<unsigned char>(bytes[at]);
-    labels.push_back(small_letters(std::string(bytes + at + 1, length)));
+    labels.push_back(lower_cased(std::string(bytes + at + 1, length)));
     at += length + 1U;
   }
   return labels;
@@ -353,7 +348,6 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
 
 bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
                           std::string_view client) {
-  if (relative.size() > 2) return false;
   // Some resolvers ask for one label after another, and apply "no such name" to everything below.
   // So _tcp exists, but has no records.
   if (relative.size() == 1 && relative[0] == "_tcp") return true;
@@ -378,14 +372,16 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
     // But the service's own name has to exist for as long as a name below it does.
     return underlined ? !records->available().empty() : records->has_names();
   }
-  if (const auto of_instance = records->of_instance(relative[0])) {
+  std::string name = relative[0];
+  for (std::size_t i = 1; i + 1 < relative.size(); ++i) name.append(".").append(relative[i]);
+  if (const auto of_instance = records->of_instance(name)) {
     for (const Record& record : *of_instance) {
       if (reply.asks_for(record.type) && !take(record)) break;
     }
-    return !of_instance->empty();
+    return !of_instance->empty() || records->has_tag_below(name);
   }
-  const RecordRing* const tagged = records->tagged(relative[0]);
-  if (tagged == nullptr || tagged->empty()) return false;
+  const RecordRing* const tagged = records->tagged(name);
+  if (tagged == nullptr || tagged->empty()) return records->has_tag_below(name);
   add_service_records(reply, *tagged, service, /*may_be_alias=*/true, client);
   return true;
 }

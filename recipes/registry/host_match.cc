@@ -1,9 +1,10 @@
 #include "conclave/registry/host_match.h"
 
 #include <array>
-#include <cctype>
 
 #include <arpa/inet.h>
+
+#include "conclave/base/text/letter_case.h"
 
 namespace conclave::registry {
 namespace {
@@ -27,9 +28,8 @@ std::string canonical_host(std::string host) {
   if (::inet_pton(AF_INET6, host.c_str(), &bytes) == 1) {
     return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
   }
-  for (char& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   if (host.ends_with('.')) host.pop_back();
-  return host;
+  return lower_cased(host);
 }
 
 Result<std::string> checked_host(const std::string& host) {

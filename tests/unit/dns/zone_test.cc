@@ -337,6 +337,28 @@ TEST_F(DnsZoneTest, SelectsByTag) {
   EXPECT_THAT(ask("canary.web.example.internal", LDNS_RR_TYPE_SRV), ElementsAre("no such name"));
 }
 
+TEST_F(DnsZoneTest, ATagMayKeepItsDots) {
+  using enum InstanceStatus;
+  const std::vector<std::string> tags{"V1.2.3", "eu.h10002"};
+  serve({changed(web_instance(1), up, tags), changed(web_instance(2), down), web_instance(3)});
+  const auto addresses = [this](const std::string& name) {
+    return ask(name + ".web.example.internal", LDNS_RR_TYPE_A);
+  };
+  for (const char* name : {"v1.2.3", "V1.2.3", "v1-2-3", "eu.h10002"}) {
+    EXPECT_THAT(addresses(name), ElementsAre("A 10.0.0.1")) << name;
+  }
+  for (const char* name : {"2.3", "3", "h10002"}) {
+    EXPECT_THAT(addresses(name), IsEmpty()) << "a name is below " << name;
+  }
+  for (const char* name : {"v1", "v1.2", "x.v1.2.3", "x.h10001"}) {
+    EXPECT_THAT(addresses(name), ElementsAre("no such name")) << name;
+  }
+  show({changed(web_instance(1), draining, tags), web_instance(3)});
+  for (const char* name : {"v1.2.3", "2.3", "3"}) {
+    EXPECT_THAT(addresses(name), ElementsAre("no such name")) << name;
+  }
+}
+
 TEST_F(DnsZoneTest, AHostIsThereOnce) {
   EXPECT_THAT(ask("one-host.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
   EXPECT_EQ(ask("one-host.example.internal", LDNS_RR_TYPE_SRV).size(), 2U);
