@@ -141,7 +141,8 @@ Result<void> check_lists(const Filled& filled, const std::optional<std::string>&
 
 Result<void> check_template(const Template& text, const std::optional<std::string>& old,
                             const Values& values) {
-  if (text.uses_store() || !old) return {};
+  // Another --set can switch off a section at the end, which leaves the beginning of the old file.
+  if (text.uses_store() || text.ends_with_section() || !old) return {};
   // A file that was being saved during a crash may end with zeros.
   const auto content_of = [](std::string all) {
     all.erase(all.find_last_not_of(std::string_view(" \t\r\n{\0", 6)) + 1);

@@ -182,6 +182,14 @@ bool Template::uses_store() const {
   return has_tag_for_store(*root_);
 }
 
+bool Template::ends_with_section() const {
+  const auto last = std::find_if(root_->parts.rbegin(), root_->parts.rend(), [](const Part& part) {
+    return part.text.find_first_not_of(" \t\r\n") != std::string::npos;
+  });
+  return last != root_->parts.rend() &&
+         (last->kind == Part::Kind::section || last->kind == Part::Kind::inverted);
+}
+
 Result<Template> Template::parse(std::string_view text, Data data) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") ||
       text.find(std::string_view("{\0{\0", 4)) != std::string_view::npos) {

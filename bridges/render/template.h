@@ -53,6 +53,8 @@ class Template {
   std::vector<std::string> warnings(const Values& values) const;
   // Whether it has a tag for anything other than the values of --set.
   bool uses_store() const;
+  // Whether only blanks and line ends follow its last section.
+  bool ends_with_section() const;
 
   struct Part;
   // What a section has written for a service.

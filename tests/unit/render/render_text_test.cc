@@ -298,6 +298,10 @@ TEST(RenderRules, ATemplateThatWasCutOffEmptiesNoFile) {
   EXPECT_TRUE(is_taken("return 503;\n", "server a;\n"));
   EXPECT_TRUE(is_taken("return 503;\n", "return 503;\n"));
   EXPECT_TRUE(is_taken("{{#services}}{{name}}{{/services}}", "web"));
+  const std::string optional = "# head\n{{#set.debug}}debug on;\ntrace on;\n{{/set.debug}}";
+  EXPECT_TRUE(is_taken(optional + "\n", "# head\ndebug on;\ntrace on;\n"))
+      << "only --set has changed";
+  EXPECT_FALSE(is_taken(optional + "# servers\n", "# head\n# servers\nserver a;\n"));
 }
 
 // Files that were made with the library must not change.
