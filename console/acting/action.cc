@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conclave/registry/entries.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/semaphore/entries.h"
@@ -162,13 +163,17 @@ std::vector<InstancePointer> instances_on(const StoreState& state, const std::st
   return found;
 }
 
-std::string warning_for(const StoreState& state, const Action& action) {
+std::string warning_for(const StoreState& state, const KeyCache& cached, const Action& action) {
   const bool zeroes_weight = action.kind == ActionKind::set_weight && std::stoll(action.value) == 0;
   const bool drains_host = action.kind == ActionKind::drain_host;
   if (action.kind != ActionKind::drain && !zeroes_weight && !drains_host) return {};
   const auto is_drained = [&](const InstancePointer& one) {
-    return drains_host ? machine_of(one->instance) == action.name
-                       : one->instance.service == action.name && one->instance.id == action.target;
+    const Instance& instance = one->instance;
+    if (!drains_host) return instance.service == action.name && instance.id == action.target;
+    const auto kv = cached.values.find(registry::instance_key(instance.service, instance.id));
+    if (kv == cached.values.end()) return false;
+    const std::optional<registry::EntryName> name = registry::parse_key(kv->first);
+    return name && registry::is_instance_on(*name, kv->second, action.name);
   };
   std::string services;
   for (const auto& [name, item] : state[Section::services]) {

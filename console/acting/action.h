@@ -74,7 +74,7 @@ Result<std::vector<Compare>> guard_of(const Action& action);
 
 // What the operator should know before confirming: that a service would be left without an instance
 // that gets requests. Empty: nothing.
-std::string warning_for(const StoreState& state, const Action& action);
+std::string warning_for(const StoreState& state, const KeyCache& cached, const Action& action);
 
 // The words after `conclave` that do the same; further flags go before a "--" among them. The
 // action must have passed guard_of().

@@ -317,8 +317,9 @@ void Site::serve_action(const ViewerPointer& viewer, const http::Request& reques
   if (!action) return send_protected(reply, error_answer(action.error()));
   const std::string command = options_.command_line(command_of(*action), viewer->user());
   if (only_shows) {
-    const std::string warning = viewer->informer.look(
-        [&action](const Model& model) { return warning_for(model.cache.state(), *action); });
+    const std::string warning = viewer->informer.look([&action](const Model& model) {
+      return warning_for(model.cache.state(), model.cache.keys(), *action);
+    });
     return send_protected(
         reply, answer_of(200, {{"command", page_text(command)}, {"warning", page_text(warning)}}));
   }

@@ -175,11 +175,12 @@ TEST(Action, WarnsIfAServiceWouldHaveNoInstanceLeft) {
   cache.apply({put_at(2, "+svc/db/a/instance", "address=one:1\n"),
                put_at(3, "+svc/db/b/instance", "address=two:1\nstatus=down\n"),
                put_at(4, "+svc/web/a/instance", "address=one:2\n"),
-               put_at(5, "+svc/web/b/instance", "address=one:3\n")},
+               put_at(5, "+svc/web/b/instance", "address=one:3\n"),
+               put_at(6, "+svc/master/leader/instance", "address=two:2\n", 7)},
               1);
   cache.refresh(1);
   const auto warning = [&cache](const Action& action) {
-    return warning_for(cache.state(), action);
+    return warning_for(cache.state(), cache.keys(), action);
   };
   EXPECT_THAT(warning({Kind::drain, "db", "a"}), testing::HasSubstr("last instance of db "));
   EXPECT_THAT(warning({Kind::set_weight, "db", "a", "", "0"}), testing::HasSubstr("of db "));
@@ -187,7 +188,8 @@ TEST(Action, WarnsIfAServiceWouldHaveNoInstanceLeft) {
   EXPECT_EQ(warning({Kind::set_weight, "db", "a", "", "1"}), "");
   EXPECT_EQ(warning({Kind::drain, "db", "b"}), "");
   EXPECT_EQ(warning({Kind::drain, "web", "a"}), "");
-  EXPECT_EQ(warning({Kind::drain_host, "two"}), "");
+  EXPECT_EQ(warning({Kind::drain_host, "two"}), "") << "an election's entry is left alone";
+  EXPECT_THAT(warning({Kind::drain, "master", "leader"}), testing::HasSubstr("of master "));
 }
 
 TEST(Access, ActionsNeedLoopbackOrALoginOrAConsent) {
