@@ -154,7 +154,8 @@ void PermitMachine::grant(Moment moment, std::int64_t create_revision, std::int6
   actions_.emplace_back(Granted{{create_revision}});
 }
 
-void PermitMachine::on_holder_read(Instant now, const Result<TxnResult>& answer) {
+void PermitMachine::on_holder_read(Moment moment, const Result<TxnResult>& answer) {
+  const Instant now = moment.now;
   if (!answer) return look_later(now, answer.error());
   const GetResult* own =
       answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results.front());
@@ -162,6 +163,10 @@ void PermitMachine::on_holder_read(Instant now, const Result<TxnResult>& answer)
   seen_revision_ = answer->revision;
   const std::string& key = requests_.holder_key();
   if (own->kvs.empty() || own->kvs.front().create_revision != create_revision_) {
+    // A process that was paused may see this before the session notices that its lease has expired.
+    if (!config_.demand.durable && !moment.session_valid()) {
+      return on_session_lost({Errc::session_lost, "no renewal was acknowledged in time"});
+    }
     return holder_gone("somebody else has deleted " + key);
   }
   if (own->kvs.front().lease != (config_.demand.durable ? 0 : config_.lease)) {

@@ -144,7 +144,7 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
   if (!pending_ || request != request_) return;
   pending_ = false;
   if (phase_ == Phase::abandoned) return settle_abandoned(answer);
-  if (phase_ == Phase::holding) return on_holder_read(moment.now, answer);
+  if (phase_ == Phase::holding) return on_holder_read(moment, answer);
   if (!underway()) return;
   if (!answer) {
     const Error& error = answer.error();

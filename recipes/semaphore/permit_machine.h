@@ -118,7 +118,7 @@ class PermitMachine final : public session::ClaimMachine {
   void take_up(session::Moment moment, const Reading& seen, const Holder& earlier);
   bool asked_for_permit() const;
   void grant(session::Moment moment, std::int64_t create_revision, std::int64_t revision);
-  void on_holder_read(Instant now, const Result<TxnResult>& answer);
+  void on_holder_read(session::Moment moment, const Result<TxnResult>& answer);
   void holder_gone(const std::string& what);
 
   // The change that a waiter waits for. Until it happens, another read would show nothing new.

@@ -375,10 +375,14 @@ void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
   if (overwritten || uncertain_) {
     actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
   }
-  const Error gone{
+  Error gone{
       Errc::not_held,
       (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") + seat.key};
+  // When a lease expires, the store deletes its keys. If this process was paused, the machine may
+  // see the deletion before the session notices the expiry.
+  const bool has_expired = !moment.session_valid();
   if (phase_ == Phase::holding) {
+    if (has_expired) gone = {Errc::session_lost, "no renewal was acknowledged in time"};
     if (std::ranges::all_of(seats_, &Seat::gone)) phase_ = Phase::ended;
     actions_.emplace_back(StopWatch{seat.watch});
     if (!std::exchange(lost_, true)) actions_.emplace_back(ClaimLost{gone});
@@ -386,11 +390,7 @@ void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
     return;
   }
   remove_own_keys();
-  // The lease expired and the store deleted the key. If this process was paused, the machine may
-  // see the deletion before the session notices the expiry.
-  if (!moment.session_valid()) {
-    return end({Errc::session_lost, "the session ran out while waiting"});
-  }
+  if (has_expired) return end({Errc::session_lost, "the session ran out while waiting"});
   end(gone);
 }
 

@@ -52,10 +52,10 @@ class Contender {
       answer(*next, store_.txn(sim::with_timer_leases(next->txn, grant).value()));
     }
   }
-  void wake() {
+  void wake(session::WatchId watch = PermitMachine::kAhead) {
     WatchNotice notice;
     notice.revision = store_.revision();
-    machine_.on_watch(moment, PermitMachine::kAhead, notice);
+    machine_.on_watch(moment, watch, notice);
   }
   void hear_of_deletion(const std::string& key) {
     WatchNotice notice;
@@ -110,6 +110,7 @@ class Contender {
       if (auto* send = std::get_if<SendTxn>(&action)) request_ = std::move(*send);
       if (auto* removal = std::get_if<RemoveKey>(&action)) removals_.push_back(std::move(*removal));
       if (auto* end = std::get_if<session::Ended>(&action)) ended_ = end->error.code;
+      if (auto* lost = std::get_if<session::ClaimLost>(&action)) ended_ = lost->reason.code;
     }
   }
 
@@ -135,6 +136,22 @@ class PermitMachineTest : public ::testing::Test {
 
   sim::ModelStore store_;
 };
+
+TEST_F(PermitMachineTest, AHolderThatWasPausedPastItsLeaseHasLostItsSession) {
+  set_limit(1);
+  for (const bool has_expired : {false, true}) {
+    Contender holder(store_, {});
+    holder.run();
+    ASSERT_TRUE(holder.holds());
+    Txn txn;
+    txn.success.emplace_back(Delete{.key = holder.machine().key()});
+    ASSERT_TRUE(store_.txn(txn));
+    if (has_expired) holder.moment.valid_until = holder.moment.now;
+    holder.wake(PermitMachine::kOwnKey);
+    holder.run();
+    EXPECT_EQ(holder.ended(), has_expired ? Errc::session_lost : Errc::not_held);
+  }
+}
 
 // The command queues again after session_lost, and gives up after not_held.
 TEST_F(PermitMachineTest, AWaiterThatAWipedStoreDoesNotKnowHasLostItsSession) {

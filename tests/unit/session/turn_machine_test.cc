@@ -307,6 +307,14 @@ TEST_F(TurnMachineTest, ATurnIsTakenWhenTheKeyIsDeleted) {
   EXPECT_EQ(machine_->phase(), Phase::ended);
 }
 
+TEST_F(TurnMachineTest, AHolderThatWasPausedPastItsLeaseHasLostItsSession) {
+  start();
+  answer(entered({}));
+  now_ = valid_until_;
+  erased(TurnMachine::kOwnKey);
+  EXPECT_EQ(last<ClaimLost>()->reason.code, Errc::session_lost);
+}
+
 TEST_F(TurnMachineTest, CompactionIsFollowedByARead) {
   start();
   answer(entered({}));
