@@ -135,14 +135,18 @@ std::string TlsFiles::suspicion(std::string_view failure) const {
            "that this client does not offer: allow TLS 1.3 there, or give it an RSA or P-256 key";
   }
   const auto certificate = first_certificate(texts_.certificate);
-  if (!certificate) return {};
+  // In TLS 1.3, a server refuses a client only after the client has finished its handshake.
+  const bool is_closed = failure.ends_with("Endpoint read failed") ||
+                         failure.ends_with("Connection reset by peer") ||
+                         failure.ends_with("Socket closed") || failure.ends_with("Broken pipe");
+  if (!certificate) return is_closed ? "the store may want a client certificate" : "";
   if (const std::string fault = time_fault(texts_.certificate); !fault.empty()) {
     return "the certificate " + options_.cert_file + " " + fault;
   }
   if ((X509_get_extended_key_usage(certificate.get()) & (XKU_ANYEKU | XKU_SSL_CLIENT)) == 0) {
     return "the certificate " + options_.cert_file + " is not for clients: it lacks clientAuth";
   }
-  return {};
+  return is_closed ? "the store may have refused the certificate " + options_.cert_file : "";
 }
 
 }  // namespace conclave::client

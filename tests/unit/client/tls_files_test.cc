@@ -67,6 +67,18 @@ TEST_F(TlsFilesTest, ACertificateThatIsOnlyForServersIsSuspected) {
   EXPECT_EQ(suspicion({}), "");
 }
 
+TEST_F(TlsFilesTest, AConnectionThatIsClosedAtOnceSuggestsTheClientsCertificate) {
+  const test::Issued made = test::issue({});
+  const TlsFiles with = TlsFiles::read(save(made.pem(), made.pem(), made.key_pem())).value();
+  const TlsFiles without = TlsFiles::read({}).value();
+  for (const char* failure : {"x: Endpoint read failed", "x: Connection reset by peer"}) {
+    EXPECT_EQ(without.suspicion(failure), "the store may want a client certificate");
+    EXPECT_THAT(with.suspicion(failure), testing::ContainsRegex("refused the certificate .*/cert"));
+  }
+  EXPECT_EQ(without.suspicion("x: Connection refused"), "");
+  EXPECT_EQ(with.suspicion("x: Connection refused"), "");
+}
+
 TEST_F(TlsFilesTest, ARefusedHandshakeSuggestsTheVersionOfTls) {
   const TlsFiles files = TlsFiles::read({}).value();
   EXPECT_THAT(files.suspicion("sslv3 alert handshake failure"), testing::HasSubstr("TLS 1.2"));
