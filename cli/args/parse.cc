@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <exception>
+#include <map>
 #include <utility>
 
 #include <boost/program_options.hpp>
@@ -314,6 +315,7 @@ class Parser {
       // If a login succeeds, its name is no mistake; if it fails, the store says so.
       if (kind == InputKind::login) continue;
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
+      if (kind == InputKind::named_value) warn_of_replaced_name(item, origin);
     }
     Arguments::Value& value = arguments_.values_[std::string(flag.name)];
     if (flag.is_list && value.given) {
@@ -321,10 +323,7 @@ class Parser {
       value.raw_text.reset();
       return {};
     }
-    // The values are not named, since they may be passwords.
-    if (value.given && value.text != text) {
-      warn(origin + " is given more than once; only its last value counts");
-    }
+    if (value.given && value.text != text) warn_of_replaced(origin);
     value = {.text = text, .given = true, .origin = origin, .raw_text = given};
     return {};
   }
@@ -334,6 +333,20 @@ class Parser {
     if (!warning) return wrong(warning.error().message);
     if (!warning->empty()) warn(*std::move(warning));
     return {};
+  }
+
+  void warn_of_replaced_name(std::string_view item, const std::string& origin) {
+    const std::size_t equals = item.find('=');
+    if (equals == std::string_view::npos) return;
+    const std::string subject = origin + " " + go_quoted(item.substr(0, equals));
+    std::string& last = named_items_[subject];
+    if (!last.empty() && last != item) warn_of_replaced(subject);
+    last = item;
+  }
+
+  // The values are not named, since they may be passwords.
+  void warn_of_replaced(const std::string& subject) {
+    warn(subject + " is given more than once; only its last value counts");
   }
 
   void warn(std::string warning) {
@@ -463,6 +476,7 @@ class Parser {
   bool has_dashes_ = false;
   bool begins_with_help_ = false;
   std::vector<Flag> flags_;
+  std::map<std::string, std::string> named_items_;  // the last NAME=VALUE, by flag and NAME
   Arguments arguments_;
 };
 

@@ -107,6 +107,23 @@ TEST_F(InputRulesTest, AValueThatAnotherReplacesGetsAWarning) {
   EXPECT_THAT(warnings({"register", "web", "h:1", "--check", "a", "--check", "b"}), IsEmpty());
 }
 
+TEST_F(InputRulesTest, ANamedValueThatAnotherReplacesGetsAWarning) {
+  for (const Line& start : {Line{"register", "web", "h:1", "--meta"},
+                            {"discover", "web", "--meta"},
+                            {"render", "nginx", "out", "--set"}}) {
+    const auto with = [&](const std::string& first, const std::string& second) {
+      Line words = start;
+      words.insert(words.end(), {first, start.back(), second});
+      return warnings(words);
+    };
+    const auto warns =
+        ElementsAre(start.back() + " \"a\" is given more than once; only its last value counts");
+    EXPECT_THAT(with("a=1", "a=2"), warns);
+    EXPECT_THAT(with("a=1, a=", "b=1"), warns);
+    EXPECT_THAT(with("a=1,b=2", "a=1,ab=3"), IsEmpty());
+  }
+}
+
 TEST_F(InputRulesTest, AnIdWithAnOuterBlankIsUsedAsGivenWithOneWarning) {
   for (const std::string name : {"a ", " a", "\uFEFFa", "a\u00A0", "a\u200Bb"}) {
     for (const Line& words : {Line{"semaphore", "s", "--id", name},
