@@ -34,9 +34,9 @@ case "$what" in
     packages+=("${redis_libraries[@]}")
     ;;
   test)
-    peers+=(nginx:sbin/nginx haproxy:sbin/haproxy prometheus:bin/prometheus "${redis[@]}")
+    peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
     packages+=("${redis_libraries[@]}")
-    packages+=(liblua5.3-0 libopentracing-c-wrapper0) # for haproxy
+    packages+=(liblua5.3-0 libopentracing-c-wrapper0 libwrap0) # for haproxy and socat
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format mold)

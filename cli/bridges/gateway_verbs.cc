@@ -66,7 +66,8 @@ constexpr Flag kRenderFlags[] = {
     {.name = "set",
      .kind = FlagKind::text,
      .help = "values for the template: NAME=VALUE,…",
-     .is_list = true},
+     .is_list = true,
+     .input = InputKind::named_value},
     {.name = "wait",
      .kind = FlagKind::duration,
      .fallback = "200ms",
@@ -140,8 +141,9 @@ std::string render_details() {
     text.append(each.check).append("\n");
   }
   return text +
-         "\nFor --exec, use 'nginx -s reload', 'systemctl reload caddy' or\n"
-         "'systemctl reload haproxy && sleep 1'. HAProxy ignores a reload while it is reloading.";
+         "\nFor --exec, use 'nginx -s reload' or 'systemctl reload caddy'. HAProxy ignores\n"
+         "'systemctl reload' while it is still reloading, so the manual's page on render\n"
+         "has a line that reloads HAProxy through its master socket.";
 }
 
 constexpr Flag kDnsFlags[] = {

@@ -34,7 +34,7 @@ class ManualGateways(Rig):
     def localized(self, text: str, port: int = 0) -> str:
         ports = {**self.bridge_ports, "8080": port}
         text = re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=^:))\d+", lambda number: str(ports[number[0]]), text, flags=re.M)
-        return text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib/", "")
+        return text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib/", "").replace("/run/", "./")
 
     def configure(self, name: str, page: str = "gateways.md", folder: str = ".", before: str = "") -> int:
         """Writes the manual's file with this test's ports, and returns that of the gateway."""
@@ -43,11 +43,14 @@ class ManualGateways(Rig):
         (self.folder / folder / name).write_text(before + self.localized(text, port))
         return port
 
-    def bridge(self, verb: str, page: str = "gateways.md") -> None:
-        """Starts the manual's command, unless it runs already."""
+    def command(self, verb: str, page: str) -> tuple[str, ...]:
         text = (HERE / "../../docs" / page).read_text().replace("\\\n", "")
         [line] = re.findall(rf"^\$ conclave ({verb} .*) &$", text, re.M)
-        words = tuple(shlex.split(self.localized(line)))
+        return tuple(shlex.split(self.localized(line)))
+
+    def bridge(self, verb: str, page: str = "gateways.md") -> None:
+        """Starts the manual's command, unless it runs already."""
+        words = self.command(verb, page)
         if words not in self.bridges:
             self.bridges[words] = self.conclave(*words)
 
@@ -81,12 +84,16 @@ class ManualGateways(Rig):
         self.start(DEBIAN / "haproxy", "-db", "-f", "haproxy.cfg")
         return self.listening(port)
 
-    def haproxy_by_render(self) -> int:
+    def start_haproxy_master(self) -> int:
         port = self.configure("haproxy.cfg", "render.md", "etc/haproxy")
         self.first_file("haproxy-backends", "etc/haproxy/backends.cfg")
-        master = self.start(DEBIAN / "haproxy", "-W", "-db", "-f", "etc/haproxy/haproxy.cfg", "-f", "etc/haproxy/backends.cfg")
-        self.stand_in("reload-haproxy", f"kill -USR2 {master.pid}")
-        self.listening(port)
+        self.start(DEBIAN / "haproxy", "-W", "-db", "-S", "unix@haproxy-master.sock",
+                   "-f", "etc/haproxy/haproxy.cfg", "-f", "etc/haproxy/backends.cfg")
+        self.stand_in("socat", f'exec {PEERS}/socat "$@"')
+        return self.listening(port)
+
+    def haproxy_by_render(self) -> int:
+        port = self.start_haproxy_master()
         self.bridge("render haproxy-backends", "render.md")
         return port
 

@@ -105,5 +105,18 @@ class Long(Promise):
     def test_nginx_and_haproxy(self) -> None:
         self.check(DEBIAN_ROWS, WAYS, drain_s=3)
 
+    def test_haproxy_misses_no_reload_that_follows_another(self) -> None:
+        self.start_store(BIN / "conclaved")
+        port = self.start_haproxy_master()
+        words = self.command("render haproxy-backends", "render.md")
+        for pause_ms in range(0, 200, 25):
+            for body in f"first-{pause_ms}", f"second-{pause_ms}":
+                (self.folder / "next").write_text(
+                    f"backend web\n  http-request return status 200 content-type text/plain string {body}\n")
+                (self.folder / "next").replace(self.folder / "etc/haproxy/backends.cfg")
+                self.assertEqual(self.start("/bin/sh", "-c", words[words.index("--exec") + 1]).wait(), 0)
+                time.sleep(pause_ms / 1000)
+            self.until(body, lambda: get(port, "/")[1] == body)
+
     def test_caddy_and_traefik(self) -> None:
         self.check(CONDA_ROWS, WAYS, drain_s=3)
