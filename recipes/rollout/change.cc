@@ -76,6 +76,7 @@ void Change::start_soak(const RolloutPlan& plan) {
     // A transaction that is late must not replace the timer of a host that has ended after it.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     ended.set("timer", keys_.soak_timer);
+    ended.set("timer_ms", length.count());
     txn_.success.emplace_back(machine::start_timer(keys_.soak_timer, length));
   }
   put(keys_.ended, ended.encode());

@@ -208,7 +208,7 @@ struct Snapshot {
   std::int64_t latest_serial = 0;  // of the host's admissions
   std::int64_t deleted_round = 0;
   std::int64_t ended_revision = 0, restored_revision = 0;
-  bool soak_has_timer = false;
+  std::int64_t soak_timer_ms = 0;  // the length with which it was started; 0: there is none
   bool soak_timer_running = false;
   bool noted = false;  // the host has a note
   // Hosts that owe a recheck: the first few, and the snapshot's own if it does.

@@ -51,9 +51,13 @@ bool is_wave_at_work(const Snapshot& snapshot) {
 
 bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t now_ms) {
   if (soak_of(plan).count() == 0 || CONCLAVE_PLANTED(soak_skipped)) return false;
-  if (snapshot.soak_has_timer && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
+  const std::int64_t soak_ms = soak_of(plan).count();
+  if (snapshot.soak_timer_ms == soak_ms && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
     return snapshot.soak_timer_running;
   }
+  // Release 0.2.0 starts no timer, and changes the soak without starting the timer again.
+  const bool was_lengthened = snapshot.soak_timer_ms != 0 && snapshot.soak_timer_ms < soak_ms;
+  if (was_lengthened && snapshot.soak_timer_running) return true;
   return now_ms < snapshot.ended_ms + plan.soak.count();
 }
 

@@ -27,7 +27,7 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   } else if (kv.key == keys.ended) {
     const session::Fields fields = fields_in(kv.value);
     snapshot.ended_ms = number_in(fields, "ended_ms");
-    snapshot.soak_has_timer = fields.has("timer");
+    snapshot.soak_timer_ms = number_in(fields, "timer_ms");
     snapshot.ended_revision = kv.mod_revision;
   } else if (kv.key == keys.restored) {
     snapshot.restored = fields_in(kv.value).text("reason");

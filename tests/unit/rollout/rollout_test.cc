@@ -114,7 +114,8 @@ TEST_F(RolloutTest, OnlyTimersEndASoakAndADeadline) {
   start(plan);
   upgrade("a");
   // As if the clock of that host were decades behind.
-  apply(Put{.key = keys.ended, .value = "ended_ms=1\ntimer=" + keys.soak_timer + "\n"});
+  apply(Put{.key = keys.ended,
+            .value = "ended_ms=1\ntimer_ms=3600000\ntimer=" + keys.soak_timer + "\n"});
   EXPECT_EQ(ask("b").refusal.reason, Reason::soaking);
   end_timer(keys.soak_timer);
   plan.soak = 2h;
@@ -128,6 +129,16 @@ TEST_F(RolloutTest, OnlyTimersEndASoakAndADeadline) {
   EXPECT_EQ(rollout.status().value().failures, 1);
   order(Order::retry, "b");
   EXPECT_EQ(rollout.status().value().hosts.at(0).state, RolloutHost::State::running);
+}
+
+TEST_F(RolloutTest, ASoakThatAnOlderReleaseHasLengthenedOutlastsItsTimer) {
+  start({.version = "1", .waves = {{1}, {100, true}}, .soak = 1s});
+  upgrade("a");
+  rollout::StoredPlan plan = rollout::StoredPlan::decode(stored(keys.plan)).value();
+  plan.terms.soak = 2h;
+  apply(Put{.key = keys.plan, .value = plan.encode()});
+  end_timer(keys.soak_timer);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::soaking);
 }
 
 TEST_F(RolloutTest, AWaiterEndsASoakWhoseLeaseTheStoreKeepsRestarting) {
