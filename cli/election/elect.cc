@@ -345,8 +345,10 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
   if (done->former.key == done->leader.key) {
     return print(who + " leads " + name_text(flags.name) + " already\n");
   }
+  const std::string fence = ", fence " + std::to_string(done->leader.fence.revision) + "\n";
+  if (done->former.key.empty()) return print(who + " leads " + name_text(flags.name) + fence);
   return print(name_text(flags.name) + " handed over from " + name_text(done->former.value) +
-               " to " + who + ", fence " + std::to_string(done->leader.fence.revision) + "\n");
+               " to " + who + fence);
 }
 
 }  // namespace

@@ -48,7 +48,7 @@ class OnConclaved(Candidates):
         self.do("elect", "db", "--forget", A)
         self.assertNotIn(A, self.output("elect", "db", "--list"))
         self.assertEqual(self.events(f"{B} lead"), [])
-        self.do("elect", "db", "--hand-over", B, "--force")
+        self.assertRegex(self.output("elect", "db", "--hand-over", B, "--force"), f"^{B} leads db, fence [0-9]+$")
         self.serves("db", B)
 
     def test_step_down_and_history(self) -> None:
