@@ -182,14 +182,17 @@ class RolloutSimulation final : public Simulation {
   void restore_after_outage() {
     if (unfinished().empty()) start_version(false);
     help();
-    backup_ = {server.store(), checker_.known()};
-    advance(world.between(1s, 30s));
-    std::set<std::string> witnesses;
-    if (world.chance(1, 3)) {
+    // If the backup lacks nothing but a pause, only the hosts that wait can notice the restore.
+    const bool loses_only_pause = world.chance(1, 3);
+    if (loses_only_pause) {
       order({.kind = Order::pause});
-      advance(1s);
-      witnesses = queued_hosts();
+      advance(1min);
+      order({.kind = Order::resume});
     }
+    backup_ = {server.store(), checker_.known()};
+    if (loses_only_pause) order({.kind = Order::pause});
+    advance(world.between(1s, 30s));
+    std::set<std::string> witnesses = loses_only_pause ? queued_hosts() : std::set<std::string>();
     setting_.outage_began = world.now();
     const Duration length = world.between(500ms, world.chance(1, 2) ? 3s : 30s);
     server.go_away(length);
