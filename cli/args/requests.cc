@@ -14,7 +14,10 @@ using etcdserverpb::RangeRequest;
 constexpr Flag kGetFlags[] = {
     {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
     {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"},
-    {.name = "limit", .kind = FlagKind::number, .fallback = "0", .help = "at most so many keys"},
+    {.name = "limit",
+     .kind = FlagKind::number,
+     .fallback = "0",
+     .help = "print at most N keys; 0 means all"},
     {.name = "rev", .kind = FlagKind::number, .fallback = "0", .help = "as of this revision"},
     {.name = "order",
      .kind = FlagKind::text,
@@ -30,7 +33,9 @@ constexpr Flag kGetFlags[] = {
     {.name = "consistency",
      .kind = FlagKind::text,
      .fallback = "l",
-     .help = "l: linearizable; s: serializable, which may be stale",
+     .help =
+         "l (linearizable) reads the latest data; s (serializable) asks one member, whose data may "
+         "be old",
      .input = InputKind::word},
 };
 constexpr Flag kPutFlags[] = {

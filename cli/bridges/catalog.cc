@@ -34,10 +34,10 @@ constexpr Flag kCatalogFlags[] = {
     {.name = "datacenter",
      .kind = FlagKind::text,
      .fallback = "dc1",
-     .help = "the name of the one datacenter",
+     .help = "the datacenter name to report",
      .input = InputKind::name},
     {.name = "traefik-weights",
-     .help = "add the tags from which Traefik takes weights; old versions refuse them"},
+     .help = "pass the weights to Traefik as tags; old versions of Traefik refuse these tags"},
     kCopyFlag,
     kKeepMissingFlag,
     kCertFileFlag,
@@ -47,24 +47,27 @@ constexpr Flag kCatalogFlags[] = {
 };
 
 constexpr std::string_view kCatalogDetails =
-    "Shows the services to programs that follow Consul's catalog, such as Traefik, APISIX, Fabio\n"
-    "and Prometheus. "
-    "The API is read-only, and has neither Consul's keys nor its mesh. It serves:\n"
+    "Shows the services to programs that follow Consul's catalog, such as Traefik, APISIX, "
+    "Fabio and Prometheus. The API is read-only, and has neither Consul's keys nor its mesh. "
+    "It serves:\n"
     "  /v1/health/service/SERVICE    the instances with their check\n"
     "  /v1/catalog/service/SERVICE   the instances, healthy or not\n"
     "  /v1/health/checks/SERVICE, /v1/health/state/STATE   the checks\n"
     "  /v1/catalog/services          the names with their tags\n"
     "  /v1/catalog/datacenters, /v1/agent/self, /v1/status/leader\n"
     "  /http_sd, /http_sd/SERVICE    targets for Prometheus's http_sd_configs\n"
-    "  /health, /metrics             of this process\n"
-    "Lists take ?passing, ?tag=TAG and ?node-meta=zone:ZONE. With ?index=N the answer waits for a\n"
-    "change, for ?wait=5m at most (up to 10m). ?filter is refused.\n"
+    "  /health, /metrics             the health and metrics of this bridge\n"
     "\n"
-    "An instance's check passes while it gets requests, and is critical otherwise. Its node is\n"
-    "its host. Its zone and version are in Meta, beside its metadata.\n"
+    "To narrow a list, add ?passing, ?tag=TAG or ?node-meta=zone:ZONE. ?filter is not "
+    "supported. With ?index=N, the request waits for a change. ?wait limits that wait, which "
+    "is 5m by default and at most 10m.\n"
     "\n"
-    "Until the registry has been read, the answer is 503. While the cluster is unreachable, the\n"
-    "last answers stay, and a line on stderr says how old they are.";
+    "An instance's check is reported as passing while the instance gets requests, and "
+    "otherwise as critical. The field Node has the instance's host. The field Meta has its "
+    "zone, version and metadata.\n"
+    "\n"
+    "Until the registry has been read, the answer is 503. While the cluster is unreachable, "
+    "the last answers stay, and a line on stderr says how old they are.";
 
 constexpr VerbRow kCatalogRows[] = {
     {{.name = "catalog",

@@ -17,7 +17,7 @@ namespace {
 constexpr Flag kRenderFlags[] = {
     {.name = "service",
      .kind = FlagKind::text,
-     .help = "services to write, separated by commas (without it: all)",
+     .help = "services to write, separated by commas (default: all)",
      .is_list = true,
      .input = InputKind::name},
     kSelectTagFlag,
@@ -26,14 +26,14 @@ constexpr Flag kRenderFlags[] = {
     kSelectVersionFlag,
     {.name = "prefix",
      .kind = FlagKind::text,
-     .help = "give the template the keys that begin with this",
+     .help = "let the template use the keys that begin with this prefix",
      .input = InputKind::prefix},
     {.name = "min",
      .kind = FlagKind::number,
      .fallback = "0",
      .help = "keep the previous instances or keys in FILE if fewer than N are left"},
     {.name = "allow-missing",
-     .help = "write FILE although a value.NAME, a service or the keys that it had are missing"},
+     .help = "write FILE even if a service or key that it uses is missing"},
     {.name = "owner",
      .kind = FlagKind::text,
      .help = "USER, USER:GROUP or :GROUP for a new FILE",
@@ -44,7 +44,9 @@ constexpr Flag kRenderFlags[] = {
      .input = InputKind::word},
     {.name = "check",
      .kind = FlagKind::text,
-     .help = "shell line that must accept the new file, $CONCLAVE_FILE; if repeated, all must",
+     .help =
+         "shell command that tests the new file, whose path is in $CONCLAVE_FILE; if repeated, all "
+         "must pass",
      .is_list = true,
      .items_have_commas = true,
      .input = InputKind::line},
@@ -71,41 +73,42 @@ constexpr Flag kRenderFlags[] = {
     {.name = "wait",
      .kind = FlagKind::duration,
      .fallback = "200ms",
-     .help = "least time between two changes of FILE; collects what changes meanwhile"},
+     .help = "minimum time between two writes of FILE"},
     kCopyFlag,
     kKeepMissingFlag,
     {.name = "once", .help = "write FILE once, and exit"},
-    {.name = "show", .help = "print TEMPLATE instead, as a start for your own"},
+    {.name = "show", .help = "print TEMPLATE and exit, so that you can base your own on it"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 
 constexpr std::string_view kRenderDetails =
-    "Fills in TEMPLATE with the current services, writes the result to FILE, and keeps running.\n"
-    "Whenever instances change, it replaces FILE in one step. SIGHUP reads TEMPLATE again. If\n"
-    "TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
+    "Fills in TEMPLATE with the current services, writes the result to FILE, and keeps "
+    "running. Whenever instances change, it replaces FILE in one step. SIGHUP reads TEMPLATE "
+    "again. If TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
     "\n"
-    "TEMPLATE is a file, or one of the built-in templates that are listed below. A built-in\n"
-    "template with a \"-\" in its name writes only the backends, for your own configuration to\n"
+    "TEMPLATE is a file, or one of the built-in templates that are listed below. A built-in "
+    "template with a \"-\" in its name writes only the backends, for your own configuration to "
     "include. The others write a whole configuration.\n"
     "\n"
-    "If FILE has text that render did not write, render first saves a copy as .FILE.saved-N. The\n"
-    "file .FILE.conclave records what render wrote. FILE keeps its owner, mode and ACL. If FILE\n"
-    "is a link, its target is replaced. A mount point is overwritten in place.\n"
+    "If FILE has text that render did not write, render first saves a copy as .FILE.saved-N. "
+    "The file .FILE.conclave records what render wrote. FILE keeps its owner, mode and ACL. "
+    "If FILE is a link, its target is replaced. A mount point is overwritten in place.\n"
     "\n"
-    "With --min N, a service that drops below N instances keeps its previous instances in FILE,\n"
-    "even drained ones. They stay until the service has N again, or render is restarted. After a\n"
-    "start, render first writes FILE when each --service has N instances. Without --service, all\n"
-    "services count together. If TEMPLATE uses only keys, FILE stays as it is while there are\n"
-    "fewer than N keys.\n"
+    "With --min N, a service that drops below N instances keeps its previous instances in "
+    "FILE, even drained ones. They stay until the service has N again, or render is "
+    "restarted. After a start, render first writes FILE when each --service has N instances. "
+    "Without --service, all services count together. If TEMPLATE uses only keys, FILE stays "
+    "as it is while there are fewer than N keys.\n"
     "\n"
-    "If an instance's address is a host name that does not resolve, render leaves the instance\n"
-    "out, even with --min, because nginx would refuse the whole FILE. stderr names the instance.\n"
+    "If an instance's address is a host name that does not resolve, render leaves the "
+    "instance out, even with --min, because nginx would refuse the whole FILE. stderr names "
+    "the instance.\n"
     "\n"
     "Templates use the Mustache language. This one writes the instances that get requests:\n"
     "  {{#services}}{{name}} {{#available}}{{address}} {{/available}}{{/services}}\n"
     "\n"
-    "An instance has id, address, host, port, status, weight, zone, version and metadata.NAME.\n"
-    "These tags exist as well:\n"
+    "An instance has id, address, host, port, status, weight, zone, version and "
+    "metadata.NAME. These tags exist as well:\n"
     "  {{#service.NAME}}   one service\n"
     "  {{#instances}}      all instances of a service, including those that get no requests\n"
     "  {{#tags}}           an instance's tags, each as {{.}}\n"
@@ -113,7 +116,8 @@ constexpr std::string_view kRenderDetails =
     "  {{label}}           the name or id with special characters replaced: \"/\" becomes "
     "\"..2f\"\n"
     "  {{small_label}}     the label with capital letters replaced, too\n"
-    "  {{caseless_label}}  the small label if two services differ only in case, else the label\n"
+    "  {{caseless_label}}  {{small_label}} if two services' names differ only in case, and "
+    "otherwise {{label}}\n"
     "  {{json NAME}}       any text as a JSON string, with its quotes\n"
     "  {{#last}}           true for the last item of a list; {{#first}} exists, too\n"
     "  {{#weighted}}       true if the weights of a service's instances differ\n"
@@ -122,10 +126,13 @@ constexpr std::string_view kRenderDetails =
     "  {{value.NAME}}      the value of one key below --prefix\n"
     "  {{set.NAME}}        a value of --set\n"
     "\n"
-    "Only labels, addresses and numbers are sure to be one word. Without --prefix or --set, their\n"
-    "tags are empty. An unknown name is an error. FILE stays if the key of a value.NAME is\n"
-    "deleted, or if a mistyped --service or --prefix would empty it. --allow-missing overrides\n"
-    "both rules.\n"
+    "Labels, addresses and numbers never contain a blank, but other values may. "
+    "{{value.NAME}} is empty without --prefix, and {{set.NAME}} is empty without --set. An "
+    "unknown name is an error.\n"
+    "\n"
+    "render keeps the old FILE if the key of a {{value.NAME}} is deleted, or if a mistyped "
+    "--service or --prefix would leave FILE without backends or keys. --allow-missing "
+    "overrides both rules.\n"
     "\n"
     "An inverted section gives a default for an empty zone or version, or for an absent key:\n"
     "  {{zone}}{{^zone}}anywhere{{/zone}}\n"
@@ -160,7 +167,7 @@ constexpr Flag kDnsFlags[] = {
     {.name = "ttl",
      .kind = FlagKind::duration,
      .fallback = "2s",
-     .help = "time for which clients may use an answer; less than --drain of the instances"},
+     .help = "how long clients may cache an answer; keep it shorter than the instances' --drain"},
     {.name = "zone",
      .kind = FlagKind::text,
      .help = "prefer the instances of this zone, by their priority in SRV records",
@@ -171,10 +178,14 @@ constexpr Flag kDnsFlags[] = {
      .help = "longest answer over UDP, in bytes; 1232 if your network drops fragments"},
     {.name = "name-server",
      .kind = FlagKind::text,
-     .help = "the servers to which the domain is delegated (without it: ns.DOMAIN, this one)",
+     .help =
+         "names for the NS records, if you delegate the domain (default: ns.DOMAIN, which is this "
+         "server)",
      .is_list = true},
     {.name = "cname-always",
-     .help = "CNAMEs also where the domain is delegated; ask for SRV at _SERVICE._tcp then"},
+     .help =
+         "give CNAMEs even to resolvers that reach this server by delegation; clients must then "
+         "use _SERVICE._tcp for SRV queries"},
     kListenMetricsFlag,
     kCopyFlag,
     kKeepMissingFlag,
@@ -182,27 +193,30 @@ constexpr Flag kDnsFlags[] = {
 };
 
 constexpr std::string_view kDnsDetails =
-    "A DNS server for programs that can find services only by DNS. It answers with the instances\n"
-    "that get requests. A and AAAA records have their addresses. SRV records also have their\n"
-    "ports and weights.\n"
+    "A DNS server for programs that can find services only by DNS. It answers with the "
+    "instances that get requests. A and AAAA records have their addresses. SRV records also "
+    "have their ports and weights.\n"
     "  web.conclave.internal         all instances of the service web\n"
     "  _web._tcp.conclave.internal   the same; NXDOMAIN if none gets requests\n"
     "  TAG.web.conclave.internal     the instances with this tag\n"
     "  ID.web.conclave.internal      one instance, even while it drains; an id outranks a tag\n"
     "\n"
-    "In a name, each character other than a letter or digit becomes \"-\", as in\n"
-    "10-0-0-7-8080.web.conclave.internal. A \"_\" may also stay. If several services get the same\n"
-    "name (my-app, my_app), the one with exactly that spelling wins, or else the first in byte\n"
-    "order. An instance whose address is a host name has a CNAME. A service has a CNAME only if\n"
-    "all its instances do.\n"
+    "In a name, each character other than a letter or digit becomes \"-\", as in "
+    "10-0-0-7-8080.web.conclave.internal. In a query you may also keep a \"_\". If two services "
+    "such as my-app and my_app get the same name, a query finds the service that is spelled "
+    "exactly as in the query. If neither is, it finds the service that sorts first. An "
+    "instance whose address is a host name has a CNAME. A service has a CNAME only if all its "
+    "instances do.\n"
     "\n"
-    "The server answers only for its domain, so let your resolver forward that domain. While the\n"
-    "cluster is unreachable, the server gives its last answers, and stderr says how old they are.\n"
+    "The server answers only for its domain, so let your resolver forward that domain. While "
+    "the cluster is unreachable, the server gives its last answers, and stderr says how old "
+    "they are.\n"
     "\n"
-    "An answer over UDP is as long as the client allows (HAProxy: accepted_payload_size 8192).\n"
-    "If not all instances fit, the answer is marked as truncated. Each client address then always\n"
-    "gets the same instances, those of --zone first. The weight in an SRV record is 256 times\n"
-    "that of the instance, because HAProxy divides it by 256.";
+    "The client chooses how long an answer over UDP may be. In HAProxy, set "
+    "accepted_payload_size 8192. If not all instances fit, the answer is marked as truncated. "
+    "A truncated answer prefers the instances of --zone, and is always the same for the same "
+    "client. The weight in an SRV record is 256 times that of the instance, because HAProxy "
+    "divides it by 256.";
 
 }  // namespace
 

@@ -32,15 +32,15 @@ constexpr Flag kXdsFlags[] = {
     kKeepMissingFlag,
     {.name = "bootstrap",
      .kind = FlagKind::text,
-     .help = "grpc or envoy: print the file that such a client needs, and exit"},
+     .help = "print the bootstrap file for a client, and exit; TEXT is envoy or grpc"},
     {.name = "envoy-listen",
      .kind = FlagKind::text,
-     .help = "with --bootstrap envoy: IP:PORT of Envoy's listener (without it: 127.0.0.1:10000)",
+     .help = "with --bootstrap envoy: IP:PORT of Envoy's listener (default: 127.0.0.1:10000)",
      .input = InputKind::word,
      .needs = "bootstrap"},
     {.name = "id",
      .kind = FlagKind::text,
-     .help = "with --bootstrap: the client's name in the log (without it: the host's name)",
+     .help = "with --bootstrap: the client's name in the log (default: the host's name)",
      .input = InputKind::name,
      .needs = "bootstrap"},
     {.name = "zone",
@@ -50,12 +50,12 @@ constexpr Flag kXdsFlags[] = {
      .needs = "bootstrap"},
     {.name = "client-cacert",
      .kind = FlagKind::text,
-     .help = "with --bootstrap: the client's PEM file with the authority of --cert-file",
+     .help = "with --bootstrap: path, on the client, of the CA certificate that signed --cert-file",
      .input = InputKind::path,
      .needs = "bootstrap"},
     {.name = "client-cert",
      .kind = FlagKind::text,
-     .help = "with --bootstrap: the client's PEM file with its certificate",
+     .help = "with --bootstrap: path, on the client, of the client's certificate",
      .input = InputKind::path,
      .needs = "bootstrap client-key"},
     {.name = "client-key",
@@ -67,16 +67,19 @@ constexpr Flag kXdsFlags[] = {
 };
 
 constexpr std::string_view kXdsDetails =
-    "Serves the registry by xDS (ADS, state of the world). Envoy gets a cluster for each service.\n"
-    "A gRPC client dials xds:///SERVICE, and finds its bootstrap file in GRPC_XDS_BOOTSTRAP.\n"
+    "Sends the instances in the registry to Envoy and to gRPC clients, by the xDS protocol. "
+    "The bridge uses one aggregated stream (ADS), without incremental updates. Each service "
+    "becomes an Envoy cluster. A gRPC client dials xds:///SERVICE, and finds its bootstrap "
+    "file in GRPC_XDS_BOOTSTRAP.\n"
     "\n"
-    "Clients use only the instances that are up, in proportion to their weights. A client that\n"
-    "has a zone uses other zones only while no instance in its own zone works. Envoy speaks\n"
-    "HTTP/2 to a service whose instances have --meta protocol=grpc or --meta protocol=http2.\n"
+    "Clients use only the instances that are up, in proportion to their weights. A client "
+    "that has a zone uses other zones only while no instance in its own zone works. Envoy "
+    "speaks HTTP/2 to a service whose instances have --meta protocol=grpc or --meta "
+    "protocol=http2.\n"
     "\n"
-    "The bridge opens its port once it has read the registry. While the cluster or the bridge is\n"
-    "unreachable, clients keep the instances that they know. If a client rejects an update, the\n"
-    "bridge prints the reason on stderr.";
+    "The bridge opens its port once it has read the registry. While the cluster or the bridge "
+    "is unreachable, clients keep the instances that they know. If a client rejects an "
+    "update, the bridge prints the reason on stderr.";
 
 struct BootstrapFlags {
   std::string (*make_file)(const xds::BootstrapOptions&);

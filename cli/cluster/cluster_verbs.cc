@@ -48,7 +48,8 @@ constexpr Flag kMemberListFlags[] = {
     {.name = "consistency",
      .kind = FlagKind::text,
      .fallback = "l",
-     .help = "l needs a majority of the members; s asks one member for what it knows",
+     .help =
+         "l (linearizable) needs a majority of the members; s (serializable) asks only one member",
      .input = InputKind::word}};
 
 constexpr std::string_view kAlarmDetails =
@@ -276,7 +277,7 @@ constexpr VerbRow kClusterRows[] = {
       .operands_min = 1,
       .operands_max = 1,
       .operand_inputs = {InputKind::path},
-      .summary = "write a saved snapshot as one of etcd's",
+      .summary = "convert a saved snapshot to etcd's format",
       .details = kSnapshotExportDetails,
       .example = "  conclave snapshot export backup.db --to-etcd etcd.db",
       .flags = kSnapshotExportFlags},

@@ -94,7 +94,10 @@ int run_completion(const Invocation& invocation) {
 }
 
 constexpr Flag kCompletionFlags[] = {
-    {.name = "answer", .help = "for the script: print what may follow the line on standard input"},
+    {.name = "answer",
+     .help =
+         "used by the completion script: read a command line from standard input, and print its "
+         "completions"},
 };
 
 constexpr VerbRow kCompletionRows[] = {

@@ -18,8 +18,9 @@ constexpr Flag kElectFlags[] = {
     kTtlFlag,
     {.name = "timeout",
      .kind = FlagKind::duration,
-     .help = "how long to wait for the leadership, or for a hand-over or a pause to take effect; "
-             "0: campaign only if nobody leads (without it: for ever)"},
+     .help =
+         "how long to wait for the leadership, a hand-over or a pause; with 0, campaign only if "
+         "nobody leads (default: no limit)"},
     kConflictFlag,
     kQuietFlag,
     kMaxRuntimeFlag,
@@ -34,18 +35,20 @@ constexpr Flag kElectFlags[] = {
      .excludes = kOtherActions},
     {.name = "priority-from",
      .kind = FlagKind::text,
-     .help = "shell line that prints the candidate's position, such as a replication offset; the "
-             "position is its priority, and is read every --check-interval",
+     .help =
+         "shell command that prints the candidate's position, such as a replication offset; the "
+         "highest position leads; it runs every --check-interval",
      .input = InputKind::line,
      .excludes =
          "priority leader listen list break hand-over step-down pause resume history forget"},
     {.name = "max-lag",
      .kind = FlagKind::number,
-     .help = "never lead while out of sync, or while the position is more than N below that of "
-             "the last leader",
+     .help =
+         "lead only if this candidate has followed the last leader, and its position is at most N "
+         "below that leader's",
      .excludes = kOtherActions},
     {.name = "never-lead",
-     .help = "only follow the leader",
+     .help = "follow the leader, but never become the leader",
      .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
                  "resume history forget"},
     {.name = "preempt",
@@ -54,7 +57,7 @@ constexpr Flag kElectFlags[] = {
     {.name = "hooks",
      .kind = FlagKind::text,
      .help = "folder with executables named check, priority-from, on-leader, on-follower and "
-             "on-demote; each is used for that flag, unless you give the flag",
+             "on-demote; a flag of the same name overrides the file",
      .input = InputKind::path,
      .excludes = kOtherActions},
     {.name = "on-leader",
@@ -75,17 +78,18 @@ constexpr Flag kElectFlags[] = {
      .excludes = kOtherActions},
     {.name = "hook-timeout",
      .kind = FlagKind::duration,
-     .help = "a hook has failed after this time (without it: 1m; --ttl for --on-demote)",
+     .help = "a hook has failed after this time (default: 1m, but one TTL for --on-demote)",
      .excludes = kOtherActions},
     {.name = "follow-timeout",
      .kind = FlagKind::duration,
-     .help = "--on-follower has failed after this time (without it: --hook-timeout; without "
-             "either: 1m, or 24h with --hooks)",
+     .help = "--on-follower has failed after this time (default: --hook-timeout if you give it; "
+             "otherwise 1m, or 24h with --hooks)",
      .excludes = kOtherActions},
     {.name = "register",
      .kind = FlagKind::text,
      .help =
-         "register VALUE as the service TEXT while it leads, and as TEXT-replica while it follows",
+         "register VALUE as the service TEXT while this candidate leads, and as TEXT-replica while "
+         "it follows",
      .input = InputKind::key_part,
      .excludes = kOtherActions},
     {.name = "leader",
@@ -125,8 +129,9 @@ constexpr Flag kElectFlags[] = {
      .acts_on_existing = true,
      .excludes = "VALUE COMMAND check leader listen list break forget"},
     {.name = "force",
-     .help = "with --hand-over or --step-down: ignore --max-lag, which may lose data; with "
-             "--resume: go on although conclave is not running on the leader"},
+     .help =
+         "with --hand-over or --step-down: ignore --max-lag, which may lose data; with --resume: "
+         "resume even if conclave is not running on the leader"},
     {.name = "forget",
      .kind = FlagKind::text,
      .help = "stop waiting for the candidate with this VALUE, which is gone for good",
@@ -141,23 +146,23 @@ constexpr Flag kElectFlags[] = {
 constexpr auto kElectAndCheckFlags = with_check_flags(kElectFlags);
 
 constexpr std::string_view kElectDetails =
-    "Campaigns in the election NAME, and publishes VALUE while it leads. The leader runs COMMAND "
-    "as conclave lock does, with CONCLAVE_FENCE, CONCLAVE_ELECTION_NAME, ETCD_LOCK_KEY and "
-    "ETCD_LOCK_REV in its environment. Without COMMAND, the leader prints its key and value, and "
-    "leads until it gets a signal. Without VALUE, flags such as --leader and --step-down show or "
-    "change the election.\n"
+    "Campaigns in the election NAME, and publishes VALUE while it leads. The leader runs "
+    "COMMAND as conclave lock does, with CONCLAVE_FENCE, CONCLAVE_ELECTION_NAME, "
+    "ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Without COMMAND, the leader prints "
+    "its key and value, and leads until it gets a signal. To show or change an election "
+    "without campaigning, leave VALUE out and give a flag such as --leader or --step-down.\n"
     "\n"
-    "With --check, only a healthy candidate campaigns, and an unhealthy leader is demoted. Hooks "
-    "run one at a time. Processes that a hook leaves behind are terminated, unless you give "
-    "--leave-running or --hooks.\n"
+    "With --check, only a healthy candidate campaigns, and an unhealthy leader is demoted. "
+    "Hooks run one at a time. Processes that a hook leaves behind are terminated, unless you "
+    "give --leave-running or --hooks.\n"
     "\n"
     "Hooks, --check and --priority-from get these variables:\n"
     "  CONCLAVE_ELECTION_NAME  the election's NAME\n"
     "  CONCLAVE_VALUE          this candidate's VALUE\n"
     "  CONCLAVE_LEADER         the leader's VALUE\n"
     "  CONCLAVE_FENCE          only for hooks: the leader's fence\n"
-    "  CONCLAVE_ROLE           not for hooks: leader or follower once the hook for that role has "
-    "succeeded, and otherwise none";
+    "  CONCLAVE_ROLE           only for --check and --priority-from: \"leader\" after "
+    "--on-leader has succeeded, \"follower\" after --on-follower has, and otherwise \"none\"";
 
 constexpr VerbRow kElectionRows[] = {
     {{.name = "elect",

@@ -53,7 +53,7 @@ constexpr VerbRow kKeyRows[] = {
       .operands_min = 1,
       .operands_max = 2,
       .takes_command = true,
-      .summary = "print changes as they happen; resumes by itself",
+      .summary = "print changes as they happen, even across outages",
       .details =
           "If you give a COMMAND, it runs once for every change. It gets ETCD_WATCH_EVENT_TYPE, "
           "ETCD_WATCH_KEY, ETCD_WATCH_VALUE and ETCD_WATCH_REVISION in its environment.\n"

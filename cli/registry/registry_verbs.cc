@@ -21,64 +21,67 @@ constexpr Flag kRegisterFlags[] = {
     {.name = "weight",
      .kind = FlagKind::number,
      .fallback = "100",
-     .help = "its share of the requests, 0 to 256"},
+     .help = "the instance's share of the requests, from 0 to 256"},
     {.name = "zone",
      .kind = FlagKind::text,
-     .help = "where it runs, such as its rack",
+     .help = "the instance's zone, such as its rack",
      .input = InputKind::key_part},
-    {.name = "version", .kind = FlagKind::text, .help = "the version of its software"},
+    {.name = "version", .kind = FlagKind::text, .help = "the version of the instance's software"},
     {.name = "meta",
      .kind = FlagKind::text,
-     .help = "more data for its clients: NAME=VALUE,NAME=VALUE",
+     .help = "metadata that clients can read: NAME=VALUE,NAME=VALUE",
      .is_list = true,
      .input = InputKind::named_value},
     {.name = "tag",
      .kind = FlagKind::text,
-     .help = "a text by which clients select it, or a gateway's route; may be repeated",
+     .help = "a label by which clients can select the instance; may be repeated",
      .is_list = true,
      .items_have_commas = true,
      .input = InputKind::name},
     {.name = "drain",
      .kind = FlagKind::duration,
      .fallback = "3s",
-     .help = "time to finish its requests before COMMAND gets the signal"},
+     .help = "how long the instance may finish its requests before COMMAND gets the signal"},
     {.name = "ttl",
      .kind = FlagKind::duration,
      .fallback = "10",
-     .help = "time after which it is removed if conclave dies; at most 8760h"},
+     .help = "if conclave dies, the instance is removed after this time; at most 8760h"},
     {.name = "go-naming",
      .kind = FlagKind::text,
-     .help = "also write it for grpc-go, as TEXT/SERVICE/ID",
+     .help =
+         "also register the instance for grpc-go's etcd resolver, under the key TEXT/SERVICE/ID",
      .input = InputKind::key_part},
     {.name = "skydns",
      .kind = FlagKind::text,
-     .help = "also write it for CoreDNS, as SERVICE.TEXT: example.internal",
+     .help = "also register the instance for CoreDNS's etcd plugin, in this domain, such as "
+             "example.internal",
      .input = InputKind::word},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
 constexpr auto kRegisterAndCheckFlags = with_check_flags(kRegisterFlags);
 
 constexpr std::string_view kRegisterDetails =
-    "Runs COMMAND, and lists it as an instance of SERVICE. ADDRESS is the HOST:PORT at which\n"
-    "clients reach it. With --check, the instance gets requests only while the check passes.\n"
-    "Without COMMAND, conclave lists a process that runs elsewhere, until conclave gets a signal.\n"
+    "Runs COMMAND, and lists it as an instance of SERVICE. ADDRESS is the HOST:PORT at which "
+    "clients reach it. With --check, the instance gets requests only while the check passes. "
+    "To register a process that something else has started, leave COMMAND out. The instance "
+    "then stays listed until conclave gets a signal.\n"
     "\n"
-    "On SIGTERM or SIGINT, the instance drains: it gets no new requests, and COMMAND has the time\n"
-    "of --drain to finish those that it has. Then conclave passes the signal on to COMMAND. A\n"
-    "second signal is passed on at once. SIGHUP, SIGUSR1 and SIGUSR2 are passed on without a\n"
-    "drain.\n"
+    "On SIGTERM or SIGINT, the instance drains: it gets no new requests, and COMMAND has the "
+    "time of --drain to finish those that it has. Then conclave passes the signal on to "
+    "COMMAND. A second signal is passed on at once. SIGHUP, SIGUSR1 and SIGUSR2 are passed on "
+    "without a drain.\n"
     "\n"
-    "When COMMAND exits, the instance is removed, and conclave exits with the same status or\n"
+    "When COMMAND exits, the instance is removed, and conclave exits with the same status or "
     "signal. COMMAND keeps running while the cluster is unreachable.\n"
     "\n"
-    "--drain should be longer than the time for which clients cache an answer. That is 2 s for\n"
-    "`conclave dns`, and 30 s for CoreDNS (--skydns).\n"
+    "--drain should be longer than the time for which clients cache an answer. That is 2 s "
+    "for `conclave dns`, and 30 s for CoreDNS (--skydns).\n"
     "\n"
-    "COMMAND finds CONCLAVE_SERVICE, CONCLAVE_INSTANCE_ID and CONCLAVE_INSTANCE_ADDRESS in its\n"
-    "environment.";
+    "COMMAND finds CONCLAVE_SERVICE, CONCLAVE_INSTANCE_ID and CONCLAVE_INSTANCE_ADDRESS in "
+    "its environment.";
 
 constexpr Flag kWatchFlag{.name = "watch",
-                          .help = "keep running, and print them again on each change"};
+                          .help = "keep running, and print the list again after each change"};
 constexpr Flag kServicesFlags[] = {kWatchFlag, kCopyFlag, kKeepMissingFlag};
 constexpr Flag kDiscoverFlags[] = {kSelectTagFlag,     kSelectMetaFlag, kSelectZoneFlag,
                                    kSelectVersionFlag, kWatchFlag,      kCopyFlag,
@@ -100,12 +103,14 @@ constexpr std::string_view kDiscoverDetails =
 constexpr Flag kOverrideFlags[] = {
     {.name = "host",
      .kind = FlagKind::text,
-     .help = "instead of SERVICE ID: all instances whose address has this host"},
+     .help = "select all instances whose address has this host, instead of SERVICE and ID"},
     {.name = "status",
      .kind = FlagKind::text,
      .help = "starting, up, draining or down",
      .input = InputKind::word},
-    {.name = "weight", .kind = FlagKind::number, .help = "its share of the requests, 0 to 256"},
+    {.name = "weight",
+     .kind = FlagKind::number,
+     .help = "the instance's share of the requests, from 0 to 256"},
     {.name = "reason", .kind = FlagKind::text, .help = "reason that conclave discover shows"},
     {.name = "clear",
      .help = "remove the override: the instance's own status and weight apply again"},
@@ -148,16 +153,17 @@ constexpr VerbRow kRegistryRows[] = {
       .operands_min = 0,
       .operands_max = 2,
       .operand_inputs = {InputKind::key_part, InputKind::key_part},
-      .summary = "take an instance out of a service, or change its weight, from outside",
+      .summary = "take an instance out of service, or change its weight",
       .details =
-          "An override replaces the status or weight that the instance reports. It stays until\n"
+          "An override replaces the status or weight that the instance reports. It stays until "
           "--clear, even if the instance restarts. Flags that are not given change nothing.\n"
           "\n"
-          "--host drains the instances that a machine has now, in all services, and prints them.\n"
-          "With --status or --weight, it sets those instead. It skips the entry `leader` of\n"
-          "`elect --register`, which all candidates share. --host with --clear gives each\n"
-          "instance its previous override back, even while the machine is off. The exit status is\n"
-          "1 if --host finds nothing.",
+          "--host drains the instances that a machine has now, in all services, and prints them. "
+          "With --status or --weight, it sets those values instead. It does not affect a leader "
+          "that conclave elect --register has listed; hand the leadership over instead. --host "
+          "with "
+          "--clear gives each instance its previous override back, even while the machine is off. "
+          "The exit status is 1 if --host finds nothing.",
       .example = "  conclave override web web-3 --status down --reason hangs\n"
                  "  conclave override web web-4 --weight 10\n"
                  "  conclave override web web-3 --clear\n"

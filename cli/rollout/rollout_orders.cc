@@ -78,8 +78,8 @@ void warn_of_change(const rollout::PlanChange::Committed& change, const RolloutP
   const auto& [before, after, inherited] = change;
   if (before.version != after.version) {
     if (inherited) {
-      say(printable("failures had stopped " + before.version +
-                    ", so its safeguards stay unless you name them; --reset drops them"));
+      say(printable("failures had stopped " + before.version + ", so " + after.version +
+                    " inherits its safeguards; a start with --reset inherits none"));
     }
     for (const std::string& flag : rollout::lost_safeguards(before, after)) {
       warn_operator("the former plan had " + flag + ", and this one does not");
@@ -101,9 +101,9 @@ void warn_of_few_instances(const RolloutState& state) {
     const std::int64_t up = state.instances_up[i];
     if (instances < up) continue;
     warn_operator("--keep-up " + service + "=" + std::to_string(instances) +
-                  " is not below the number of instances that are up, " + std::to_string(up) +
+                  " leaves no instance to spare (" + std::to_string(up) + " up)" +
                   (up == 0 ? "; check the name of the service"
-                           : ", so no host that has one will be admitted"));
+                           : ", so the hosts that serve " + service + " must wait"));
   }
 }
 

@@ -14,40 +14,45 @@ namespace {
 constexpr Flag kSemaphoreFlags[] = {
     {.name = "limit",
      .kind = FlagKind::text,
-     .help = "how many at once, or how much weight: 6, or 10% of --fleet",
+     .help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%",
      .input = InputKind::word},
     {.name = "zone-limit",
      .kind = FlagKind::text,
-     .help = "the same within each zone (without it: no such limit)",
+     .help = "how many permits one zone may hold (default: no such limit)",
      .input = InputKind::word},
     {.name = "fleet",
      .kind = FlagKind::number,
-     .help = "number of machines; a limit in percent is a share of it"},
+     .help = "number of machines, for a limit that is given in percent"},
     {.name = "failure-budget",
      .kind = FlagKind::number,
-     .help = "after N failed runs nobody gets a permit until --unfreeze; 0: no such limit"},
+     .help = "freeze the semaphore when N runs have failed; 0 means never"},
     {.name = "weight",
      .kind = FlagKind::number,
      .fallback = "1",
-     .help = "how much of the limit COMMAND takes"},
+     .help = "how many permits this run counts as"},
     {.name = "zone",
      .kind = FlagKind::text,
-     .help = "where it runs, such as its rack",
+     .help = "this machine's zone, such as its rack",
      .input = InputKind::key_part},
     {.name = "id",
      .kind = FlagKind::text,
-     .help = "name of the run, the same on every attempt; allows checkpoints",
+     .help = "name of the run, which must be the same on every attempt; needed for checkpoints",
      .input = InputKind::key_part},
     {.name = "durable", .help = "keep the permit for --id if conclave or its machine dies"},
     {.name = "pinned",
-     .help = "with --durable: the permit is this machine's, and COMMAND outlasts any outage"},
+     .help =
+         "with --durable: tie the permit to this machine, so that COMMAND keeps running while the "
+         "cluster is unreachable"},
     {.name = "take-over",
      .help = "take the permit of --id although it is pinned to another machine"},
     {.name = "state-dir",
      .kind = FlagKind::text,
-     .help = "where --pinned keeps permit and checkpoint; it must survive a reboot"},
+     .help = "directory in which --pinned keeps the permit and the checkpoint; it must survive a "
+             "reboot"},
     {.name = "resume",
-     .help = "for use at boot: run only if --id still has a durable permit (else exit status 120)",
+     .help =
+         "for use at boot: run only if --id still has a durable permit, and otherwise exit with "
+         "status 120",
      .acts_on_existing = true},
     {.name = "deadline",
      .kind = FlagKind::duration,
@@ -58,28 +63,31 @@ constexpr Flag kSemaphoreFlags[] = {
      .excludes = "until"},
     {.name = "until",
      .kind = FlagKind::text,
-     .help = "keep the permit until this shell line succeeds after COMMAND; it is tried every 2 s",
+     .help =
+         "after COMMAND, keep the permit until this shell command succeeds; it is tried every 2 s",
      .input = InputKind::line},
     kTtlFlag,
     {.name = "timeout",
      .kind = FlagKind::duration,
-     .help = "how long to wait for a permit; 0: not at all (without it: for ever)"},
+     .help = "how long to wait for a permit; 0 means do not wait (default: no limit)"},
     kConflictFlag,
     kQuietFlag,
-    {.name = "label", .kind = FlagKind::text, .help = "purpose; shown to those who wait"},
+    {.name = "label",
+     .kind = FlagKind::text,
+     .help = "what you hold the permit for; waiters see this text"},
     kMaxRuntimeFlag,
     kLeaveRunningFlag,
     {.name = "status",
-     .help = "show limit, holders, waiters and unfinished runs instead",
+     .help = "show the limit, the holders, the waiters and the unfinished runs",
      .acts_on_existing = true,
      .excludes = "set-limit release freeze unfreeze forget"},
     {.name = "watch",
-     .help = "as --status, and again whenever something changes",
+     .help = "keep running, and show the status again whenever it changes",
      .acts_on_existing = true,
      .excludes = "set-limit release freeze unfreeze forget"},
     {.name = "set-limit",
      .kind = FlagKind::text,
-     .help = "change --limit, and with it --zone-limit, --fleet, --failure-budget if given",
+     .help = "change the limit; you may also give a new --zone-limit, --fleet or --failure-budget",
      .input = InputKind::word,
      .acts_on_existing = true,
      .excludes = "release freeze unfreeze forget"},
@@ -95,7 +103,7 @@ constexpr Flag kSemaphoreFlags[] = {
      .excludes = "unfreeze forget"},
     {.name = "reason",
      .kind = FlagKind::text,
-     .help = "why, for --freeze; shown to those who wait",
+     .help = "your reason for --freeze; waiters see this text",
      .needs = "freeze"},
     {.name = "unfreeze",
      .help = "give permits again, and set the number of failed runs to 0",
@@ -109,51 +117,51 @@ constexpr Flag kSemaphoreFlags[] = {
 };
 
 constexpr std::string_view kSemaphoreDetails =
-    "Waits for one of the permits that the limit of NAME allows, runs COMMAND, and releases the\n"
-    "permit. Permits are given in the order in which they were asked for, but a full zone does\n"
-    "not hold up other zones. What conclave lock --help says about the end of COMMAND holds\n"
-    "here, too.\n"
+    "Waits for a permit of the semaphore NAME, runs COMMAND, and releases the permit. Permits "
+    "are given in the order of the requests, but a full zone does not delay other zones. "
+    "COMMAND is supervised in the same way as under conclave lock.\n"
     "\n"
-    "The limit is kept in the store. The first run with --limit sets it; later ones may leave\n"
-    "--limit out, and are refused if they name another limit. --set-limit changes it for all.\n"
-    "Runs that still name the former limit are then refused, so leave --limit out where it may\n"
-    "change.\n"
+    "The first run with --limit stores the limit in the cluster. Later runs may leave --limit "
+    "out, and are refused if they give another limit. If you expect to change the limit with "
+    "--set-limit, leave --limit out of your scripts.\n"
     "\n"
-    "A run has failed if COMMAND fails or its machine dies. With --id, the next run with that\n"
-    "id continues it, and finds its checkpoint (see conclave checkpoint put --help). With\n"
-    "--durable, nobody else gets the permit meanwhile, even while the machine reboots: start\n"
-    "the same command line again at boot, with --resume, or free the permit with --release. Only\n"
-    "COMMAND's own end frees a durable permit: it stays held after a signal, an outage or\n"
-    "--max-runtime, and if COMMAND cannot be started. Another machine with the same --id takes\n"
-    "it over.\n"
+    "A run has failed if COMMAND fails or its machine dies. The next run with the same --id "
+    "can continue the work from a checkpoint (see conclave checkpoint put --help).\n"
     "\n"
-    "With --pinned, COMMAND, its checkpoints and --until go on however long the store is away,\n"
-    "also if it is wiped or restored; conclave waits for it to record the result. Another machine\n"
-    "gets the permit only with --take-over: make sure first that COMMAND runs there no more.\n"
-    "Without --state-dir, the permit is kept in /var/lib/conclave-pinned or, for other users than\n"
-    "root, in ~/.local/state/conclave-pinned.\n"
+    "A --durable permit is released only when COMMAND exits by itself. It stays held after a "
+    "reboot, a signal, an outage or --max-runtime, and if COMMAND cannot be started. To "
+    "continue the work, run the same command again; at boot, add --resume. Another machine "
+    "with the same --id can also take the permit over. To give up the work, use --release.\n"
     "\n"
-    "If --release takes the permit from a holder, its COMMAND is killed. A holder that cannot\n"
-    "be reached goes on, while the next one may already run.\n"
+    "With --pinned, COMMAND keeps running while the cluster is unreachable, and even if the "
+    "store is wiped or restored. Afterwards conclave waits until it can record the result. "
+    "Another machine gets a pinned permit only with --take-over. Before you use that flag, "
+    "make sure that COMMAND has stopped on the first machine. The default --state-dir is "
+    "/var/lib/conclave-pinned for root, and ~/.local/state/conclave-pinned for other users.\n"
     "\n"
-    "COMMAND finds in its environment:\n"
-    "  CONCLAVE_SLOT            a number from 0 on that no other holder has now\n"
+    "--release kills the holder's COMMAND. If the holder is cut off from the cluster, its "
+    "COMMAND may still be running when the next holder starts.\n"
+    "\n"
+    "COMMAND gets these environment variables:\n"
+    "  CONCLAVE_SLOT            a number, counted from 0, that no other current holder has\n"
     "  CONCLAVE_SEMAPHORE_NAME  NAME\n"
-    "  CONCLAVE_RUN_ID          the --id\n"
-    "and what conclave checkpoint needs to reach the store. (With sudo, only if it is sudo -E.)";
+    "  CONCLAVE_RUN_ID          the value of --id\n"
+    "\n"
+    "COMMAND also gets the variables that conclave checkpoint needs. If COMMAND calls "
+    "conclave checkpoint through sudo, use sudo -E to keep them.";
 
 constexpr std::string_view kCheckpointDetails =
-    "For the COMMAND of conclave semaphore NAME --id ID -- COMMAND. A checkpoint says how far\n"
-    "COMMAND has come, in a form of its own choice, up to 1 MiB. If COMMAND fails or its\n"
-    "machine dies, the next run with the same ID finds the checkpoint; once COMMAND succeeds,\n"
-    "it is removed. If the permit is lost, nothing is read or written, and the exit status is\n"
-    "121. If the store does not answer, it is 122. With --pinned neither command needs the\n"
-    "store.\n"
+    "A checkpoint is a note of up to 1 MiB in which a long job records how far it has come. "
+    "Use these commands inside the COMMAND of conclave semaphore --id or of conclave rollout "
+    "run. Without VALUE, checkpoint put reads standard input.\n"
     "\n"
-    "It serves the COMMAND of conclave rollout run, too. There it is kept on the host's disk,\n"
-    "and only for one version.\n"
+    "If COMMAND fails or its machine dies, the next run with the same id can read the "
+    "checkpoint. When COMMAND succeeds, the checkpoint is removed. In a rollout, a checkpoint "
+    "belongs to one version.\n"
     "\n"
-    "Without VALUE, put reads standard input.";
+    "If the permit has been lost, both commands exit with status 121. If the cluster is "
+    "unreachable, they exit with status 122. In a rollout or with --pinned, the checkpoint is "
+    "on the host's disk, so the commands work without the cluster.";
 
 constexpr VerbRow kSemaphoreRows[] = {
     {{.name = "semaphore",
@@ -179,7 +187,7 @@ constexpr VerbRow kSemaphoreRows[] = {
 
 constexpr VerbRow kCheckpointRows[] = {
     {{.name = "checkpoint get",
-      .summary = "print how far a run has come; nothing if it is new",
+      .summary = "print a run's checkpoint, if it has one",
       .details = kCheckpointDetails,
       .example = "  conclave checkpoint get | ./go-on-after"},
      run_checkpoint_get},

@@ -10,15 +10,17 @@ namespace conclave::cli {
 inline constexpr Flag kCopyFlag{
     .name = "copy",
     .kind = FlagKind::text,
-    .help = "file that keeps the last answer, for a start while the cluster is unreachable",
+    .help =
+        "file in which to save the registry, so that this command can start while the cluster is "
+        "unreachable",
     .input = InputKind::path};
 inline constexpr Flag kKeepMissingFlag{
     .name = "keep-missing",
     .kind = FlagKind::duration,
     .fallback = "1m",
     .help =
-        "how long to keep handing out instances that vanish together without draining; "
-        "0: drop them at once"};
+        "if many instances vanish at once without draining, keep listing them for this long; 0 "
+        "drops them at once"};
 
 // The directory options for which all these verbs have flags.
 inline DirectoryOptions directory_options(const Arguments& arguments) {

@@ -14,12 +14,13 @@
 namespace conclave::cli {
 
 // Of the verbs that show some of a service's instances.
-inline constexpr Flag kSelectTagFlag{.name = "tag",
-                                     .kind = FlagKind::text,
-                                     .help = "only instances with this tag; if repeated, with all",
-                                     .is_list = true,
-                                     .items_have_commas = true,
-                                     .input = InputKind::name};
+inline constexpr Flag kSelectTagFlag{
+    .name = "tag",
+    .kind = FlagKind::text,
+    .help = "only instances with this tag; if you repeat the flag, they must have all the tags",
+    .is_list = true,
+    .items_have_commas = true,
+    .input = InputKind::name};
 inline constexpr Flag kSelectMetaFlag{.name = "meta",
                                       .kind = FlagKind::text,
                                       .help = "only instances with this metadata: NAME=VALUE,…",

@@ -131,7 +131,7 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
   switch (order.kind) {
     case OrderKind::start:
       if (!plan.aborted) {
-        return does_not_fit(keys.name + " runs already with other terms: change them with set");
+        return does_not_fit(keys.name + " runs already with other settings: change them with set");
       }
       plan.aborted = false;
       return replace_terms(keys, snapshot, order, plan, change);
@@ -225,9 +225,9 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   }
   // A forgotten version would make every host run again at each of its timers, without a wave.
   if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
-    return does_not_fit(keys.name + " has the version " + plan.terms.version +
-                        ": name the next one, change terms with set, or abort it before a "
-                        "standing plan");
+    return does_not_fit(
+        keys.name + " has the version " + plan.terms.version +
+        ": name the next one, change settings with set, or abort it before a standing plan");
   }
   Change change(keys, snapshot, now_ms);
   adopt_restore(keys, snapshot, plan, change);

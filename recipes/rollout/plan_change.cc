@@ -71,7 +71,8 @@ Result<PlanChange::Committed> PlanChange::commit(const Rollout& rollout,
     if (done) return Committed{stored->plan, *plan, inherited};
     Error error = done.error();
     if (inherited && error.code == Errc::invalid_argument) {
-      error.message += " (terms of the stopped version stay unless you name them or add --reset)";
+      error.message +=
+          " (settings are inherited from the stopped version; change them, or add --reset)";
     }
     if (error.code != Errc::mismatch || tries == kMostTries) return error;
   }

@@ -248,7 +248,7 @@ HostStep RolloutHostMachine::end_work(bool lost) {
     return postpone(kRevokedReason);
   }
   if (run_.phase == RunPhase::rebooting) {
-    host_.tell(what_ + " stays held until this machine has booted, and runs this line again");
+    host_.tell("keeping " + what_ + " until this machine has booted; run this command again then");
   } else {
     host_.warn(what_ + " stays held: run this line again to go on");
   }

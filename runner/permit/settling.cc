@@ -22,9 +22,9 @@ Result<Settling> Settling::prepare(const PermitRunOptions& options) {
 Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end) {
   if (!check_ && options_->settle.count() == 0) return {};
   if (asked_to_end != 0) return {Settled::interrupted, asked_to_end};
-  supervisor.tell(turn.what + " passes on " +
-                  (check_ ? "once this succeeds: " + printable(options_->until)
-                          : "in " + go_duration(options_->settle)));
+  supervisor.tell("keeping " + turn.what +
+                  (check_ ? " until this check succeeds: " + printable(options_->until)
+                          : " for another " + go_duration(options_->settle)));
   bool can_check = true;
   const int signal = supervisor.interruptible([&](const std::stop_token& stop) {
     std::stop_source over;

@@ -55,7 +55,7 @@ class OnConclaved(Fleet):
             self.announce(host)
         self.assertIn("SERVICE=N", self.order("start", "--keep-up", "web", status=123))
         shown = self.order("start", "--version", "v1", "--keep-up", "web=2", "--keep-up", "wbe=1")
-        self.assertRegex(shown, "web=2 is not below.*\n.*wbe=1.*check the name")
+        self.assertRegex(shown, "web=2 leaves no instance to spare.*\n.*wbe=1.*check the name")
         self.assertIn("nobody is admitted: keep-up web=2: only 1 instance would stay up", shown)
         self.ends(self.host("a"), 1)
         self.assertIn("--drain-host", self.recent())

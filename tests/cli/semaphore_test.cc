@@ -281,7 +281,7 @@ TEST_F(SemaphoreTest, TheBudgetOfFailuresStopsARollout) {
 TEST_F(SemaphoreTest, ThePermitPassesOnOnceItHasSettled) {
   Process& first = semaphore({"--limit", "1", "--until", "test -e " + file("healthy")}, {"true"});
   EXPECT_TRUE(wait_until([&] {
-    return first.output().find("passes on once this succeeds") != std::string::npos;
+    return first.output().find("until this check succeeds") != std::string::npos;
   })) << first.output();
   EXPECT_EQ(run_semaphore({"--timeout", "0", "-q"}, {"true"}).status, 120);
   std::ofstream(file("healthy")).close();
