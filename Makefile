@@ -9,7 +9,7 @@ TEST_JOBS ?= $(shell expr $(JOBS) + 1)
 CTEST = ctest --output-on-failure --no-tests=error
 
 help:
-	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (a minute once built)"
+	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
 	@echo "make test        build, then the tests that are quick"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
 	@echo "make dist        one tarball of both programs for machines without Debian's packages"
@@ -52,7 +52,7 @@ demo: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave master_slave os_upgrade api_gateway
 	@$(BUILD)/bin/master_slave
 	@$(BUILD)/bin/master_slave --redis build/peers/usr/bin
-	@$(BUILD)/bin/os_upgrade
+	@$(BUILD)/bin/os_upgrade --nginx build/peers/usr/sbin/nginx
 	@$(BUILD)/bin/api_gateway --nginx build/peers/usr/sbin/nginx
 
 test: $(BUILD)/build.ninja

@@ -22,26 +22,16 @@ constexpr std::size_t kCallsRemembered = 40;  // enough to go round all backends
 
 }  // namespace
 
-Director::~Director() {
-  for (const std::string& name : gateways_) stage().child(name).signal(SIGTERM);
-  const StoryTime end = now() + StoryTime(3000);
-  const auto runs = [this](const std::string& name) { return stage().child(name).is_running(); };
-  while (std::ranges::any_of(gateways_, runs) && now() < end) stage().listen(StoryTime(20));
-}
-
 bool Director::play() {
   return begin() && release() && kill_backends() && kill_store_leader();
 }
 
 bool Director::begin() {
   screen().heading("1. A store of three members, twelve backends, two nginx, a gRPC client");
-  if (!start_servers(3)) return false;
-  // `conclave render` reads this variable. setenv() is safe, since this process has one thread.
-  ::setenv("CONCLAVE_ENDPOINTS", endpoint().c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
-  if (!start_backends(kBackends) || !start_gateway(1) || !start_gateway(2)) return false;
+  if (!start_store(3)) return false;
+  if (!start_backends(kBackends) || !start_gateway() || !start_gateway()) return false;
   if (!start_grpc_client() || !wait_for_gateways()) return false;
-  return checked(stage().start_role("load", {"load", addresses_[0], addresses_[1]})) &&
-         wait_for_requests(500);
+  return start_load() && wait_for_requests(500);
 }
 
 bool Director::release() {
@@ -69,7 +59,7 @@ bool Director::kill_backends() {
     const auto alive_at = time_ms();
     ++calls_at_risk_;
     stage().child(name).kill();
-    traffic_.killed(backends_.at(name), alive_at, time_ms());
+    traffic().killed(backends_.at(name), alive_at, time_ms());
     screen().event(killed, name, "is killed");
     stage().remove(name);
     expected_.erase(name);
@@ -87,44 +77,32 @@ bool Director::kill_store_leader() {
 }
 
 bool Director::sum_up() {
-  if (traffic_.answered() == 0) return true;
+  if (traffic().answered() == 0) return true;
   screen().heading("What became of the requests");
   listen(StoryTime(0));
-  screen().text(std::to_string(traffic_.answered()) + " were answered.");
-  screen().text(std::to_string(traffic_.interrupted()) +
+  screen().text(std::to_string(traffic().answered()) + " were answered.");
+  screen().text(std::to_string(traffic().interrupted()) +
                 " were under way on a backend when it was killed.");
   for (const StoryTime time : deaths_noticed_after_) {
     screen().text("Both gateways had moved on " + seconds(time) + " after a death.");
   }
   screen().text(std::to_string(calls_answered_) + " gRPC calls were answered, and " +
                 std::to_string(calls_interrupted_) + " met a backend as it was killed.");
-  if (traffic_.lost().empty() && calls_lost_ == 0) {
+  if (traffic().lost().empty() && calls_lost_ == 0) {
     screen().text("No other request failed.", Tone::good);
     return true;
   }
-  constexpr std::size_t kShown = 5;
-  const std::size_t count = traffic_.lost().size();
-  for (std::size_t i = 0; i < std::min(count, kShown); ++i) screen().text(traffic_.lost()[i]);
-  screen().text("LOST: " + std::to_string(count) + " other requests and " +
+  show_lost_requests();
+  screen().text("LOST: " + std::to_string(traffic().lost().size()) + " other requests and " +
                     std::to_string(calls_lost_) + " other gRPC calls have failed.",
                 Tone::bad);
   return false;
 }
 
 void Director::hear(const std::string& who, const std::string& line) {
-  if (who == "load") {
-    if (const auto request = decode(line)) traffic_.see(*request);
-    return;
-  }
+  if (hear_traffic(who, line)) return;
   if (who == "grpc") return hear_call(line);
   std::istringstream words(line);
-  if (line.starts_with(kSendsTo)) {
-    words.ignore(sizeof(kSendsTo) - 1);
-    Names& names = sends_to_[who];
-    names.clear();
-    for (std::string name; words >> name;) names.insert(name);
-    return;
-  }
   std::string verb;
   words >> verb;
   if (verb == "serves") {
@@ -158,10 +136,10 @@ bool Director::on_end(const std::string& who) {
 }
 
 void Director::update() {
-  std::string line = std::to_string(traffic_.answered()) + " answered, " +
-                     std::to_string(traffic_.interrupted()) + " interrupted, " +
-                     std::to_string(traffic_.lost().size()) + " lost";
-  for (const auto& [gateway, names] : sends_to_) {
+  std::string line = std::to_string(traffic().answered()) + " answered, " +
+                     std::to_string(traffic().interrupted()) + " interrupted, " +
+                     std::to_string(traffic().lost().size()) + " lost";
+  for (const auto& [gateway, names] : sends_to()) {
     line += " | " + gateway + ": " + std::to_string(names.size()) + " backends";
   }
   screen().status({line});
@@ -178,22 +156,6 @@ bool Director::start_backends(int count) {
     return std::ranges::all_of(expected_,
                                [this](const auto& name) { return backends_.contains(name); });
   });
-}
-
-bool Director::start_gateway(int number) {
-  const std::string name = "nginx-" + std::to_string(number);
-  const conclave::Result<int> port = play::free_port();
-  if (!port) return fail(port.error().message);
-  const auto gateway = Gateway::make(stage().directory() / name, nginx_, *port);
-  if (!gateway) return fail(gateway.error().message);
-  if (!run("render", gateway->render_once())) return fail("there is no configuration for nginx");
-  if (!checked(stage().start(name, gateway->run()))) return false;
-  gateways_.push_back(name);
-  addresses_.push_back(gateway->address());
-  if (!wait_for(name + " listens", [&] { return play::accepts_connections(gateway->address()); })) {
-    return false;
-  }
-  return checked(stage().start("gateway-" + std::to_string(number), gateway->keep_rendering()));
 }
 
 bool Director::start_grpc_client() {
@@ -214,7 +176,7 @@ bool Director::start_grpc_client() {
 
 bool Director::wait_for_gateways() {
   const bool came = wait_for("both gateways know the backends", [this] {
-    return sends_to_.size() == 2 && std::ranges::all_of(sends_to_, [this](const auto& gateway) {
+    return sends_to().size() == 2 && std::ranges::all_of(sends_to(), [this](const auto& gateway) {
              return gateway.second == expected_;
            });
   });
@@ -228,11 +190,6 @@ bool Director::wait_for_gateways() {
   if (!wait_for("the gRPC client calls the same backends", follows)) return false;
   screen().event(now(), "grpc", "calls the same, by xDS and with no reload");
   return true;
-}
-
-bool Director::wait_for_requests(int more) {
-  const int enough = traffic_.answered() + more;
-  return wait_for("requests are answered", [&] { return traffic_.answered() >= enough; });
 }
 
 int run_director(const std::string& server, const std::string& nginx) {

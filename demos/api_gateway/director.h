@@ -2,26 +2,19 @@
 
 #include <deque>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "conclave/api_gateway/gateway.h"
-#include "conclave/api_gateway/traffic.h"
-#include "conclave/play/director.h"
+#include "conclave/api_gateway/gateway_director.h"
 
 namespace api_gateway {
 
 // Plays the operator, and whatever kills processes.
-class Director : public play::Director {
+class Director : public GatewayDirector {
  public:
-  Director(std::string server, play::TemporaryDirectory directory, std::string nginx)
-      : play::Director(std::move(server), std::move(directory)), nginx_(std::move(nginx)) {}
-  ~Director() override;
+  using GatewayDirector::GatewayDirector;
 
  private:
-  using Names = std::set<std::string>;
-
   bool play() override;
   bool begin();
   bool release();
@@ -34,23 +27,16 @@ class Director : public play::Director {
   void update() override;
 
   bool start_backends(int count);
-  bool start_gateway(int number);
   bool start_grpc_client();
   void hear_call(const std::string& line);
   // Waits until both gateways and the gRPC client send to all backends that should get requests,
   // and to no others.
   bool wait_for_gateways();
-  bool wait_for_requests(int more);
 
-  const std::string nginx_;
   int backends_begun_ = 0;
   std::map<std::string, std::string> backends_;  // the addresses of those that serve, by name
   Names expected_;                               // backends that should get requests
   Names leaving_;
-  std::map<std::string, Names> sends_to_;  // by gateway
-  std::vector<std::string> gateways_;      // names of the nginx processes
-  std::vector<std::string> addresses_;
-  Traffic traffic_;
   std::vector<play::StoryTime> deaths_noticed_after_;
 
   std::map<std::string, std::string> grpc_backends_;  // names, by address

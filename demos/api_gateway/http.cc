@@ -21,18 +21,20 @@ using conclave::Result;
 constexpr int kThreads = 16;
 constexpr std::string_view kHeadEnd = "\r\n\r\n";
 
-sockaddr_in loopback(int port) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  address.sin_port = htons(static_cast<std::uint16_t>(port));
-  return address;
-}
-
 int number_in(std::string_view digits) {
   int number = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), number);
   return number;
+}
+
+// `text` is IP:PORT.
+sockaddr_in socket_address(const std::string& text) {
+  const std::size_t colon = text.rfind(':');
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  ::inet_pton(AF_INET, text.substr(0, colon).c_str(), &address.sin_addr);
+  address.sin_port = htons(static_cast<std::uint16_t>(number_in(text.substr(colon + 1))));
+  return address;
 }
 
 // Reads until the text contains `end`. If `end` is empty, reads until EOF or an error.
@@ -74,17 +76,21 @@ std::vector<std::string> tried_in(std::string_view head) {
 
 }  // namespace
 
-Result<HttpServer> HttpServer::listen() {
+Result<HttpServer> HttpServer::listen(const std::string& at) {
   conclave::UniqueFd listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in address = loopback(0);
+  // A server that restarts must get its port back while its old connections linger.
+  const int on = 1;
+  ::setsockopt(listener.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+  sockaddr_in address = socket_address(at);
   socklen_t size = sizeof(address);
   auto* const generic = reinterpret_cast<sockaddr*>(&address);
   if (!listener || ::bind(listener.get(), generic, size) != 0 ||
       ::listen(listener.get(), SOMAXCONN) != 0 ||
       ::getsockname(listener.get(), generic, &size) != 0) {
-    return Error{Errc::io, "cannot listen on 127.0.0.1"};
+    return Error{Errc::io, "cannot listen on " + at};
   }
-  return HttpServer(std::move(listener), "127.0.0.1:" + std::to_string(ntohs(address.sin_port)));
+  return HttpServer(std::move(listener),
+                    at.substr(0, at.rfind(':') + 1) + std::to_string(ntohs(address.sin_port)));
 }
 
 void HttpServer::serve(const std::function<std::string()>& answer) const {
@@ -110,7 +116,7 @@ HttpAnswer post(const std::string& address, std::chrono::milliseconds timeout) {
   const conclave::UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const timeval limit{timeout.count() / 1000, (timeout.count() % 1000) * 1000};
   ::setsockopt(socket.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-  const sockaddr_in peer = loopback(number_in(address.substr(address.rfind(':') + 1)));
+  const sockaddr_in peer = socket_address(address);
   const std::string request =
       "POST / HTTP/1.1\r\nHost: api\r\nConnection: close\r\nContent-Length: 0\r\n\r\n";
   if (::connect(socket.get(), reinterpret_cast<const sockaddr*>(&peer), sizeof(peer)) != 0 ||

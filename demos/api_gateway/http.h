@@ -14,10 +14,10 @@ namespace api_gateway {
 // Just enough HTTP for the demo: one request for each connection, without a body. A real program
 // has a library for it.
 
-// Serves on 127.0.0.1, at a port that the system chooses.
 class HttpServer {
  public:
-  static conclave::Result<HttpServer> listen();
+  // `at` is IP:PORT. With the port 0, the system chooses one.
+  static conclave::Result<HttpServer> listen(const std::string& at = "127.0.0.1:0");
 
   const std::string& address() const { return address_; }
 

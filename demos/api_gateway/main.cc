@@ -1,10 +1,10 @@
 #include <iostream>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include <unistd.h>
 
+#include "conclave/api_gateway/gateway_director.h"
 #include "conclave/api_gateway/roles.h"
 #include "conclave/play/director.h"
 
@@ -26,23 +26,6 @@ constexpr char kUsage[] =
     "Exit status: 0 all went well; 1 a step did not come about, or a request was lost, or\n"
     "standard output cannot be written; 2 usage.\n";
 
-std::string find_nginx() {
-  const std::string unpacked = play::own_directory() + "/../peers/usr/sbin/nginx";
-  return ::access(unpacked.c_str(), X_OK) == 0 ? unpacked : "/usr/sbin/nginx";
-}
-
-// Takes "--name VALUE" out of the words.
-std::optional<std::string> take(std::vector<std::string>& words, const std::string& name) {
-  for (std::size_t i = 0; i + 1 < words.size(); ++i) {
-    if (words[i] != name) continue;
-    const std::string value = words[i + 1];
-    words.erase(words.begin() + static_cast<std::ptrdiff_t>(i),
-                words.begin() + static_cast<std::ptrdiff_t>(i) + 2);
-    return value;
-  }
-  return std::nullopt;
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -55,14 +38,14 @@ int main(int argc, char** argv) {
   if (words.size() == 3 && words[0] == "load") return api_gateway::run_load(words[1], words[2]);
   if (words.size() == 1 && words[0] == "grpc-client") return api_gateway::run_grpc_client();
 
-  const auto server = take(words, "--server");
-  const auto nginx = take(words, "--nginx");
+  const auto server = play::take_option(words, "--server");
+  const auto nginx = play::take_option(words, "--nginx");
   if (!words.empty()) {
     const bool asked = words[0] == "--help" || words[0] == "-h";
     (asked ? std::cout : std::cerr) << kUsage;
     return asked ? 0 : 2;
   }
-  const std::string program = nginx.value_or(find_nginx());
+  const std::string program = nginx.value_or(api_gateway::default_nginx());
   if (::access(program.c_str(), X_OK) != 0) {
     std::cerr << "api_gateway: there is no " << program << "; --nginx names another\n";
     return 1;

@@ -4,6 +4,6 @@ conclave_room(os_upgrade
   DEPENDS store)
 
 conclave_program(os_upgrade
-  SOURCES main.cc director.cc host.cc operator.cc rogue.cc witness.cc
-  LINKS conclave_os_upgrade conclave_play conclave_rollout conclave_client conclave_base)
+  SOURCES main.cc commands.cc director.cc host.cc witness.cc
+  LINKS conclave_os_upgrade conclave_api_gateway conclave_play conclave_client conclave_base)
 conclave_optimize_lightly(conclave_os_upgrade os_upgrade)

@@ -1,10 +1,13 @@
 #include "conclave/os_upgrade/director.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
+#include <cstdlib>
+#include <vector>
 
 #include "conclave/os_upgrade/plan.h"
-#include "conclave/os_upgrade/roles.h"
+#include "conclave/play/lines.h"
 
 namespace os_upgrade {
 namespace {
@@ -12,143 +15,197 @@ namespace {
 using play::StoryTime;
 using play::Tone;
 
-constexpr char kRogueHost[] = "host-60";
-constexpr StoryTime kStandstill{1500};  // longer than a soak
-constexpr StoryTime kBootTime{200};
-constexpr StoryTime kPowerCutTime{1500};
+constexpr char kRogueHost[] = "host-9";
+constexpr StoryTime kBootTime{500};
+constexpr StoryTime kTimerPeriod{500};
+// A host's web server has the host's name on the stage. Its other processes add these suffixes.
+constexpr char kRegisterSuffix[] = ".register";
+constexpr char kRolloutSuffix[] = ".rollout";
+
+std::string host_of_process(const std::string& who) {
+  return who.substr(0, who.find('.'));
+}
 
 }  // namespace
 
 bool Director::play() {
-  return begin() && stop_bad_release() && let_go_on() && close_window() && cut_power() && finish();
+  set_step_timeout(std::chrono::seconds(60));
+  return begin() && stop_bad_release() && start_good_release() && lose_host() && finish();
 }
 
 bool Director::begin() {
-  screen().heading("1. Release 8.1 is out for 60 hosts in 6 racks");
-  if (!start_server() || !operate(kBadRelease)) return false;
+  screen().heading("1. Nine hosts in three racks serve requests");
+  if (!has_gateway()) screen().text("There is no nginx, so no requests are sent. See --help.");
+  const conclave::Result<int> port = play::free_port();
+  if (!port) return fail(port.error().message);
+  port_ = *port;
+  if (!start_store(1)) return false;
   for (const auto& [name, host] : fleet_.hosts()) {
-    if (!start_host(name)) return false;
+    if (!boot(host)) return false;
   }
-  return wait_for("the canary upgrades", [this] { return fleet_.under_way() > 0; });
+  // nginx cannot start without a backend.
+  if (has_gateway() && !(operate(wait_for_first_server()) && start_gateway())) return false;
+  const auto all_serve = [this] {
+    return fleet_.in_service() == kHosts && (!has_gateway() || !sends_to().empty());
+  };
+  if (!wait_for("all hosts serve", all_serve)) return false;
+  fleet_.start_counting();
+  has_begun_ = true;
+  return !has_gateway() || (start_load() && wait_for_requests(50));
 }
 
 bool Director::stop_bad_release() {
-  screen().heading("2. It is bad. Nobody but the canary gets it");
-  if (!wait_for("the canary fails", [this] { return fleet_.failures() > 0; })) return false;
-  return wait_for_standstill() && operate("status") && ask_witness() &&
-         (fleet_.failures() == 1 || fail("the bad release has got past the canary"));
+  screen().heading("2. Release 8.1 is bad. Only the canary gets it");
+  if (!operate(start_first_release(options_.drains))) return false;
+  for (const auto& [name, host] : fleet_.hosts()) timer_at_[name] = now();
+  // The host's run has ended, and so recorded the failure, once its timer is set again.
+  const auto has_failed = [this] {
+    return fleet_.count(Host::State::failed) > 0 && timer_at_.contains(kCanary);
+  };
+  return wait_for("the canary fails", has_failed) && operate(rollout_command("status")) &&
+         ask_witness() &&
+         (fleet_.count(Host::State::waits) == kHosts - 1 ||
+          fail("the bad release has got past the canary"));
 }
 
-bool Director::let_go_on() {
-  screen().heading("3. The operator starts 8.2: the canary, a quarter of the fleet, the rest");
-  return operate(kGoodRelease) && wait_for_upgraded(kFirstWave) && wait_for_upgraded(kSecondWave) &&
-         wait_for("the last wave opens", [this] { return fleet_.under_way() > 0; });
+bool Director::start_good_release() {
+  screen().heading("3. The operator starts 8.2: the canary, two more hosts, then the rest");
+  return operate(start_better_release()) && wait_for("the canary is back in service", [this] {
+           return fleet_.count(Host::State::upgraded) > 0 && fleet_.in_service() == kHosts;
+         });
 }
 
-bool Director::close_window() {
-  screen().heading("4. The window closes. Hosts at work finish, and nobody begins");
-  return operate("close") && wait_for_standstill() && operate("status") &&
-         (fleet_.upgraded() < kHosts || fail("the closed window has kept nobody out"));
-}
-
-bool Director::cut_power() {
-  screen().heading("5. It opens again. Hosts lose power, and keep permit and checkpoint");
-  if (!operate("open")) return false;
-  for (const int percent : {20, 30, 50}) {
-    const bool cut = wait_for("a host is in mid-upgrade", [&] { return cut_power_at(percent); });
-    if (!cut) return false;
+bool Director::lose_host() {
+  if (!wait_for("the second wave opens", [this] { return fleet_.in_service() < kHosts; })) {
+    return false;
   }
-  return wait_for("they go on where they were", [this] { return fleet_.resumed() == 3; });
+  screen().heading("4. A host dies by itself. The rollout slows down to keep six in service");
+  const auto alive_at = api_gateway::time_ms();
+  switch_off(kCanary);
+  traffic().killed(address_of(fleet_.hosts().at(kCanary)), alive_at, api_gateway::time_ms());
+  screen().event(now(), kCanary, "dies, and stays dead");
+  const auto last_wave_works = [this] {
+    return fleet_.count(Host::State::upgraded) + fleet_.count(Host::State::upgrades) > kSecondWave;
+  };
+  return wait_for("the last wave opens", last_wave_works) && operate(rollout_command("status"));
 }
 
 bool Director::finish() {
-  screen().heading("6. The rest of the fleet");
-  for (int hosts = 30; hosts <= kHosts; hosts += 10) {
-    if (!wait_for_upgraded(hosts)) return false;
-  }
-  return true;
+  const auto all_done = [this] {
+    return fleet_.count(Host::State::upgraded) == kHosts && fleet_.in_service() == kHosts - 1;
+  };
+  return wait_for("all hosts are upgraded, and the living ones serve", all_done) &&
+         operate(rollout_command("wait")) && (!has_gateway() || wait_for_requests(50));
 }
 
 bool Director::sum_up() {
-  if (interrupted_by() != 0 || endpoint().empty()) return true;
-  screen().heading("What the store's history says");
+  if (interrupted_by() != 0 || !has_begun_) return true;
+  screen().heading("The verdict");
+  const bool has_served = judge_service();
   const bool proven = !witness_objects_ && ask_witness();
   if (proven) {
     screen().text("No limit was exceeded at any revision.", Tone::good);
   } else {
-    screen().text("NOT SAFE: it does not show that the limits were kept.", Tone::bad);
+    screen().text("NOT SAFE: the store's history does not show that the limits were kept.",
+                  Tone::bad);
   }
-  return proven;
+  return has_served && proven;
+}
+
+bool Director::judge_service() {
+  if (!has_gateway()) return true;
+  screen().text(std::to_string(traffic().answered()) + " requests were answered. " +
+                std::to_string(traffic().interrupted()) + " were under way on the host that died.");
+  const bool none_lost = traffic().lost().empty();
+  show_lost_requests();
+  screen().text(none_lost ? "The upgrade caused no failed request."
+                          : "LOST: " + std::to_string(traffic().lost().size()) +
+                                " other requests have failed.",
+                none_lost ? Tone::good : Tone::bad);
+  const bool kept_up = fleet_.fewest_in_service() >= kKeepUp;
+  screen().text(std::string(kept_up ? "" : "TOO FEW: ") + "At the lowest point, " +
+                    std::to_string(fleet_.fewest_in_service()) + " hosts were in service; " +
+                    std::to_string(kKeepUp) + " are needed.",
+                kept_up ? Tone::good : Tone::bad);
+  return none_lost && kept_up;
 }
 
 void Director::hear(const std::string& who, const std::string& line) {
-  if (!fleet_.hosts().contains(who)) {
-    const bool bad = who == "witness" && line.starts_with("BROKEN");
-    return screen().event(now(), who, line, bad ? Tone::bad : Tone::plain);
+  if (hear_traffic(who, line)) {
+    if (who == "load") return;
+    const Names& names = sends_to().at(who);
+    fleet_.gateway_sends_to(names);
+    std::string text = "sends to hosts";
+    for (const std::string& name : names) text += " " + name.substr(name.find('-') + 1);
+    if (has_begun_ || std::ssize(names) == kHosts) screen().event(now(), "nginx", text);
+    return;
   }
-  if (const auto told = fleet_.hear(who, line)) screen().event(now(), who, *told);
+  const std::string name = host_of_process(who);
+  if (!fleet_.hosts().contains(name)) {
+    // Of the rollout's status, the first line and the obstacles tell the story.
+    if (line.starts_with("  ") && !line.starts_with("  nobody")) return;
+    return screen().event(now(), who, line, line.starts_with("BROKEN") ? Tone::bad : Tone::plain);
+  }
+  fleet_.hear(name, line);
+  if (line != "serves") screen().event(now(), name, line);
+  if (line != "reboots") return;
+  switch_off(name);
+  boots_at_[name] = timer_at_[name] = now() + kBootTime;
 }
 
 bool Director::on_end(const std::string& who) {
-  if (!fleet_.hosts().contains(who)) return false;
+  if (!who.ends_with(kRolloutSuffix)) return false;
+  const std::string name = host_of_process(who);
+  const bool is_done = stage().child(who).exit_status() == 0;
   listen(StoryTime(0));  // what it printed last
   stage().remove(who);
-  if (fleet_.ends(who)) starts_at_[who] = now() + kBootTime;
+  if (is_done) {
+    fleet_.is_done(name);
+    screen().event(now(), name, "is done");
+  } else {
+    timer_at_[name] = now() + kTimerPeriod;
+  }
   return true;
 }
 
 void Director::update() {
-  std::erase_if(starts_at_, [this](const auto& start) {
-    const auto& [name, at] = start;
-    return now() >= at && start_host(name);
+  std::erase_if(boots_at_, [this](const auto& due) {
+    return now() >= due.second && boot(fleet_.hosts().at(due.first));
   });
-  screen().status(fleet_.picture());
-}
-
-bool Director::start_host(const std::string& name) {
-  const std::string role = rogue_ && name == kRogueHost ? "rogue" : "host";
-  return checked(stage().start_role(name, {role, fleet_.hosts().at(name).rack, name, endpoint()}));
-}
-
-bool Director::cut_power_at(int percent) {
-  const auto is_in_the_middle = [percent](const auto& host) {
-    return host.second.state == Host::State::upgrades && host.second.percent >= percent &&
-           host.second.percent <= 50;
-  };
-  const auto found = std::ranges::find_if(fleet_.hosts(), is_in_the_middle);
-  if (found == fleet_.hosts().end()) return false;
-  const auto& [name, host] = *found;
-  stage().child(name).kill();
-  listen(StoryTime(0));  // what it printed last
-  // The host's last reports may show that it was already past the middle. The director then
-  // restarts it as after a reboot.
-  if (!is_in_the_middle(*found)) return false;
-  stage().remove(name);
-  fleet_.loses_power(name);
-  starts_at_[name] = now() + kPowerCutTime;
-  screen().event(now(), name, "loses power at " + std::to_string(host.percent) + " %");
-  return true;
-}
-
-bool Director::wait_for_upgraded(int hosts) {
-  const std::string what =
-      std::to_string(hosts) + " of " + std::to_string(kHosts) + " hosts run 8.2";
-  if (!wait_for(what, [&] { return fleet_.upgraded() >= hosts; })) return false;
-  screen().event(now(), "director", what);
-  return true;
-}
-
-bool Director::wait_for_standstill() {
-  StoryTime last_seen_moving = now();
-  return wait_for("the rollout stands still", [&] {
-    if (fleet_.under_way() > 0) last_seen_moving = now();
-    return now() > last_seen_moving + kStandstill;
+  std::erase_if(timer_at_, [this](const auto& due) {
+    return now() >= due.second && run_timer(fleet_.hosts().at(due.first));
   });
+  std::vector<std::string> picture = fleet_.picture();
+  picture.push_back("  " + std::to_string(traffic().answered()) + " requests answered, " +
+                    std::to_string(traffic().lost().size()) + " lost by the upgrade");
+  screen().status(picture);
 }
 
-bool Director::operate(const std::string& action) {
-  return run("operator", {"/proc/self/exe", "operator", action, endpoint()}) ||
-         fail("the operator's action has failed");
+bool Director::boot(const Host& host) {
+  const std::string address = address_of(host);
+  return checked(stage().start_role(host.name, {"serve", address})) &&
+         checked(stage().start(host.name + kRegisterSuffix, register_server(host, address)));
+}
+
+bool Director::run_timer(const Host& host) {
+  const auto disk = stage().directory() / host.name;
+  return checked(stage().start(host.name + kRolloutSuffix,
+                               options_.rogue && host.name == kRogueHost
+                                   ? upgrade_without_permit(host, disk)
+                                   : take_part(host, address_of(host), disk, options_.drains)));
+}
+
+void Director::switch_off(const std::string& name) {
+  for (const char* suffix : {"", kRegisterSuffix, kRolloutSuffix}) stage().remove(name + suffix);
+  fleet_.goes_down(name);
+}
+
+std::string Director::address_of(const Host& host) const {
+  return host.ip + ":" + std::to_string(port_);
+}
+
+bool Director::operate(const Command& command) {
+  return run("operator", command) || fail("the operator's command has failed");
 }
 
 bool Director::ask_witness() {
@@ -156,13 +213,16 @@ bool Director::ask_witness() {
   return !witness_objects_;
 }
 
-int run_director(const std::string& server, bool rogue) {
+int run_director(const Options& options) {
   auto directory = play::TemporaryDirectory::make();
   if (!directory) {
     std::fprintf(stderr, "os_upgrade: %s\n", directory.error().message.c_str());
     return 1;
   }
-  return Director(server, std::move(*directory), rogue).perform();
+  // The hosts' shell lines call `conclave` and `os_upgrade`. This process has only one thread.
+  const std::string path = play::own_directory() + ":/usr/bin:/bin";
+  ::setenv("PATH", path.c_str(), 1);  // NOLINT(concurrency-mt-unsafe)
+  return Director(options, std::move(*directory)).perform();
 }
 
 }  // namespace os_upgrade

@@ -2,51 +2,56 @@
 
 #include <map>
 #include <string>
-#include <vector>
+#include <utility>
 
+#include "conclave/api_gateway/gateway_director.h"
+#include "conclave/os_upgrade/commands.h"
 #include "conclave/os_upgrade/fleet.h"
-#include "conclave/play/director.h"
+#include "conclave/os_upgrade/roles.h"
 
 namespace os_upgrade {
 
-// Plays the operator, and the machines on which the hosts' services run.
-class Director : public play::Director {
+// Plays the operator, and the machines on which the hosts' processes run.
+class Director : public api_gateway::GatewayDirector {
  public:
-  // `rogue`: one of the hosts ignores the limits.
-  Director(std::string server, play::TemporaryDirectory directory, bool rogue)
-      : play::Director(std::move(server), std::move(directory)), rogue_(rogue) {}
+  Director(const Options& options, play::TemporaryDirectory directory)
+      : GatewayDirector(options.server, std::move(directory), options.nginx), options_(options) {}
 
  private:
   bool play() override;
   bool begin();
   bool stop_bad_release();
-  bool let_go_on();
-  bool close_window();
-  bool cut_power();
+  bool start_good_release();
+  bool lose_host();
   bool finish();
   bool sum_up() override;
+  bool judge_service();
 
   void hear(const std::string& who, const std::string& line) override;
   bool on_end(const std::string& who) override;
   void update() override;
 
-  bool start_host(const std::string& name);
-  // Cuts the power of a host whose upgrade is between `percent` and 50 % done. Returns false if
-  // there is no such host now.
-  bool cut_power_at(int percent);
-  bool wait_for_upgraded(int hosts);
-  // Until no host has been under way for a while.
-  bool wait_for_standstill();
+  // Starts the host's web server and registers it.
+  bool boot(const Host& host);
+  // Starts the host's part in the rollout, as its timer would.
+  bool run_timer(const Host& host);
+  // Kills all processes of the host.
+  void switch_off(const std::string& name);
+  std::string address_of(const Host& host) const;
+  bool has_gateway() const { return !options_.nginx.empty(); }
 
-  // Runs an action of run_operator(). True: it succeeded.
-  bool operate(const std::string& action);
+  bool operate(const Command& command);
   // True: the store's history shows no broken promise.
   bool ask_witness();
 
-  const bool rogue_;
+  const Options options_;
+  int port_ = 0;  // of every host's web server
+  bool has_begun_ = false;
   bool witness_objects_ = false;
   Fleet fleet_;
-  std::map<std::string, play::StoryTime> starts_at_;  // hosts that are switched off, or boot
+  // When a host will next boot, and when its timer will next fire. The keys are the hosts' names.
+  std::map<std::string, play::StoryTime> boots_at_;
+  std::map<std::string, play::StoryTime> timer_at_;
 };
 
 }  // namespace os_upgrade

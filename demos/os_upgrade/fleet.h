@@ -1,53 +1,52 @@
 #pragma once
 
 #include <map>
-#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 namespace os_upgrade {
 
-// A host as the director sees it, by its reports.
+// A host as the director sees it.
 struct Host {
-  enum class State { waits, upgrades, reboots, without_power, upgraded };
+  enum class State { waits, upgrades, failed, upgraded };
 
+  std::string name{};
   std::string rack{};
+  std::string ip{};  // on the loopback network; --drain-host tells the hosts apart by it
   State state = State::waits;
-  int percent = 0;
-  bool has_failed = false;
+  bool server_runs = false;
+  bool in_gateway = true;
 
-  // Whether it has a permit.
-  bool is_under_way() const { return state != State::waits && state != State::upgraded; }
+  bool is_in_service() const { return server_runs && in_gateway; }
 };
 
-// All hosts and how far they are, gathered from the lines that report.h lists. Pure: no clock, no
-// process. Not thread-safe.
+// All hosts, how far they are, and how many of them serve. Pure: no clock, no process. Not
+// thread-safe.
 class Fleet {
  public:
   Fleet();
 
-  // Takes a report. Returns the text to show for it, if any.
-  std::optional<std::string> hear(const std::string& name, const std::string& report);
-  void loses_power(const std::string& name);
-  // The host's process has ended. True: it has to be started again.
-  bool ends(const std::string& name);
+  // Takes a report of the host's web server or upgrade script.
+  void hear(const std::string& name, const std::string& report);
+  void goes_down(const std::string& name);
+  void is_done(const std::string& name);
+  // The hosts that the gateway's configuration has now.
+  void gateway_sends_to(const std::set<std::string>& names);
 
   const std::map<std::string, Host>& hosts() const { return hosts_; }
-  int upgraded() const;
-  int under_way() const;
-  int failures() const { return failures_; }
-  // How many have lost power and then gone on where they were.
-  int resumed() const { return resumed_; }
+  int count(Host::State state) const;
+  int in_service() const;
+  // The lowest value of in_service() since the last call of start_counting().
+  int fewest_in_service() const { return fewest_in_service_; }
+  void start_counting() { fewest_in_service_ = in_service(); }
 
-  // A line for each rack, one for all, and one that explains the marks.
+  // A line for each rack, and one that explains the marks.
   std::vector<std::string> picture() const;
 
  private:
-  std::string going_on(Host& host, int percent);
-
   std::map<std::string, Host> hosts_;  // by name
-  int failures_ = 0;
-  int resumed_ = 0;
+  int fewest_in_service_ = 0;
 };
 
 }  // namespace os_upgrade

@@ -6,9 +6,9 @@
 
 #include "conclave/client/client.h"
 #include "conclave/os_upgrade/plan.h"
-#include "conclave/os_upgrade/report.h"
 #include "conclave/os_upgrade/roles.h"
 #include "conclave/os_upgrade/verdict.h"
+#include "conclave/play/report.h"
 
 namespace os_upgrade {
 namespace {
@@ -17,6 +17,7 @@ using conclave::Client;
 using conclave::Event;
 using conclave::Result;
 using conclave::WatchNotice;
+using play::report;
 
 // Judges every revision up to the one that the store has now, which is returned.
 Result<std::int64_t> read_history(Client& client, Verdict& verdict) {

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -76,6 +77,9 @@ class Director {
 
 // The directory that contains this program.
 std::string own_directory();
+
+// Takes "NAME VALUE" out of a command line's words, and returns the value.
+std::optional<std::string> take_option(std::vector<std::string>& words, const std::string& name);
 
 // Returns false, with a message on stderr, if standard output is closed. The next file to be opened
 // would then get descriptor 1 and receive the output.

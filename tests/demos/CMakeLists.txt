@@ -1,9 +1,13 @@
 # The demos judge themselves: their exit status is 0 only if every step came about and no promise was
 # broken. They run conclaved and conclave, which lie beside them.
+set(nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
 add_test(NAME master_slave_demo COMMAND $<TARGET_FILE:master_slave>)
-add_test(NAME os_upgrade_demo COMMAND $<TARGET_FILE:os_upgrade>)
-add_test(NAME api_gateway_demo COMMAND $<TARGET_FILE:api_gateway> --nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
-set_tests_properties(master_slave_demo os_upgrade_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 120)
+add_test(NAME os_upgrade_demo COMMAND $<TARGET_FILE:os_upgrade> --nginx ${nginx})
+add_test(NAME api_gateway_demo COMMAND $<TARGET_FILE:api_gateway> --nginx ${nginx})
+set_tests_properties(master_slave_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 120)
+set_tests_properties(os_upgrade_demo PROPERTIES LABELS processes TIMEOUT 240)
+add_test(NAME os_upgrade_etcd COMMAND $<TARGET_FILE:os_upgrade> --nginx ${nginx} --server ${CONCLAVE_PEERS_DIR}/etcd)
+set_tests_properties(os_upgrade_etcd PROPERTIES LABELS long TIMEOUT 240)
 
 add_test(NAME master_slave_redis COMMAND $<TARGET_FILE:master_slave> --redis ${CONCLAVE_PEERS_DIR})
 set_tests_properties(master_slave_redis PROPERTIES
@@ -17,7 +21,14 @@ add_test(NAME os_upgrade_rogue
   COMMAND sh -c "\"$0\" --rogue; test $? = 1 && echo refused" $<TARGET_FILE:os_upgrade>)
 set_tests_properties(os_upgrade_rogue PROPERTIES
   LABELS processes TIMEOUT 60
-  PASS_REGULAR_EXPRESSION "BROKEN: revision [0-9]+: rack-6/host-60 .*NOT SAFE.*refused\n$")
+  PASS_REGULAR_EXPRESSION "BROKEN: revision [0-9]+: rack-3/host-9 .*NOT SAFE.*refused\n$")
+
+# Without the drain, the reboots lose requests, and the verdict must say so.
+add_test(NAME os_upgrade_no_drain
+  COMMAND sh -c "\"$0\" --nginx \"$1\" --no-drain; test $? = 1 && echo refused" $<TARGET_FILE:os_upgrade> ${nginx})
+set_tests_properties(os_upgrade_no_drain PROPERTIES
+  LABELS processes TIMEOUT 120
+  PASS_REGULAR_EXPRESSION "9 of 9 done.*LOST: [1-9][0-9]* other requests.*No limit was exceeded.*refused\n$")
 
 # A demo whose output is closed must not succeed.
 add_test(NAME master_slave_full_output
