@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::int64_t kDrainPageKeys = 2000;
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(250);
+constexpr Duration kDrainWatchInterval = std::chrono::seconds(1);
 
 std::string instance_text(const registry::EntryName& name) {
   return name.service + "/" + name.id;
@@ -37,6 +38,14 @@ DrainMachine::DrainMachine(const std::string& rollout, const rollout::Holder& ho
       drain_time_(drain_time) {
   // The rollout's name may be too long for a reason.
   if (!drained_.check()) drained_.reason = "rollout";
+}
+
+DrainMachine DrainMachine::keeper() const {
+  DrainMachine next = *this;
+  next.goal_ = Goal::keep;
+  next.stage_ = Stage::watch;
+  next.actions_.clear();
+  return next;
 }
 
 void DrainMachine::send(Instant now, Txn txn) {
@@ -79,7 +88,7 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     if (std::exchange(in_outage_, false)) actions_.emplace_back(Fact(machine::OutageOver{}));
   }
   if (stage_ == Stage::fence) {
-    stage_ = Stage::scan;
+    stage_ = goal_ == Goal::keep ? Stage::edit : Stage::scan;
     return proceed(clocks.now);
   }
   if (stage_ == Stage::scan) return on_page(clocks.now, std::get<GetResult>(answer->results.at(0)));
@@ -119,7 +128,7 @@ void DrainMachine::on_reading(Instant now, const TxnResult& answer) {
     for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
       if (kv.key == registry::instance_key(name.service, name.id)) reading.instance = kv;
       if (kv.key == reading.override_.key) reading.override_ = kv;
-      if (kv.key == receipt_key_) reading.receipt_revision = kv.mod_revision;
+      if (kv.key == receipt_key_) reading.receipt = kv;
       if (kv.key == holder_key_) reading.holder = rollout::Holder::decode("", kv.value, 0);
     }
   }
@@ -127,6 +136,15 @@ void DrainMachine::on_reading(Instant now, const TxnResult& answer) {
   if (goal_ != Goal::undo && (!reading.holder || reading.holder->token != token_)) {
     proceed_at_ = now + kDrainPollInterval;
     return;
+  }
+  if (stage_ == Stage::watch) {
+    // A wiped store can hand out the same revision again, but its receipt has never been rewritten.
+    if (reading.receipt.mod_revision == edited_at_ && reading.receipt.version != 1) {
+      proceed_at_ = now + kDrainWatchInterval;
+      return;
+    }
+    stage_ = Stage::fence;
+    return proceed(now);
   }
   stage_ == Stage::await ? await(now, reading) : edit(now, reading);
 }
@@ -150,14 +168,15 @@ void DrainMachine::await(Instant now, const Reading& reading) {
 void DrainMachine::edit(Instant now, const Reading& reading) {
   const KeyValue& stored = reading.override_;
   std::string value = stored.value;
-  if (goal_ != Goal::drain) {
+  if (present_ == 0) edited_at_ = reading.receipt.mod_revision;
+  if (goal_ == Goal::put_back || goal_ == Goal::undo) {
     value = registry::without_host_decision(stored, host_, owner_);
   } else if (!is_taken_out_by_operator(stored)) {
     value = registry::with_host_decision(stored, host_, drained_, owner_);
   }
   if (value == stored.value) return next_instance(now);
   Txn txn{.compares = {modified_at(stored.key, stored.mod_revision),
-                       modified_at(receipt_key_, reading.receipt_revision)}};
+                       modified_at(receipt_key_, reading.receipt.mod_revision)}};
   if (value.empty()) {
     txn.success.emplace_back(Delete{.key = stored.key});
   } else {
@@ -170,7 +189,8 @@ void DrainMachine::edit(Instant now, const Reading& reading) {
 void DrainMachine::next_instance(Instant now) {
   if (++present_ == instances_.size()) {
     present_ = 0;
-    stage_ = stage_ == Stage::await ? Stage::edit : Stage::linger;
+    const Stage after_edit = goal_ == Goal::keep ? Stage::watch : Stage::linger;
+    stage_ = stage_ == Stage::await ? Stage::edit : after_edit;
   }
   if (stage_ != Stage::linger) return proceed(now);
   proceed_at_ = now + drain_time_;

@@ -33,6 +33,7 @@ class DrainMachine {
     drain,     // ends when the instances have been out of service for the drain time
     put_back,  // first waits until all of them report themselves up
     undo,      // puts them back at once, and needs no permit
+    keep,      // drains them again whenever the store has lost the drain; see keeper()
   };
   // An instance that is not up yet. It is reported whenever that changes.
   struct Waiting {
@@ -49,6 +50,11 @@ class DrainMachine {
   DrainMachine(const std::string& rollout, const rollout::Holder& holder, std::string host,
                Goal goal, Duration drain_time);
 
+  // For a machine that has reached the goal `drain`: the operation that keeps the same instances
+  // drained during the work. It does not search for them again, because after a wipe they may not
+  // have registered yet.
+  DrainMachine keeper() const;
+
   void start(machine::Clocks clocks) { proceed(clocks.now); }
   void give_up(machine::Clocks clocks, bool cancelled);
   void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
@@ -64,13 +70,14 @@ class DrainMachine {
   const std::vector<std::string>& led_services() const { return led_services_; }
 
  private:
-  // In their order. `await` and `edit` each go through all instances.
-  enum class Stage : std::uint8_t { fence, scan, await, edit, linger, ended };
+  // In their order. `await` and `edit` each go through all instances. Only the goal `keep` has
+  // the stage `watch`, from which it starts again without a `scan`.
+  enum class Stage : std::uint8_t { fence, scan, await, watch, edit, linger, ended };
   // What one read says about the present instance and the permit.
   struct Reading {
     KeyValue instance{};
     KeyValue override_{};
-    std::int64_t receipt_revision = 0;
+    KeyValue receipt{};
     std::optional<rollout::Holder> holder{};
   };
 
@@ -98,6 +105,8 @@ class DrainMachine {
   std::vector<registry::EntryName> instances_{};
   std::vector<std::string> led_services_{};
   std::size_t present_ = 0;  // the index of the instance that is awaited or edited
+  // The receipt's revision when the edits began.
+  std::int64_t edited_at_ = 0;
   bool is_writing_ = false;
   bool has_found_drain_ = false;
   std::string awaited_{};

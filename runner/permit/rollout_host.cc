@@ -333,6 +333,10 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
   return drainer_;
 }
 
+std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() const {
+  return has_drained_ ? std::make_shared<DrainMachine>(drainer_->keeper()) : nullptr;
+}
+
 // The permit remembers the host, so a line without --drain-host still puts the instances back.
 std::string RolloutHostMachine::drain_host() const {
   const std::string admitted = permit().holder.drain_host;

@@ -74,6 +74,8 @@ class RolloutHostMachine {
   // The machine looks at the latest keeper and drainer when their step has ended.
   std::shared_ptr<rollout::RolloutKeeper> keeper(rollout::RolloutKeeper::Goal goal);
   std::shared_ptr<DrainMachine> drainer(DrainMachine::Goal goal);
+  // Runs beside the steps `run_command` and `settle`. Null if this process has drained nothing.
+  std::shared_ptr<DrainMachine> drain_keeper() const;
   const RolloutRequest& request() const { return options_.request; }
   // Whether --timeout ends the step. It does not end the wait to record the work of this process.
   bool is_timed() const { return !has_worked_; }

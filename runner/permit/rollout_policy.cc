@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
+#include <stop_token>
 #include <thread>
 #include <utility>
 #include <variant>
@@ -55,12 +57,14 @@ class RolloutPolicy {
         return change_drain(DrainGoal::drain);
       case Step::run_command: {
         const HeldTurn turn = keep();
+        const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
         const Outcome outcome = supervisor_.outcome_of(end, turn);
         return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
       case Step::settle: {
         const HeldTurn turn = keep();
+        const std::jthread drain_keeper = keep_drain();
         const Settling::End end = settling_.wait(supervisor_, turn, 0);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
@@ -154,6 +158,17 @@ class RolloutPolicy {
     return {.what = machine_.what(),
             .lost = keeper_->lost(),
             .environment = environment(machine_.run().version)};
+  }
+
+  // The drain is kept until the returned thread is destroyed.
+  std::jthread keep_drain() {
+    const std::shared_ptr<DrainMachine> keeper = machine_.drain_keeper();
+    if (!keeper) return {};
+    return std::jthread([this, keeper](const std::stop_token& stop) {
+      const Result<void> ended = machine::run_operation(store_, keeper, stop, std::nullopt,
+                                                        [](const DrainMachine::Fact&) {});
+      if (!ended && !stop.stop_requested()) tell("cannot keep the drain: " + ended.error().message);
+    });
   }
 
   Variables environment(const std::string& version) const {

@@ -115,6 +115,24 @@ class OnConclaved(Fleet):
         self.assertIn("db is not drained, because this machine leads", self.recent())
         self.assertNotIn("db/leader", self.overrides())
 
+    def test_a_wiped_store_gets_the_drain_back_before_the_instances(self) -> None:
+        for name in ("web/a", "api/a"):
+            self.announce(name)
+        self.order("start", "--version", "v1")
+        host = self.host("a", BLOCK, *DRAIN)
+        self.until("its start", self.lines)
+        self.stop_store()
+        shutil.rmtree(next(self.folder.glob("m[0-9]*")))
+        self.restart_store()
+        self.until("the drain", lambda: self.drained() == ["api/a", "web/a"])
+        self.do("override", "api", "a", "--clear")
+        (self.folder / "go").touch()
+        self.until("its wait", lambda: "web/a reports itself up" in self.recent())
+        self.assertEqual(self.drained(), ["web/a"])
+        self.announce("web/a")
+        self.ends(host)
+        self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, {}))
+
     def test_the_deadline_bounds_the_wait_for_an_instance(self) -> None:
         self.announce("web/a", "down")
         self.order("start", "--version", "v1", "--deadline", "1s")

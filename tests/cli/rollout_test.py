@@ -56,6 +56,15 @@ class Fleet(Rig):
     def ends(self, process: Process, status: int = 0) -> None:
         self.assertEqual(process.wait(120), status, self.recent())
 
+    def stop_store(self) -> None:
+        self.member.kill()
+        self.member.wait()
+
+    def restart_store(self) -> None:
+        assert isinstance(self.member.args, list)
+        self.member = self.start(*self.member.args)
+        self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
+
     def lines(self, file: str = "ran") -> list[str]:
         path = self.folder / file
         return path.read_text().splitlines() if path.exists() else []
@@ -75,15 +84,6 @@ class OnConclaved(Fleet):
         subprocess.run(["/usr/sbin/zic", "-d", self.folder / "zones", "-"], input=source.encode(), check=True)
         self.enterContext(mock.patch.dict(os.environ, TZDIR=str(self.folder / "zones")))
         return change
-
-    def stop_store(self) -> None:
-        self.member.kill()
-        self.member.wait()
-
-    def restart_store(self) -> None:
-        assert isinstance(self.member.args, list)
-        self.member = self.start(*self.member.args)
-        self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
 
     def test_waves_limits_and_two_versions(self) -> None:
         names = [f"h{number}" for number in range(8)]

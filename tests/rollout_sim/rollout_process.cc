@@ -260,6 +260,12 @@ void RolloutProcess::work_for(Duration longest, const std::function<void(bool lo
   // A user of the library need not keep the permit. The work then goes on when it is revoked.
   if (!setting_.restores && world_.chance(1, 4)) return;
   setting_.kept[computer_.options.request.id] = holder().token;
+  if (const auto keeper = host().drain_keeper()) {
+    const auto driver = std::make_shared<machine::OperationDriver<runner::DrainMachine>>(
+        client_, keeper, [](const Result<void>&) {});
+    drain_ = driver;
+    driver->start();
+  }
   run_keeper(Goal::keep, [this, end, then](const Result<void>&) {
     executor_.cancel(end);
     then(true);
