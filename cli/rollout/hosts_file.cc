@@ -203,12 +203,32 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
   return host;
 }
 
+// A heading is a plain word. So the first line stands out as a header if it has only such words,
+// no other host has its zone, and the names of all other hosts have a digit or a dot.
+bool may_begin_with_header(const std::vector<HostsFile::Host>& hosts) {
+  const auto is_word = [](const std::string& text) {
+    return text.find_first_of("0123456789.") == std::string::npos;
+  };
+  const HostsFile::Host& first = hosts.front();
+  return !first.zone.empty() && is_word(first.id) && is_word(first.zone) &&
+         std::ranges::none_of(std::span(hosts).subspan(1), [&](const HostsFile::Host& host) {
+           return is_word(host.id) || host.zone == first.zone;
+         });
+}
+
+// Whether the two differ only in their digits, like web1 and web12.
+bool are_numbered_alike(std::string one, std::string other) {
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  std::erase_if(one, is_digit);
+  std::erase_if(other, is_digit);
+  return one == other;
+}
+
 // Without a header, a second column might also hold more hosts, or their addresses.
 Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>& lines) {
   std::set<std::string_view> ids;
   for (const HostsFile::Host& host : file.hosts) ids.insert(host.id);
-  std::set<std::string_view> zones;
-  bool is_shared = false;
+  std::optional<std::size_t> doubtful;  // the first host whose zone looks like another host
   for (std::size_t i = 0; i < file.hosts.size(); ++i) {
     const std::string& zone = file.hosts[i].zone;
     if (zone.empty()) continue;
@@ -221,12 +241,16 @@ Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>
                                             " may be a zone or a host; write one host on each "
                                             "line, or add the header host,zone");
     }
-    is_shared |= !zones.insert(zone).second;
+    if (!doubtful && are_numbered_alike(zone, file.hosts[i].id)) doubtful = i;
   }
-  if (!zones.empty() && !is_shared) {
-    file.warnings.push_back(
-        at_hosts_line(lines.front(),
-                      "the file has no header, so the second word of each line is read as a zone"));
+  if (doubtful) {
+    file.warnings.push_back(at_hosts_line(
+        lines[*doubtful],
+        shown_cell(file.hosts[*doubtful].zone) + " looks like a host, but is read as a zone"));
+  } else if (may_begin_with_header(file.hosts)) {
+    file.warnings.push_back(at_hosts_line(
+        lines.front(), shown_cell(file.hosts.front().id) +
+                           " is read as a host; if this line is a header, change it to host,zone"));
   }
   return {};
 }

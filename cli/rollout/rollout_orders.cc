@@ -107,6 +107,29 @@ void warn_of_few_instances(const RolloutState& state) {
   }
 }
 
+// An admission counts only the permits of its own rollout. Rollouts that this user may not read
+// are passed over.
+void warn_of_shared_services(Store& store, const RolloutState& state) {
+  if (state.plan.keep_up.empty()) return;
+  const Result<std::vector<std::string>> names = Rollout::names(store);
+  if (!names) return;
+  for (const std::string& name : *names) {
+    if (name == state.name) continue;
+    const Result<RolloutState> other = Rollout(store, name).status();
+    if (!other || other->outcome == RolloutState::Outcome::succeeded ||
+        other->outcome == RolloutState::Outcome::aborted) {
+      continue;
+    }
+    for (const RolloutPlan::KeepUp& term : state.plan.keep_up) {
+      if (std::ranges::count(other->plan.keep_up, term.service, &RolloutPlan::KeepUp::service) == 0)
+        continue;
+      warn_operator("the rollout " + name + " also keeps " + term.service +
+                    " up; both can admit a host at the same moment and leave too few instances, "
+                    "so pause one until the other has ended");
+    }
+  }
+}
+
 Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
   if (flags.order.kind > OrderedKind::set) return rollout.order(flags.order);
   const auto change = flags.terms.commit(rollout, flags.order.kind);
@@ -133,7 +156,10 @@ int run_rollout_order(const Invocation& invocation) {
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
   const Result<RolloutState> state = rollout.status();
   if (!state) return 0;
-  if (order.kind <= OrderedKind::set) warn_of_few_instances(*state);
+  if (order.kind <= OrderedKind::set) {
+    warn_of_few_instances(*state);
+    warn_of_shared_services(*client, *state);
+  }
   if (order.kind == OrderedKind::hold || order.kind == OrderedKind::skip)
     warn_unless_listed(state->plan, order.host);
   if (flags->json) return print(rollout_json(*state).line());

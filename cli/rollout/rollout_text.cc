@@ -30,6 +30,13 @@ std::vector<std::string> wave_texts(const RolloutPlan& plan) {
   return texts;
 }
 
+std::string some_host_names(std::vector<std::string> ids) {
+  constexpr std::size_t kMostNamed = 10;
+  const std::size_t more = ids.size() - std::min(ids.size(), kMostNamed);
+  ids.resize(ids.size() - more);
+  return joined(ids, ", ") + (more > 0 ? " and " + std::to_string(more) + " more" : "");
+}
+
 std::string progress_bar(const RolloutState& state) {
   const std::int64_t all =
       std::max(state.plan.fleet, state.done + state.skipped + state.failed + state.running);
@@ -82,6 +89,17 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   return text;
 }
 
+// A host at work often fills the wave and the limit at once, and uses up the spare instances. These
+// reasons are added to the one before. All others keep the whole phrase, which scripts look for.
+std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) {
+  const bool is_routine = why.reason == RolloutReason::wave_at_work ||
+                          why.reason == RolloutReason::full || why.reason == RolloutReason::keep_up;
+  if (is_routine && &why != &state.obstacles.front()) return "  also: " + why.text;
+  std::string line = "nobody is admitted: " + why.text;
+  if (state.admissible.empty()) return line;
+  return "apart from " + some_host_names(state.admissible) + ", " + line;
+}
+
 Json keep_up_json(const RolloutPlan::KeepUp& term) {
   return Json::object().add("service", term.service).add("instances", term.instances);
 }
@@ -116,7 +134,8 @@ Json rollout_host_json(const RolloutHost& host) {
       .add("since_ms", host.since_ms)
       .add("deadline_ms", host.deadline_ms)
       .add("address", host.address)
-      .add("never_asked", host.never_asked);
+      .add("never_asked", host.never_asked)
+      .add("uncovered", host.uncovered);
 }
 
 Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
@@ -171,7 +190,7 @@ std::string rollout_text(const RolloutState& state) {
   for (const std::string& window : plan.windows) add("window " + window);
   for (const std::string& blackout : plan.blackouts) add("blackout " + blackout);
   if (state.outcome != RolloutState::Outcome::succeeded) {
-    for (const RolloutRefusal& why : state.obstacles) add("nobody is admitted: " + why.text);
+    for (const RolloutRefusal& why : state.obstacles) add(obstacle_line(state, why));
   }
   if (state.estimated_end_ms != 0) add("may end " + clock->text(state.estimated_end_ms));
   for (const RolloutHost& host : state.hosts) {
@@ -182,7 +201,6 @@ std::string rollout_text(const RolloutState& state) {
 }
 
 std::string due_hosts_text(const RolloutState& state) {
-  constexpr std::size_t kMostNamed = 10;
   std::string text;
   for (const bool never_asked : {true, false}) {
     std::vector<std::string> ids;
@@ -191,11 +209,8 @@ std::string due_hosts_text(const RolloutState& state) {
         ids.push_back(host.id);
     }
     if (ids.empty()) continue;
-    const std::size_t more = ids.size() - std::min(ids.size(), kMostNamed);
-    ids.resize(ids.size() - more);
     text.append(never_asked ? "; never asked: " : "; due, but not asking: ")
-        .append(joined(ids, ", "));
-    if (more > 0) text += " and " + std::to_string(more) + " more";
+        .append(some_host_names(std::move(ids)));
   }
   return printable(text);
 }
@@ -219,6 +234,7 @@ Json rollout_json(const RolloutState& state) {
       .add("instances_up", Json::array(state.instances_up))
       .add("plan", rollout_plan_json(state.plan))
       .add("obstacles", Json::array(state.obstacles, rollout_obstacle_json))
+      .add("admissible", Json::array(state.admissible))
       .add("hosts", Json::array(state.hosts, rollout_host_json));
 }
 

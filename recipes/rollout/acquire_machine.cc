@@ -142,6 +142,11 @@ void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
     return send(clocks, Request::update, change.txn());
   }
   done_.reset();
+  if (snapshot.own() == nullptr) {
+    const Record& record = snapshot.record;
+    done_as_other_machine_ = record.state == RolloutHost::State::done && !record.machine.empty() &&
+                             record.machine != request_.machine;
+  }
   if (auto refusal = final_refusal(keys_, snapshot, request_)) {
     return refuse(clocks, reading, *std::move(refusal));
   }
@@ -238,7 +243,8 @@ bool AcquireMachine::learn_place(machine::Clocks clocks, const Reading& reading)
   // Canaries and hosts that try again go first, since those behind them may be waiting for them. So
   // does a host that is exempt from keep_up, whose repair may make room for all others. The digits
   // of a ticket sort after "-" and before the letters.
-  const bool canary = std::ranges::count(canaries_due(snapshot), request_.id) > 0;
+  const bool canary = std::ranges::count(canaries_due(snapshot), request_.id) > 0 &&
+                      !CONCLAVE_PLANTED(canary_queues_last);
   std::string rank = canary ? "2" : (snapshot.record.begun ? "1" : "0");
   if (!services.empty() && own_instance_.empty()) {
     rank = canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
@@ -388,6 +394,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
 // A host without a permit waits for the end of its lease, so that it leaves no key in a queue.
 void AcquireMachine::end(machine::Clocks clocks, Result<RolloutAdmission> answer) {
   ended_ = true;
+  if (answer) answer->done_as_other_machine = done_as_other_machine_;
   const bool has_left = answer && answer->permit && !answer->permit->resumed;
   drop_lease(clocks);
   if (revoking_ > 0 && !has_left) {

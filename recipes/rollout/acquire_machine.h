@@ -120,7 +120,8 @@ class AcquireMachine {
   bool noted_ = false;      // the note for this wait was sent, whatever came of it
   SavedPermit admitted_{};  // what the admission under way would give
   std::int64_t admission_tally_revision_ = 0;
-  bool in_doubt_ = false;  // an unanswered admission may still take effect
+  bool done_as_other_machine_ = false;  // see RolloutAdmission
+  bool in_doubt_ = false;               // an unanswered admission may still take effect
   std::optional<RolloutRefusal> refusal_{};
   std::optional<RolloutRefusal>
       done_{};  // the answer, if the host gives up waiting for its recheck

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/session/fields.h"
@@ -36,9 +37,17 @@ std::vector<std::string> lines_in(std::string_view text) {
   return items;
 }
 
-// The command calls a machine HOST-CRC-NUMBER, whose last two parts are hexadecimal and outlast a
-// change of the host's name. Any other text is returned whole.
-std::string_view without_host_name(std::string_view machine) {
+// Whether this is the checksum of an /etc/machine-id that is absent, empty or not yet filled in.
+bool is_blank_machine_id(std::string_view checksum) {
+  std::uint32_t crc = 0;
+  std::from_chars(checksum.data(), checksum.data() + checksum.size(), crc, 16);
+  return crc == crc32c("") || crc == crc32c("\n") || crc == crc32c("uninitialized\n");
+}
+
+// The command calls a machine HOST-CRC-NUMBER. CRC is the checksum of /etc/machine-id, and stands
+// for the installation, because it outlasts a new host name and a new state directory. Without a
+// machine id, the state directory's NUMBER has to do. Any other text is returned whole.
+std::string_view installation_of(std::string_view machine) {
   constexpr std::size_t kShortestIdentity = 16;
   const std::size_t last = machine.rfind('-');
   if (last == std::string_view::npos || last == 0) return machine;
@@ -49,7 +58,9 @@ std::string_view without_host_name(std::string_view machine) {
       identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
   // UUIDs of one computer may differ only in their first parts.
   const bool is_uuid = last - before == 5 && machine.size() - last == 13;
-  return is_hexadecimal && identity.size() >= kShortestIdentity && !is_uuid ? identity : machine;
+  if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
+  const std::string_view checksum = machine.substr(before + 1, last - before - 1);
+  return is_blank_machine_id(checksum) ? identity : checksum;
 }
 
 void set_unless_empty(Fields& fields, const char* name, const std::string& text) {
@@ -315,7 +326,7 @@ Record Record::decode(std::string_view value, std::int64_t round) {
 }
 
 bool is_same_machine(std::string_view one, std::string_view other) {
-  return without_host_name(one) == without_host_name(other);
+  return installation_of(one) == installation_of(other);
 }
 
 std::string Waiter::encode() const {

@@ -73,6 +73,7 @@ RolloutRefusal recheck_obstacle(const Snapshot& snapshot, const std::string& wav
 
 // Whether the host is done only on another machine, which the one that asks has replaced.
 bool is_new_machine(const Record& record, const std::string& machine) {
+  if (CONCLAVE_PLANTED(new_machine_stays_done)) return false;
   return !machine.empty() && !record.machine.empty() && !is_same_machine(record.machine, machine);
 }
 

@@ -66,7 +66,8 @@ struct RolloutPlan {
   std::vector<std::string> blackouts{};
   // A host is admitted only if this many instances of each service are up on machines other than
   // its own and those that hold a permit. A host with no instance of a service up is exempt from
-  // that service's rule, so that it can be repaired. Every request needs a `drain_host`.
+  // that service's rule, so that it can be repaired. Every request needs a `drain_host`. Permits of
+  // other rollouts do not count, so two rollouts that run at once can leave fewer instances.
   std::vector<KeepUp> keep_up{};
   // The next wave opens only when each host of the last one has passed its check again after the
   // soak; see RolloutRequest::rechecks. A failed check counts as a failure of that wave.

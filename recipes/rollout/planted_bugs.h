@@ -37,6 +37,9 @@ struct PlantedBugs {
   bool recheck_comes_early = false;       // a host is checked again before the soak has passed
   bool list_ignored = false;              // a host that is not listed is admitted
   bool old_file_admits = false;  // a host's old state file brings back a permit that has ended
+  bool new_machine_stays_done = false;  // a re-imaged host counts as done
+  bool due_host_ignored = false;        // a rollout succeeds while a known host is due
+  bool canary_queues_last = false;      // a canary is behind the hosts that wait for it
 };
 
 inline thread_local PlantedBugs planted_bugs;

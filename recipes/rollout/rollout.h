@@ -83,6 +83,9 @@ struct RolloutAdmission {
   std::optional<RolloutPermit> permit{};
   RolloutRefusal refusal{};  // if there is no permit
   std::int64_t recheck = 0;  // not 0: the host is done, and its recheck is due now
+  // The store has this id as done by a request with another `machine`. With a permit, this one
+  // counts as a new installation.
+  bool done_as_other_machine = false;
 };
 
 struct RolloutResult {

@@ -12,21 +12,27 @@
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
+#include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/status.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave {
+namespace rollout {
 namespace {
 
 using ShownState = RolloutHost::State;
 
 // An estimate that is further away than this many windows is none.
 constexpr int kMostWindowsAhead = 2000;
+constexpr std::string_view kWaitsForZone = "for room in its zone";
 
 struct Census {
   std::map<std::string, RolloutHost> hosts;
   std::int64_t took_ms = 0;                        // the sum, of the hosts that are done
   std::map<std::string, std::string> drain_hosts;  // of those in a queue or at work, by id
+  std::set<std::string> begun;                     // hosts that have a place in a wave
+  std::set<std::string> spared;                    // hosts in a queue that keep_up would admit
 
   // Of a host that has asked.
   RolloutHost& of(const std::string& id) {
@@ -43,13 +49,14 @@ struct Census {
   }
 };
 
-void take_records(Census& census, const rollout::Keys& keys, const rollout::Snapshot& snapshot,
+void take_records(Census& census, const Keys& keys, const Snapshot& snapshot,
                   const std::vector<KeyValue>& kvs) {
   for (const KeyValue& kv : kvs) {
     if (!kv.key.starts_with(keys.records)) continue;
-    rollout::Record record = rollout::Record::decode(kv.value, snapshot.round());
-    RolloutHost& host = census.of(rollout::Keys::id_in(keys.records, kv.key));
+    Record record = Record::decode(kv.value, snapshot.round());
+    RolloutHost& host = census.of(Keys::id_in(keys.records, kv.key));
     host.state = record.state;
+    if (record.begun && record.state == ShownState::due) census.begun.insert(host.id);
     if (!record.zone.empty()) host.zone = std::move(record.zone);
     host.note = std::move(record.reason);
     host.since_ms = record.ended_ms;
@@ -62,22 +69,21 @@ void take_records(Census& census, const rollout::Keys& keys, const rollout::Snap
 // A note has no lease, so its host counts as waiting only until the window for which it was
 // written, and as due afterwards. If that goes by local time, or by a zone that this computer
 // lacks, only the host knows when it opens.
-void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<KeyValue>& kvs,
-                  const Result<rollout::Windows>& windows, std::int64_t now_ms,
-                  const rollout::StoredPlan& plan) {
+void take_waiters(Census& census, const Keys& keys, const std::vector<KeyValue>& kvs,
+                  const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
-  const rollout::Windows::Span span = windows ? windows->at(now_ms) : rollout::Windows::Span{};
+  const Windows::Span span = windows ? windows->at(now_ms) : Windows::Span{};
   const auto is_awaited = [&](std::int64_t opens_ms) {
     if (plan.aborted || opens_ms == 0) return false;
     return hosts_know ? opens_ms > now_ms : !span.open && opens_ms == span.until_ms;
   };
   for (const KeyValue& kv : kvs) {
     if (kv.key.starts_with(keys.holds)) {
-      census.hold(rollout::Keys::id_in(keys.holds, kv.key), kv.value);
+      census.hold(Keys::id_in(keys.holds, kv.key), kv.value);
     }
     const bool note = kv.key.starts_with(keys.notes);
     if (!note && !kv.key.starts_with(keys.gate) && !kv.key.starts_with(keys.zones)) continue;
-    rollout::Waiter waiter = rollout::Waiter::decode(kv.value);
+    Waiter waiter = Waiter::decode(kv.value);
     const bool waits = !note || is_awaited(waiter.until_ms);
     if (waiter.id.empty() || (!waits && plan.terms.is_standing())) continue;
     RolloutHost& host = census.of(waiter.id);
@@ -91,8 +97,8 @@ void take_waiters(Census& census, const rollout::Keys& keys, const std::vector<K
   }
 }
 
-void take_holders(Census& census, const rollout::Snapshot& snapshot, std::int64_t now_ms) {
-  for (const rollout::Holder& holder : snapshot.holders) {
+void take_holders(Census& census, const Snapshot& snapshot, std::int64_t now_ms) {
+  for (const Holder& holder : snapshot.holders) {
     RolloutHost& host = census.of(holder.id);
     host.state =
         holder.overdue || holder.is_late(now_ms) ? ShownState::overdue : ShownState::running;
@@ -109,17 +115,17 @@ void take_holders(Census& census, const rollout::Snapshot& snapshot, std::int64_
 }
 
 // A full zone is an obstacle of the rollout only if it keeps out every host that waits.
-void explain_full_zones(RolloutState& state, const rollout::Snapshot& snapshot) {
+void explain_full_zones(RolloutState& state, const Snapshot& snapshot) {
   if (!state.plan.zone_limit) return;
   const std::int64_t cap = state.plan.zone_limit->of(state.plan.fleet);
   std::map<std::string_view, std::int64_t> permits;
-  for (const rollout::Holder& holder : snapshot.holders) ++permits[holder.zone];
+  for (const Holder& holder : snapshot.holders) ++permits[holder.zone];
   std::int64_t kept_out = 0;
   for (RolloutHost& host : state.hosts) {
     if (host.state != ShownState::waiting || host.zone.empty() || permits[host.zone] < cap)
       continue;
     ++kept_out;
-    if (host.note.empty()) host.note = "for room in its zone";
+    if (host.note.empty()) host.note = kWaitsForZone;
   }
   if (kept_out > 0 && kept_out == state.waiting && state.obstacles.empty()) {
     state.obstacles.push_back({RolloutReason::zone_full, "the zones of all who wait are full"});
@@ -127,12 +133,12 @@ void explain_full_zones(RolloutState& state, const rollout::Snapshot& snapshot) 
 }
 
 // The time after `rounds` runs of `took_ms`, each of which begins in a window. 0: unknown.
-std::int64_t after_runs(const rollout::Windows& windows, std::int64_t time_ms, std::int64_t rounds,
+std::int64_t after_runs(const Windows& windows, std::int64_t time_ms, std::int64_t rounds,
                         std::int64_t took_ms) {
   constexpr std::int64_t kCenturyMs = 100LL * 365 * 86'400'000;
   if (rounds > kCenturyMs / took_ms) return 0;
   for (int spans = 0; rounds > 0; ++spans) {
-    const rollout::Windows::Span span = windows.at(time_ms);
+    const Windows::Span span = windows.at(time_ms);
     if (spans == kMostWindowsAhead || (!span.open && span.until_ms == 0)) return 0;
     if (!span.open) {
       time_ms = span.until_ms;
@@ -147,9 +153,8 @@ std::int64_t after_runs(const rollout::Windows& windows, std::int64_t time_ms, s
   return time_ms;
 }
 
-std::int64_t estimate_end(const RolloutState& state, const rollout::Snapshot& snapshot,
-                          const rollout::Windows& windows, std::int64_t took_ms,
-                          std::int64_t now_ms) {
+std::int64_t estimate_end(const RolloutState& state, const Snapshot& snapshot,
+                          const Windows& windows, std::int64_t took_ms, std::int64_t now_ms) {
   const RolloutPlan& plan = state.plan;
   std::int64_t at_once = plan.limit.of(plan.fleet);
   std::int64_t time_ms = now_ms;
@@ -166,7 +171,7 @@ std::int64_t estimate_end(const RolloutState& state, const rollout::Snapshot& sn
   std::int64_t ended_ms = state.running > 0 ? time_ms : snapshot.ended_ms;
   std::vector<std::int64_t> sizes = plan.wave_sizes();
   if (sizes.empty()) sizes.push_back(RolloutPlan::kEverybody);
-  const std::size_t present = rollout::present_wave(sizes, snapshot.tally);
+  const std::size_t present = present_wave(sizes, snapshot.tally);
   for (std::size_t wave = present; wave < sizes.size() && left > 0 && time_ms != 0; ++wave) {
     const std::int64_t hosts = std::min(left, sizes[wave] - begun);
     if (hosts <= 0) continue;
@@ -178,11 +183,11 @@ std::int64_t estimate_end(const RolloutState& state, const rollout::Snapshot& sn
   return left > 0 ? 0 : time_ms;
 }
 
-RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::Snapshot& snapshot) {
+RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snapshot) {
   using Outcome = RolloutState::Outcome;
   // A host that is not listed will never run, whatever the store has of it.
   const auto is_due = [&listed = state.plan.hosts](const RolloutHost& host) {
-    return host.state == ShownState::due &&
+    return host.state == ShownState::due && !CONCLAVE_PLANTED(due_host_ignored) &&
            (listed.empty() ||
             std::ranges::binary_search(listed, host.id, {}, &RolloutPlan::Host::id));
   };
@@ -197,43 +202,80 @@ RolloutState::Outcome outcome_in(const RolloutState& state, const rollout::Snaps
 
 // A pipeline's container may lack tzdata, and an upgrade may take a zone's name away. The operator
 // still has to see the hosts, and to be able to set other windows.
-std::vector<RolloutRefusal> shown_obstacles(const rollout::Snapshot& snapshot,
-                                            const Result<rollout::Windows>& windows,
-                                            std::int64_t now_ms) {
-  if (windows) return rollout::obstacles(snapshot, *windows, "", now_ms);
+std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
+                                            const Result<Windows>& windows, std::int64_t now_ms) {
+  if (windows) return obstacles(snapshot, *windows, "", now_ms);
   std::vector<RolloutRefusal> found =
-      rollout::obstacles(snapshot, rollout::Windows::parse({}, {}).value(), "", now_ms);
+      obstacles(snapshot, Windows::parse({}, {}).value(), "", now_ms);
   found.push_back({RolloutReason::window_closed,
                    "outside the windows, which cannot be read here: " + windows.error().message});
   return found;
 }
 
 // `services` is the answer to Capacity::request(). An operator's role may lack the right to it.
-void explain_capacity(RolloutState& state, const rollout::Snapshot& snapshot, Census& census,
+void explain_capacity(RolloutState& state, const Snapshot& snapshot, Census& census,
                       const Result<TxnResult>& services) {
   if (!services || state.plan.keep_up.empty()) return;
-  const rollout::Capacity capacity(state.plan.keep_up, snapshot.holders, *services);
+  const Capacity capacity(state.plan.keep_up, snapshot.holders, *services);
   state.instances_up = capacity.instances_up();
   std::optional<RolloutRefusal> lack = capacity.obstacle_for_all();
   for (const auto& [id, machine] : census.drain_hosts) {
     RolloutHost& host = census.of(id);
-    if (!lack && !host.holds_permit) lack = capacity.obstacle(machine);
+    if (!host.holds_permit) {
+      std::optional<RolloutRefusal> own = capacity.obstacle(machine);
+      if (!own) census.spared.insert(id);
+      if (!lack) lack = std::move(own);
+    }
     // A wrong --drain-host would otherwise switch keep-up off without a sign.
-    if (host.note.empty() && !machine.empty() && !capacity.knows(machine)) {
+    host.uncovered = !machine.empty() && !capacity.knows(machine);
+    if (host.uncovered && host.note.empty()) {
       host.note = "keep-up does not cover it, because no instance has an address at " + machine;
     }
   }
   if (lack) state.obstacles.push_back(*std::move(lack));
 }
 
-RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
-                      const std::vector<KeyValue>& kvs, const Result<TxnResult>& services,
-                      std::int64_t now_ms) {
-  const rollout::StoredPlan& plan = snapshot.plan.value();
-  const auto windows = rollout::Windows::parse(plan.terms.windows, plan.terms.blackouts);
-  snapshot.failures = rollout::failures_with_overdue(keys, snapshot, now_ms);
+// Fills in the hosts that none of the obstacles concerns.
+void find_admissible(RolloutState& state, const Snapshot& snapshot, const Census& census) {
+  if (state.obstacles.empty()) return;
+  const std::vector<std::string> canaries = canaries_due(snapshot);
+  const auto passes = [&](const std::string& id, RolloutReason reason) {
+    switch (reason) {
+      case RolloutReason::canaries_first:
+        return std::ranges::count(canaries, id) > 0;
+      case RolloutReason::wave_at_work:
+      case RolloutReason::soaking:
+      case RolloutReason::waves_over:
+      case RolloutReason::rechecking:
+        return snapshot.tally.past_first && census.begun.contains(id);
+      case RolloutReason::keep_up:
+        return census.spared.contains(id);
+      default:
+        return false;
+    }
+  };
+  const auto consider = [&](const std::string& id) {
+    const auto is_passed = [&](const RolloutRefusal& one) { return passes(id, one.reason); };
+    if (std::ranges::all_of(state.obstacles, is_passed)) state.admissible.push_back(id);
+  };
+  for (const RolloutHost& host : state.hosts) {
+    const bool may_ask = host.state == ShownState::waiting || host.state == ShownState::due;
+    if (may_ask && !host.held && host.note != kWaitsForZone) consider(host.id);
+  }
+  for (const std::string& canary : canaries) {
+    if (!census.hosts.contains(canary)) consider(canary);
+  }
+}
+
+}  // namespace
+
+RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<KeyValue>& kvs,
+                      const Result<TxnResult>& services, std::int64_t now_ms) {
+  const StoredPlan& plan = snapshot.plan.value();
+  const auto windows = Windows::parse(plan.terms.windows, plan.terms.blackouts);
+  snapshot.failures = failures_with_overdue(keys, snapshot, now_ms);
   RolloutState state{.name = keys.name,
-                     .plan = rollout::terms_of(snapshot),
+                     .plan = terms_of(snapshot),
                      .revision = snapshot.order_revision(),
                      .started_ms = plan.round,
                      .paused = plan.paused || !snapshot.restored.empty(),
@@ -241,7 +283,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
                      .obstacles = shown_obstacles(snapshot, windows, now_ms),
                      .local_zone = plan.local_zone};
   if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
-    state.wave = static_cast<int>(rollout::present_wave(sizes, snapshot.tally)) + 1;
+    state.wave = static_cast<int>(present_wave(sizes, snapshot.tally)) + 1;
   }
   Census census;
   // A standing plan keeps no record of who has asked.
@@ -253,7 +295,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
   take_waiters(census, keys, kvs, windows, now_ms, plan);
   take_holders(census, snapshot, now_ms);
   explain_capacity(state, snapshot, census, services);
-  if (plan.aborted) state.obstacles = {rollout::final_refusal(keys, snapshot, {}).value()};
+  if (plan.aborted) state.obstacles = {final_refusal(keys, snapshot, {}).value()};
   state.hosts.reserve(census.hosts.size());
   for (auto& [id, host] : census.hosts) {
     state.running += host.state <= ShownState::overdue ? 1 : 0;
@@ -268,6 +310,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
            std::tie(other.state, other.since_ms, other.id);
   });
   explain_full_zones(state, snapshot);
+  find_admissible(state, snapshot, census);
   state.outcome = outcome_in(state, snapshot);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
       state.plan.fleet > 0 && windows) {
@@ -277,7 +320,7 @@ RolloutState state_in(const rollout::Keys& keys, rollout::Snapshot snapshot,
   return state;
 }
 
-}  // namespace
+}  // namespace rollout
 
 std::string_view name_of(RolloutState::Outcome outcome) {
   static constexpr std::array<std::string_view, 5> kNames{"under_way", "succeeded", "some_failed",
@@ -302,8 +345,9 @@ Result<RolloutState> Rollout::status() const {
                                          ? Result<TxnResult>(TxnResult{})
                                          : session::commit(*store_, std::move(reads));
   if (!services && services.error().code != Errc::permission_denied) return services.error();
-  return state_in(keys, *std::move(snapshot), std::get<GetResult>(read->results.front()).kvs,
-                  services, store_->executor().wall_clock_ms());
+  return rollout::state_in(keys, *std::move(snapshot),
+                           std::get<GetResult>(read->results.front()).kvs, services,
+                           store_->executor().wall_clock_ms());
 }
 
 }  // namespace conclave

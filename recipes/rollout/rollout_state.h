@@ -75,6 +75,9 @@ struct RolloutHost {
   std::int64_t deadline_ms = 0;
   std::string address{};     // RolloutRequest::address
   bool never_asked = false;  // the plan lists it, and it has not asked for this version
+  // It waits or works under `keep_up`, but none of those services has an instance at its
+  // `drain_host`, so the rule does not hold it back. The `drain_host` may be wrong.
+  bool uncovered = false;
 };
 std::string_view name_of(RolloutHost::State state);
 
@@ -109,6 +112,9 @@ struct RolloutState {
   std::string local_zone{};  // as RolloutTerms::local_zone
   // For each of `plan.keep_up`. Empty: the user may not read those services.
   std::vector<std::int64_t> instances_up{};
+  // If there are obstacles: the hosts that may start all the same. These are canaries, hosts that
+  // try again in their wave, and waiting hosts that `keep_up` can spare.
+  std::vector<std::string> admissible{};
 };
 std::string_view name_of(RolloutState::Outcome outcome);
 

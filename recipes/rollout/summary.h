@@ -68,6 +68,15 @@ inline void add_rollout_findings(summary::Summary& out, const RolloutRecord& rol
     out.problem("failed", first_and_more(failed->id, state.failed, "has failed", "have failed"),
                 failed->since_ms);
   }
+  const auto uncovered = std::ranges::find(state.hosts, true, &RolloutHost::uncovered);
+  if (uncovered != state.hosts.end()) {
+    out.problem("uncovered",
+                first_and_more(uncovered->id,
+                               std::ranges::count(state.hosts, true, &RolloutHost::uncovered), "is",
+                               "are") +
+                    " exempt from --keep-up, because --drain-host matches no instance",
+                uncovered->since_ms);
+  }
   const auto silent = std::ranges::find(state.hosts, true, &RolloutHost::never_asked);
   if (silent != state.hosts.end()) {
     out.notice("never_asked", first_and_more(silent->id, rollout.never_asked(), "has never asked",

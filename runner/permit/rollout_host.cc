@@ -65,6 +65,11 @@ HostStep RolloutHostMachine::acquire() {
 }
 
 HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer, int signal) {
+  if (answer && answer->permit && answer->done_as_other_machine) {
+    host_.tell(options_.request.id +
+               " was done, but runs again as a new machine: its /etc/machine-id has changed, or it "
+               "has none and its --state-dir is new");
+  }
   if (answer && answer->permit) return begin(answer->permit.value(), signal);
   if (signal != 0) return exit(Outcome{.signal = signal});
   if (!answer) return exit(answer.error());
@@ -81,6 +86,12 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
     return exit(Error{Errc::refused, refusal.text});
   }
   if (!has_worked_) host_.tell(refusal.text);
+  if (!has_worked_ && answer->done_as_other_machine) {
+    host_.tell(
+        "that run had another state directory or host name; if this machine was re-imaged, "
+        "run: conclave rollout retry " +
+        options_.rollout + " " + options_.request.id);
+  }
   return exit(Outcome{});
 }
 

@@ -1,5 +1,8 @@
 """What a host of a rollout does about old state files, its instances and its recheck."""
+import re
 import shutil
+import subprocess
+from pathlib import Path
 
 from rig import PEERS
 from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
@@ -57,9 +60,23 @@ class OnConclaved(Fleet):
         self.ends(self.host("a"))
         self.order("retry", "a")
         self.ends(self.host("a"))
-        for directory in ("new", "a", "new"):
-            self.ends(self.host("a", NOTE, "--state-dir", directory))
+        # As if that run had been on an installation with another /etc/machine-id.
+        record = subprocess.check_output([CONCLAVE, "--endpoints", self.endpoints, "get", "+rollout/up/r/a",
+                                          "--print-value-only"], text=True)[:-1]
+        self.do("put", "+rollout/up/r/a", re.sub("machine=.*", "machine=a-1234abcd-0123456789abcdef", record))
+        for _ in range(2):
+            self.ends(self.host("a", NOTE, "--state-dir", "new"))
+        self.assertIn("a was done, but runs again as a new machine", self.recent())
         self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1"] * 3))
+
+    def test_a_fresh_state_directory_makes_a_new_machine_only_without_a_machine_id(self) -> None:
+        machine_id = Path("/etc/machine-id")
+        has_id = machine_id.exists() and len(machine_id.read_text()) >= 32
+        self.order("start", "--version", "v1")
+        for directory in ("first", "second", "third"):
+            self.ends(self.host("a", NOTE, "--state-dir", directory))
+        self.assertEqual(self.lines(), ["a v1"] * (1 if has_id else 3))
+        self.assertIn("run: conclave rollout retry up a" if has_id else "its --state-dir is new", self.recent())
 
     def test_instances_stay_drained_across_a_reboot_until_they_are_up(self) -> None:
         for name in ("web/a", "api/a", "old/a"):

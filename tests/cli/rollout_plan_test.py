@@ -2,10 +2,11 @@
 import os
 import shlex
 import shutil
+import subprocess
 from unittest import mock
 
 from rig import PEERS
-from rollout_test import BLOCK, NOTE, Fleet
+from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
 
 
 class OnConclaved(Fleet):
@@ -61,6 +62,32 @@ class OnConclaved(Fleet):
         self.assertIn("--drain-host", self.recent())
         self.order("set", "--keep-up", "none")
         self.ends(self.host("a"))
+
+    def test_start_warns_of_another_rollout_that_keeps_the_service_up(self) -> None:
+        self.do("rollout", "start", "kernel", "--version", "v1", "--keep-up", "web=1")
+        self.assertIn("the rollout kernel also keeps web up", self.order("start", "--keep-up", "web=1"))
+        self.assertNotIn("also keeps", self.order("set", "--keep-up", "api=1"))
+        self.do("rollout", "abort", "kernel")
+        self.assertNotIn("also keeps", self.order("set", "--keep-up", "web=1"))
+
+    def test_a_wrong_drain_host_is_a_problem_and_each_obstacle_is_named_once(self) -> None:
+        def overview() -> str:
+            return subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status"], capture_output=True,
+                                  text=True, timeout=120).stdout
+
+        for host in "ab":
+            self.announce(host)
+        self.assertIn("apart from a, nobody is admitted: canaries have to succeed first: a\n",
+                      self.order("start", "--version", "v1", "--keep-up", "web=1", "--canary", "a"))
+        self.assertNotIn("exempt", overview())
+        host = self.host("a", BLOCK, "--drain-host", "typo", "--drain-time", "0s")
+        self.until("its start", self.lines)
+        self.assertIn("a is exempt from --keep-up, because --drain-host matches no instance", overview())
+        self.assertIn("\n  nobody is admitted: canaries have to succeed first: a\n"
+                      "    also: wave 1 is full, and still at work\n"
+                      "    also: the limit of 1 at once is reached\n", self.order("status"))
+        (self.folder / "go").touch()
+        self.ends(host)
 
     def test_a_waiting_host_pauses_a_store_that_has_gone_back(self) -> None:
         def restart(restore: bool) -> None:

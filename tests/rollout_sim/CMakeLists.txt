@@ -7,7 +7,7 @@ conclave_test(rollout_sim_test
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
           ${rollout}/acquire_waiting.cc ${rollout}/capacity.cc ${rollout}/host_list.cc ${rollout}/snapshot.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
-          ${rollout}/plan.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
+          ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/permit/drain_machine.cc ${runner}/run_end.cc
   LINKS recipe_process conclave_registry conclave_semaphore absl::time

@@ -1,15 +1,19 @@
 // Orders of events that the simulation reaches only with many seeds.
 #include <chrono>
+#include <cstdint>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
+#include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/status.h"
 
 #include "tests/support/simulated/model_store.h"
 
@@ -41,7 +45,37 @@ class RareRolloutOrders : public testing::Test {
       }
     }
   }
+  // Asks once, as `--timeout 0` does, and reports `result` if the host is admitted.
+  bool runs(const RolloutRequest& request, const RolloutResult& result = {}) {
+    AcquireMachine asker("r", request, false, ++seed_);
+    asker.start({Instant(), kNowMs});
+    serve(asker, {Instant(), kNowMs});
+    const Snapshot at_work = snapshot(request.id);
+    if (at_work.own() == nullptr) return false;
+    Change end(keys_, at_work, kNowMs);
+    end.finish(*at_work.own(), result);
+    return commit(end.txn());
+  }
+  // What `rollout wait` goes by.
+  RolloutState::Outcome outcome() {
+    const TxnResult all =
+        *store_.txn({.success = {Get{.key = keys_.root, .range_end = prefix_end(keys_.root)}}});
+    return state_in(keys_, *Snapshot::read(keys_, "", all),
+                    std::get<GetResult>(all.results.at(0)).kvs, TxnResult{}, kNowMs)
+        .outcome;
+  }
+  // Runs `keeps_promise` on an empty store twice. It must be true only without the planted bug.
+  template <class Case>
+  void expect_broken_only_by(bool& bug, const Case& keeps_promise) {
+    const sim::ModelStore empty = store_;
+    EXPECT_TRUE(keeps_promise());
+    store_ = empty;
+    bug = true;
+    EXPECT_FALSE(keeps_promise());
+    bug = false;
+  }
 
+  std::uint64_t seed_ = 100;
   const Keys keys_{"r"};
   sim::ModelStore store_;
 };
@@ -143,6 +177,37 @@ TEST_F(RareRolloutOrders, AHostThatFindsTheWindowClosedHoldsNobodyUp) {
   // Its clock is set right.
   serve(wrong, {Instant(std::chrono::seconds(5)), kNowMs + 5000});
   EXPECT_EQ(snapshot().holders.size(), 2U);
+}
+
+TEST_F(RareRolloutOrders, ARolloutDoesNotSucceedWhileAHostIsDue) {
+  expect_broken_only_by(planted_bugs.due_host_ignored, [this] {
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .fleet = 1}})));
+    EXPECT_TRUE(runs({.id = "a"}, {RolloutResult::Kind::postponed}));
+    EXPECT_TRUE(runs({.id = "b"}));
+    const RolloutState::Outcome while_due = outcome();
+    EXPECT_TRUE(runs({.id = "a"}));
+    EXPECT_EQ(outcome(), RolloutState::Outcome::succeeded);
+    return while_due == RolloutState::Outcome::under_way;
+  });
+}
+
+TEST_F(RareRolloutOrders, ACanaryThatDoesNotWaitPassesThoseWhoWaitForIt) {
+  expect_broken_only_by(planted_bugs.canary_queues_last, [this] {
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .canaries = {"a"}}})));
+    AcquireMachine waiter("r", {.id = "b", .zone = "z"}, true, 1);
+    waiter.start({Instant(), kNowMs});
+    serve(waiter, {Instant(), kNowMs});
+    return runs({.id = "a", .zone = "z"});
+  });
+}
+
+TEST_F(RareRolloutOrders, ANewMachineIsDueButANewStateDirectoryIsNot) {
+  expect_broken_only_by(planted_bugs.new_machine_stays_done, [this] {
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+    EXPECT_TRUE(runs({.id = "a", .machine = "a-11111111-000000000000000a"}));
+    EXPECT_FALSE(runs({.id = "a", .machine = "a-11111111-000000000000000b"}));
+    return runs({.id = "a", .machine = "a-22222222-000000000000000c"});
+  });
 }
 
 }  // namespace

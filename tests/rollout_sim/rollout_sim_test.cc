@@ -1,3 +1,4 @@
+#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -95,7 +96,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, waiter_goes_first)},
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
-  ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size(),
+  constexpr std::size_t kInRareOrdersTest = 3;
+  ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + kInRareOrdersTest,
             sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);
   expect_bugs_found(1000, rollout_on(RolloutDay::calm), on_calm_days);

@@ -50,10 +50,18 @@ TEST(HostsFile, SaysWhatItAssumed) {
            {"Our hosts\n\nhost\nweb1\nweb2\n", "line 1: this line is above the header"},
            {"server\nweb1\nweb2\n", "line 1: 'server' is read as a header"},
            {"host,rack\nweb1,a\nweb2,b\n", "line 1: no column is named zone"},
-           {"web1,a\nweb2,b\n", "line 1: the file has no header"}}) {
+           {"computer,site\nweb2,b\n", "line 1: 'computer' is read as a host"},
+           {"web1,web2\nweb3,web4\n", "line 1: 'web2' looks like a host"}}) {
     const HostsFile file = parse_hosts_file(bytes).value();
     EXPECT_EQ(file.hosts.size(), 2U) << bytes;
     EXPECT_THAT(file.warnings, testing::ElementsAre(testing::StartsWith(warning)));
+  }
+}
+
+TEST(HostsFile, NeedsNoHeaderForNamesAndZones) {
+  for (const char* bytes :
+       {"web1,a\nweb2,b\n", "alpha east\nbeta west\n", "db east\nweb1 east\n"}) {
+    EXPECT_THAT(parse_hosts_file(bytes).value().warnings, testing::IsEmpty()) << bytes;
   }
 }
 

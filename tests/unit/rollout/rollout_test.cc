@@ -255,11 +255,40 @@ TEST_F(RolloutTest, ABrokenHostPassesARetryAndTheStatusSaysThatItIsNotCovered) {
   EXPECT_TRUE(rollout.status().value().hosts.at(0).note.starts_with("keep-up does not cover it"));
 }
 
+TEST_F(RolloutTest, TheStatusNamesTheHostsThatNoObstacleConcerns) {
+  using Ids = std::vector<std::string>;
+  start({.version = "1", .limit = {3}, .waves = {{1}, {2}}, .canaries = {"a"}});
+  EXPECT_EQ(rollout.status().value().admissible, Ids{"a"});
+  order(Order::pause);
+  EXPECT_EQ(rollout.status().value().admissible, Ids{});
+  order(Order::resume);
+  const RolloutPermit canary = ask("a").permit.value();
+  EXPECT_EQ(rollout.status().value().admissible, Ids{});
+  rollout.finish(canary, {}).value();
+  upgrade("b");
+  order(Order::retry, "b");
+  EXPECT_EQ(rollout.status().value().admissible, Ids{"b"});
+
+  announce("a", "a");
+  start({.version = "2", .keep_up = {{"web", 1}}});
+  for (const std::string id : {"a", "b"}) {
+    apply(
+        Put{.key = keys.gate + id, .value = rollout::Waiter{.id = id, .drain_host = id}.encode()});
+  }
+  EXPECT_EQ(rollout.status().value().admissible, Ids{"b"});
+}
+
+TEST(RolloutMachines, GoByTheMachineIdOrElseByTheStateDirectory) {
+  using rollout::is_same_machine;
+  EXPECT_TRUE(is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_FALSE(is_same_machine("db-9a3f01c3-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_FALSE(is_same_machine("db-0-0123456789abcdee", "db-0-0123456789abcdef"));
+}
+
 TEST(RolloutMachines, StayTheSameWhenTheHostIsRenamed) {
   EXPECT_TRUE(
       rollout::is_same_machine("web-1-9a3f01c2-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
-  EXPECT_FALSE(
-      rollout::is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_TRUE(rollout::is_same_machine("web-1-0-0123456789abcdef", "db-0-0123456789abcdef"));
   EXPECT_FALSE(rollout::is_same_machine("east-1-a", "west-1-a"));
   EXPECT_FALSE(rollout::is_same_machine("00000001-0000-1000-8000-0123456789ab",
                                         "00000002-0000-1000-8000-0123456789ab"));
