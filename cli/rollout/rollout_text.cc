@@ -89,12 +89,8 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   return text;
 }
 
-// A host at work often fills the wave and the limit at once, and uses up the spare instances. These
-// reasons are added to the one before. All others keep the whole phrase, which scripts look for.
+// Each reason has the whole phrase, because scripts look for it.
 std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) {
-  const bool is_routine = why.reason == RolloutReason::wave_at_work ||
-                          why.reason == RolloutReason::full || why.reason == RolloutReason::keep_up;
-  if (is_routine && &why != &state.obstacles.front()) return "  also: " + why.text;
   std::string line = "nobody is admitted: " + why.text;
   if (state.admissible.empty()) return line;
   return "apart from " + some_host_names(state.admissible) + ", " + line;

@@ -84,8 +84,8 @@ class OnConclaved(Fleet):
         self.until("its start", self.lines)
         self.assertIn("a is exempt from --keep-up, because --drain-host matches no instance", overview())
         self.assertIn("\n  nobody is admitted: canaries have to succeed first: a\n"
-                      "    also: wave 1 is full, and still at work\n"
-                      "    also: the limit of 1 at once is reached\n", self.order("status"))
+                      "  nobody is admitted: wave 1 is full, and still at work\n"
+                      "  nobody is admitted: the limit of 1 at once is reached\n", self.order("status"))
         (self.folder / "go").touch()
         self.ends(host)
 
