@@ -110,6 +110,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
                                             .identity = joined(identity, "\n")},
                                   .check = *check,
                                   .priority_from = lines["priority-from"]};
+  request.candidate.insists_on_clean_up = has_folder || arguments.has("max-lag");
   if (arguments.has("max-lag")) {
     request.candidate.max_lag = arguments.number("max-lag");
     if (request.candidate.max_lag < 0) return wrong_election_flag("--max-lag must not be negative");

@@ -319,8 +319,9 @@ class Election {
   static Result<std::vector<TermRecord>> history(Store& store, const std::string& name);
 
   // Makes the cluster forget the absent candidates with this value, so that nobody waits for them.
-  // The mark stays. Returns their number. Errors: not_found: none is remembered; would_block: the
-  // candidate is running; those of a transaction.
+  // Returns their number. The history and the mark stay, unless no other candidate is running or
+  // remembered and the election is not paused. Errors: not_found: none is remembered; would_block:
+  // the candidate is running; those of a transaction.
   static Result<int> forget(Store& store, const std::string& name, const std::string& value);
 
   // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with

@@ -193,10 +193,18 @@ Result<int> Election::forget(Store& store, const std::string& name, const std::s
                  value + " is running, or its lease has not expired yet; stop it first"};
   }
   if (count == 0) return Error{Errc::not_found, name + " remembers no candidate " + value};
-  // The record may have the only copy of the last leader's position.
   txn.compares.push_back(modified_at(keys.memory, snapshot.memory_revision));
-  txn.success.emplace_back(
-      snapshot.observe(snapshot.memory, session::wall_clock_ms()).put(keys.memory));
+  const bool is_idle =
+      snapshot.queue.empty() && snapshot.ineligible.empty() && !snapshot.memory.pause;
+  if (is_idle && count == std::ssize(snapshot.records)) {
+    for (const std::string& key : {keys.memory, keys.request, keys.given}) {
+      txn.success.emplace_back(Delete{.key = key});
+    }
+  } else {
+    // The record may have the only copy of the last leader's position.
+    txn.success.emplace_back(
+        snapshot.observe(snapshot.memory, session::wall_clock_ms()).put(keys.memory));
+  }
   const Result<TxnResult> done = session::commit(store, std::move(txn));
   if (!done) return done.error();
   return done->succeeded ? count : forget(store, name, value);

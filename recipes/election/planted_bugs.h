@@ -62,6 +62,18 @@ struct PlantedBugs {
   bool promotes_in_pause = false;
   // A pause ends without force although its leader has no process.
   bool resumes_without_leader = false;
+  // A paused leader's key is moved back to its session before the guardian has a deadline.
+  bool resumes_unguarded = false;
+  // The maximum lag also holds back a candidate that an operator has forced.
+  bool ignores_force = false;
+  // A leader steps down for the next in the queue, although another is better.
+  bool steps_down_to_next = false;
+  // The last leader's record is pruned like any other.
+  bool prunes_last_leader = false;
+  // Any number of absent candidates is remembered.
+  bool keeps_all_records = false;
+  // A running follow hook breaks no tie.
+  bool ignores_running_follow_hook = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -15,10 +15,11 @@ namespace {
 // Calls bind() or connect(). The name is abstract, so it ends with its process and needs no
 // directory. Its hash is FNV-1a, which stays the same from one release to the next.
 template <class Call>
-UniqueFd local_socket(const std::string& purpose, const std::string& identity, Call call) {
+UniqueFd demotion_socket(const std::string& identity, Call call) {
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const unsigned char byte : identity) hash = (hash ^ byte) * 0x100000001b3;
-  const std::string name = "conclave-" + purpose + "-" + std::to_string(hash);
+  const std::string name =
+      "conclave-demotion-" + std::to_string(::geteuid()) + "-" + std::to_string(hash);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::ranges::copy(name, address.sun_path + 1);
@@ -26,11 +27,6 @@ UniqueFd local_socket(const std::string& purpose, const std::string& identity, C
   UniqueFd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (call(socket.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) socket.reset();
   return socket;
-}
-
-template <class Call>
-UniqueFd demotion_socket(const std::string& identity, Call call) {
-  return local_socket("demotion-" + std::to_string(::geteuid()), identity, call);
 }
 
 UniqueFd if_of_this_user(UniqueFd socket) {
@@ -44,12 +40,6 @@ UniqueFd if_of_this_user(UniqueFd socket) {
 }
 
 }  // namespace
-
-// The user and the endpoints are no part of the name: it is safe to mistake another candidate for
-// this one, but not to overlook a process that leads.
-UniqueFd mark_as_running(const std::string& election, const std::string& value) {
-  return local_socket("candidate", election + '\n' + value, ::bind);
-}
 
 UniqueFd listen_for_next_process(const std::string& identity) {
   UniqueFd listener = demotion_socket(identity, ::bind);

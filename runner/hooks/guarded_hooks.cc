@@ -34,6 +34,7 @@ bool GuardedHooks::order(const election::Order& order, Instant valid_until,
   const HookRequest request = order.kind == Kind::lead     ? HookRequest::lead
                               : order.kind == Kind::stop   ? HookRequest::stop
                               : order.kind == Kind::follow ? HookRequest::follow
+                              : order.kind == Kind::guard  ? HookRequest::guard
                               : order.kind == Kind::let_go ? HookRequest::let_go
                                                            : HookRequest::wait;
   told_until_ = {};
@@ -48,8 +49,9 @@ void GuardedHooks::extend(Instant valid_until) {
   if (send(HookRequest::extend, body)) told_until_ = valid_until;
 }
 
-void GuardedHooks::adopt_demotion(Environment environment) {
-  send(HookRequest::adopt, {.environment = std::move(environment)});
+void GuardedHooks::adopt_demotion(Environment environment, bool insists) {
+  send(insists ? HookRequest::adopt : HookRequest::try_demotion,
+       {.environment = std::move(environment)});
 }
 
 void GuardedHooks::pass_signal(int signal) {

@@ -54,7 +54,8 @@ class GuardedHooks {
   // is gone, or the environment is too large.
   bool order(const election::Order& order, Instant valid_until, Environment environment);
   void extend(Instant valid_until);
-  void adopt_demotion(Environment environment);
+  // `insists`: see election::Order.
+  void adopt_demotion(Environment environment, bool insists);
   // To the command, if it runs.
   void pass_signal(int signal);
 
@@ -81,9 +82,5 @@ class GuardedHooks {
 // it could hit the caller's term. Blocks until the attempt that is under way has ended, or
 // `cancel_fd` is readable; that leaves the demotion where it is.
 bool take_over_demotion(const std::string& identity, int cancel_fd);
-
-// Marks this process as the one that runs that candidate on this host, for as long as the returned
-// descriptor is open. It is invalid if another process has the mark. Call it after the last fork.
-UniqueFd mark_as_running(const std::string& election, const std::string& value);
 
 }  // namespace conclave::runner

@@ -74,7 +74,9 @@ class HookGuardian {
     const std::string& bytes = *packet;
     if (bytes.empty()) {
       connection_.reset();
-      if (machine_.is_demotion_due()) listener_ = listen_for_next_process(setting_.identity);
+      if (machine_.is_demotion_due() && machine_.insists()) {
+        listener_ = listen_for_next_process(setting_.identity);
+      }
       machine_.abandon(BootClock::now());
       return true;
     }
@@ -105,8 +107,13 @@ class HookGuardian {
         if (command_) command_->extend(valid_until_);
         return machine_.extend(now, valid_until_);
       case HookRequest::adopt:
+      case HookRequest::try_demotion:
         of_term_ = std::move(body.environment);
-        return machine_.adopt_demotion(now);
+        return machine_.adopt_demotion(now, request == HookRequest::adopt);
+      case HookRequest::guard:
+        // An order that only moves the deadline may lack the key.
+        if (!machine_.is_demotion_due()) of_term_ = std::move(body.environment);
+        return machine_.guard(now, body.valid_until);
       case HookRequest::let_go:
         return machine_.let_go(now);
       case HookRequest::signal:

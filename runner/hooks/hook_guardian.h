@@ -12,7 +12,18 @@ namespace conclave::runner {
 // A packet to the hook guardian is a HookRequest, a StopReason, the serial of the latest order, and
 // a ToGuardian, whose kind means nothing. A packet from it is an election::Report, the latest
 // serial that it has read, and a CommandEnd. All but the last part of a packet are one byte each.
-enum class HookRequest : std::uint8_t { lead, stop, follow, wait, extend, adopt, let_go, signal };
+enum class HookRequest : std::uint8_t {
+  lead,
+  stop,
+  follow,
+  wait,
+  extend,
+  adopt,
+  try_demotion,
+  guard,
+  let_go,
+  signal
+};
 
 [[noreturn]] void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
                                     std::span<char> command_line);

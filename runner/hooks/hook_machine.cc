@@ -6,9 +6,15 @@
 #include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {
+namespace {
+
+constexpr int kAttemptsWithoutInsisting = 3;
+
+}  // namespace
 
 void HookMachine::lead(Instant now, Instant valid_until) {
   term_ = Term::due;
+  demotes_silently_ = false;
   urgency_ = Urgency::patient;
   // A lost turn is valid until the earliest Instant; subtracting a margin from that would overflow.
   valid_until_ = std::max(valid_until, Instant{});
@@ -38,7 +44,22 @@ void HookMachine::follow(Instant now, bool is_due) {
   advance(now);
 }
 
-void HookMachine::adopt_demotion(Instant now) {
+void HookMachine::guard(Instant now, Instant valid_until) {
+  if (term_ == Term::none) {
+    term_ = Term::guarded;
+    urgency_ = Urgency::patient;
+    demotion_due_ = demotes_silently_ = true;
+    stop_following();
+    forget_failures();
+  }
+  if (term_ == Term::guarded) valid_until_ = valid_until;
+  report(election::Report::guarded);
+  advance(now);
+}
+
+void HookMachine::adopt_demotion(Instant now, bool insists) {
+  attempts_left_ = insists ? 0 : kAttemptsWithoutInsisting;
+  demotes_silently_ = false;
   term_ = Term::stopping;
   urgency_ = Urgency::lost;
   demotion_due_ = true;
@@ -49,16 +70,20 @@ void HookMachine::adopt_demotion(Instant now) {
 
 void HookMachine::let_go(Instant now) {
   // A command must never run without a deadline.
-  if (term_ == Term::leading && !command_) {
+  if ((term_ == Term::leading && !command_) || term_ == Term::guarded) {
     report(election::Report::let_go);
     if (CONCLAVE_PLANTED(keeps_deadline_in_pause)) return advance(now);
     term_ = Term::none;
     demotion_due_ = false;
+  } else if (demotes_silently_) {
+    report(election::Report::let_go);
   }
   advance(now);
 }
 
 void HookMachine::abandon(Instant now) {
+  // The candidate's next process makes its own attempts.
+  attempts_left_ = std::min(attempts_left_, 1);
   stop_following();
   begin_stop(Urgency::orderly);
   advance(now);
@@ -94,6 +119,15 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
   if (job == HookJob::follow && !follows_newest_) return;
   if (job == HookJob::demote && CONCLAVE_PLANTED(failed_demotion_counts)) succeeded = true;
   (job == HookJob::follow ? following_due_ : demotion_due_) = !succeeded;
+  if (job == HookJob::demote && !insists()) {
+    attempts_left_ = succeeded ? 0 : attempts_left_ - 1;
+    if (!succeeded && attempts_left_ == 0) {
+      term_ = Term::none;
+      demotion_due_ = false;
+      forget_failures();
+      return report(Report::demotion_given_up);
+    }
+  }
   if (succeeded) {
     forget_failures();
     if (job == HookJob::follow) report(Report::followed);
@@ -128,6 +162,7 @@ void HookMachine::advance(Instant now) {
   if (term_ == Term::stopping) wind_down(now);
   if (!hook_ && term_ == Term::due) {
     term_ = Term::promoting;
+    forget_failures();
     demotion_due_ = true;
     hook_ = start(HookJob::promote, now + rules_.timeout);
   }
@@ -149,7 +184,8 @@ void HookMachine::wind_down(Instant now) {
   if (hook_ && hook_->job == HookJob::promote)
     force(*hook_, hurries ? Kind::kill : Kind::terminate);
   // The candidate gives its key up when it hears of the failure, so the command must be gone.
-  if (demotion_due_ && has_failed_ && !command_ && !std::exchange(told_failure_, true)) {
+  if (demotion_due_ && has_failed_ && insists() && !command_ &&
+      !std::exchange(told_failure_, true)) {
     report(election::Report::demotion_failed);
   }
   if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {
@@ -177,6 +213,11 @@ void HookMachine::force(Running& running, HookAction::Kind kind) {
 }
 
 void HookMachine::report(election::Report what) {
+  using election::Report;
+  if (demotes_silently_ &&
+      (what == Report::out_of_time || what == Report::demotion_failed || what == Report::demoted)) {
+    return;
+  }
   actions_.push_back({.kind = HookAction::Kind::report, .report = what});
 }
 

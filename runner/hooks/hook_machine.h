@@ -54,7 +54,10 @@ class HookMachine {
   // this terminates an attempt to follow the former leader.
   void follow(Instant now, bool is_due);
   // Another process has left a demotion undone. Ends with Report::demoted, as a term does.
-  void adopt_demotion(Instant now);
+  // `insists`: see election::Order.
+  void adopt_demotion(Instant now, bool insists = true);
+  // See election::Order::Kind::guard.
+  void guard(Instant now, Instant valid_until);
   // The election is paused. The term ends without a demotion, unless the demotion has begun.
   void let_go(Instant now);
   // The candidate's process is gone.
@@ -66,10 +69,11 @@ class HookMachine {
   std::vector<HookAction> take_actions();
   Instant timer() const { return wake_at_; }
   bool is_demotion_due() const { return demotion_due_; }
+  bool insists() const { return attempts_left_ == 0; }
   bool runs_nothing() const { return !hook_ && !command_; }
 
  private:
-  enum class Term : std::uint8_t { none, due, promoting, leading, stopping };
+  enum class Term : std::uint8_t { none, guarded, due, promoting, leading, stopping };
   enum class Urgency : std::uint8_t { patient, orderly, urgent, lost };
   struct Running {
     HookJob job;
@@ -102,6 +106,10 @@ class HookMachine {
   std::optional<Running> hook_;
   std::optional<Running> command_;
   bool demotion_due_ = false;
+  int attempts_left_ = 0;  // of the demotion that is due; 0: there is no limit
+  // From guard() until the next term. The candidate awaits no demotion then, and a report of one
+  // could cross its next order.
+  bool demotes_silently_ = false;
   bool following_due_ = false;
   bool follows_newest_ = false;  // the hook that runs is about the present leader
 

@@ -99,8 +99,6 @@ class ElectionPolicy final : CandidacyPort {
       if (config.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
-    UniqueFd mark = mark_as_running(name_, config.value);
-    config.is_only_process = mark.valid();
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
     to_core([listener = listener()](CandidateCore& core) { core.start(listener); });
@@ -112,8 +110,6 @@ class ElectionPolicy final : CandidacyPort {
       if (finished_) return outcome(*finished_);
       attend_hooks();
       checks_->expect(candidacy_.expectation());
-      // The other process may have ended, and a third one must then find this one.
-      if (!mark.valid()) mark = mark_as_running(name_, request_.candidate.value);
       if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
       supervisor_.sleep(extend_interval_for(options_.ttl),
                         {calls_->fd(), hooks_ ? hooks_->fd() : -1});
@@ -126,7 +122,8 @@ class ElectionPolicy final : CandidacyPort {
   }
 
   bool order_hooks(const Order& order) override {
-    const Instant valid_until = order.kind == Order::Kind::lead ? turn_->valid_until() : Instant{};
+    const Instant valid_until =
+        order.kind == Order::Kind::lead ? turn_->valid_until() : order.valid_until;
     const bool is_sent = hooks_.value().order(order, valid_until, variables(order));
     if (order.kind == Order::Kind::follow) {
       followed_ = order.fence;
@@ -135,7 +132,7 @@ class ElectionPolicy final : CandidacyPort {
     return is_sent;
   }
   void adopt_demotion(const Order& term) override {
-    hooks_.value().adopt_demotion(variables(term));
+    hooks_.value().adopt_demotion(variables(term), term.insists);
   }
   void pass_signal(int signal) override {
     if (hooks_) hooks_->pass_signal(signal);

@@ -53,6 +53,7 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   config.remembers = is_remembered(request);
   config.has_follow_hook = !request.hooks.on_follower.empty();
   config.cleans_up = !request.hooks.on_demote.empty();
+  config.has_guardian = has_hook_guardian;
   config.may_pause = config.remembers && options.command.empty();
   config.ttl = options.ttl;
   config.requeue_delay = requeue_delay(options.ttl);

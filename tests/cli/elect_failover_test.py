@@ -108,23 +108,59 @@ class OnConclaved(Candidates):
         self.sees(f"{A} follow {B}")
         self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "follow"])
 
-    def test_the_next_process_finishes_the_demotion_of_one_killed_with_its_guardians(self) -> None:
-        self.ttl = 600
-        leader = self.stand(A)
+    def crash_as_leader(self, *flags: object) -> None:
+        """Kills A's process with its guardians, and leaves its key to expire."""
+        self.ttl = 5
+        leader = self.stand(A, *flags)
         self.serves("db", A)
         processes = family(leader.pid)
-        for how in (signal.SIGSTOP, signal.SIGKILL):
-            for process in processes:
-                os.kill(process, how)
+        for process in processes:
+            os.kill(process, signal.SIGSTOP)
+        # Children go first, because the kernel continues a stopped process group that loses its parent.
+        for process in reversed(processes):
+            os.kill(process, signal.SIGKILL)
         leader.wait()
-        self.stand(A)
+
+    def test_the_next_process_finishes_the_demotion_of_one_killed_with_its_guardians(self) -> None:
+        flags = ("--max-lag", 0, "--priority-from", "echo 1")
+        self.crash_as_leader(*flags)
+        self.touch(f"{A}.demote.fails")
+        self.stand(A, *flags)
+        self.sees(f"{A} demote begins", 4)
+        self.assertEqual(len(self.events(f"{A} lead begins")), 1)
+        self.remove(f"{A}.demote.fails")
         self.sees(self.events(f"{A} lead {A}")[0].replace("lead", "demote"))  # with that term's fence
+        self.sees(f"{A} lead {A}", 2)
+
+    def test_a_command_line_of_release_0_2_goes_on_if_that_demotion_fails(self) -> None:
+        self.crash_as_leader()
+        self.touch(f"{A}.demote.fails")
+        self.stand(A)
+        self.sees(f"{A} lead {A}", 2)
+        self.assertEqual(self.events(f"{A} demote"), [f"{A} demote begins"] * 3)
+        self.assertIn("going on without that demotion", self.recent())
+        self.assertFalse(self.shown("elect", "db", "--history")["terms"][0]["demoted"])
 
     def test_a_second_process_does_not_demote_the_first_ones_service(self) -> None:
-        self.pair()
+        first = self.stand(A)
+        self.serves("db", A)
         self.stand(A)
         self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(A) == 2)
         self.assertEqual(self.events(f"{A} demote"), [])
+        first.terminate()
+        self.sees(f"{A} lead {A}", 2)
+        self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "lead"])
+
+    def test_forgetting_the_last_candidate_leaves_no_key(self) -> None:
+        candidates = self.pair()
+        self.do("elect", "db", "--step-down")
+        for process in candidates:
+            process.terminate()
+            self.assertEqual(process.wait(), 0)
+        self.do("elect", "db", "--forget", A)
+        self.assertIn(B, self.output("elect", "db", "--history"))
+        self.do("elect", "db", "--forget", B)
+        self.assertEqual(self.ask("get", "", "--prefix").stdout, "")
 
     def test_bad_input(self) -> None:
         for words in ((A, "--max-lag", "1"), (A, "--max-lag", "-1", "--priority-from", "true"), (A, "--force"),

@@ -10,7 +10,7 @@ import urllib.request
 from typing import Any
 
 from console_rig import ConsoleRig, ask, fields
-from rig import BIN, PEERS, Rig
+from rig import BIN, PEERS, Process, Rig
 
 
 class Command(ConsoleRig):
@@ -51,6 +51,24 @@ class Command(ConsoleRig):
                             'job_last_success_timestamp_seconds{name="cleanup"}': shown["jobs"][0]["last_success_ms"] // 1000,
                             "problems": 8}.items():
             self.assertEqual(float(metrics[f"conclave_{name}"]), value, name)
+
+        def election_shows(**gauges: int) -> None:
+            lines = {f'conclave_election_{name}{{name="master"}} {value}' for name, value in gauges.items()}
+            self.until(str(gauges), lambda: lines <= set(ask(self.console_port, "/metrics")[1].splitlines()))
+
+        def stand(value: str, position: int, follow: str) -> Process:
+            return self.conclave("elect", "master", value, "--stay", "--max-lag", 10, "--priority-from", f"echo {position}",
+                                 "--on-follower", follow)
+        stand("leader", 1000, "true")
+        election_shows(has_leader=1, paused=0, failing_followers=0, held_candidates=0, absent_candidates=0, successor_lag=0)
+        stand("behind", 700, "true")
+        stand("failing", 600, "false")
+        leaving = stand("leaving", 900, "true")
+        election_shows(paused=0, failing_followers=1, held_candidates=3, absent_candidates=0, successor_lag=100)
+        leaving.terminate()
+        election_shows(paused=0, failing_followers=1, held_candidates=2, absent_candidates=1, successor_lag=300)
+        self.do("elect", "master", "--pause")
+        election_shows(paused=1)
 
     def test_status_fits_a_screen_and_follows_the_store(self) -> None:
         self.put_all({f"+svc/s{number}/a/instance": fields(address="10.0.0.1:80") for number in range(100)})

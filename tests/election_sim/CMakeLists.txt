@@ -15,5 +15,6 @@ if(CONCLAVE_SANITIZE)
 endif()
 
 add_test(NAME election_sim_long COMMAND election_sim_test --gtest_filter=*HoldsUnderFaults)
-set_tests_properties(election_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+# A seed of FailoverSimulation takes about 0.6 s in an unoptimised build.
+set_tests_properties(election_sim_long PROPERTIES TIMEOUT 10800 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")

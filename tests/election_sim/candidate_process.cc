@@ -151,6 +151,7 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
     case Order::Kind::wait:
     case Order::Kind::clean_up:
     case Order::Kind::let_go:
+    case Order::Kind::guard:
       break;
   }
   executor_.post([this, order] { candidacy_ ? candidacy_->on_order(order) : work(); });

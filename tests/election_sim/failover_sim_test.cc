@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <cstdint>
+#include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -179,6 +181,134 @@ TEST(FailoverSimulation, OneLeaderRemainsIfAnotherIsElectedBeforeAPauseIsWritten
       EXPECT_EQ(replica.source, &replica == paused ? nullptr : paused);
     }
   }
+}
+
+// For a directed case: it passes on a few seeds, and finds each of the bugs.
+void expect_rule_holds(const SeedRun& run, const std::vector<PlantedBug>& bugs) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    for (const auto& violation : run(seed).violations) ADD_FAILURE() << violation;
+  }
+  expect_bugs_found(3, run, bugs);
+}
+
+TEST(FailoverSimulation, TheGuardianHasADeadlineBeforeAPausedKeyIsTakenBack) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt);
+    simulation.set_paused(true);
+    const ReplicaProcess& process = *simulation.leader()->process;
+    EXPECT_FALSE(process.is_guarded());
+    simulation.set_paused(false, 0s);
+    for (int step = 0; step < 10000 && simulation.snapshot().memory.pause; ++step) {
+      simulation.advance(100us);
+    }
+    EXPECT_FALSE(simulation.snapshot().memory.pause);
+    if (!process.is_guarded()) simulation.fail("the key can expire without a demotion");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, resumes_unguarded), "without a demotion"}});
+}
+
+TEST(FailoverRules, AGuardedServiceIsDemotedAtItsDeadlineOrWhenItsCandidateDies) {
+  using runner::HookAction;
+  const Instant start = Instant{} + 1h;
+  const std::vector<HookAction> demotes = {{.job = runner::HookJob::demote}};
+  for (const bool dies : {false, true}) {
+    for (const bool stays_paused : {false, true}) {
+      runner::HookMachine hooks({.ttl = 10s, .timeout = 1min, .demotion_timeout = 1min});
+      hooks.guard(start, start + 10s);
+      if (stays_paused) hooks.let_go(start);
+      EXPECT_EQ(hooks.take_actions().at(0).report, election::Report::guarded);
+      dies ? hooks.abandon(start + 1s) : hooks.on_timer(start + 8500ms);
+      EXPECT_EQ(hooks.take_actions(), stays_paused ? std::vector<HookAction>() : demotes);
+    }
+  }
+}
+
+TEST(FailoverSimulation, ForceOverridesTheMaximumLagAndSetsANewMark) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(15);
+    simulation.stop_checking();
+    const Replica& chosen = simulation.replica_at(2);
+    for (Replica& replica : simulation.replicas()) replica.source = nullptr;
+    simulation.advance(8s);
+    simulation.fail_over(2s);
+    EXPECT_EQ(simulation.leader(), nullptr);
+    const election::Rank mark = simulation.snapshot().memory.mark();
+    simulation.force_to_lead(chosen);
+    simulation.advance(2s);
+    if (simulation.leader() != &chosen) simulation.fail("the forced candidate does not lead");
+    if (simulation.snapshot().memory.mark() >= mark) simulation.fail("the old mark stays");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_force), "does not lead"}});
+}
+
+TEST(FailoverSimulation, ALeaderStepsDownForTheBestOtherCandidate) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt);
+    simulation.replica_at(1).source = nullptr;
+    const Replica& best = simulation.replica_at(2);
+    simulation.advance(3s);
+    simulation.step_down();
+    simulation.advance(2s);
+    if (simulation.leader() != &best) simulation.fail("the best candidate does not lead");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, steps_down_to_next), "does not lead"}});
+}
+
+TEST(FailoverSimulation, RemembersFiftyAbsentCandidatesAndTheLastLeader) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt);
+    Replica& last = *simulation.leader();
+    for (Replica& replica : simulation.replicas()) replica.healthy = &replica == &last;
+    simulation.advance(2s);
+    last.is_retired = true;
+    last.process->kill();
+    simulation.advance(200ms);
+    // The last leader's record is now the oldest of all.
+    for (int i = 0; i < 55; ++i) simulation.remember_absentee("absent-" + std::to_string(i));
+    simulation.advance(6s);
+    const auto& records = simulation.snapshot().records;
+    if (!records.contains(election::candidate_id(last.config.value, last.config.process.host))) {
+      simulation.fail("the last leader is forgotten");
+    }
+    if (records.size() != 3 + 50 || records.contains("absent-4")) {
+      simulation.fail("others than the newest 50 absentees are remembered");
+    }
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, prunes_last_leader), "last leader"},
+                          {PLANTED_BUG(election, keeps_all_records), "newest 50"}});
+}
+
+TEST(FailoverSimulation, ARunningFollowHookBreaksATie) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt);
+    Replica& busy = simulation.replica_at(1);
+    Replica& ready = simulation.replica_at(2);
+    busy.follow_time = 1h;
+    // A follower that recovers runs its hook again, and goes to the end of the queue.
+    for (Replica* replica : {&busy, &ready}) {
+      for (const bool healthy : {false, true}) {
+        replica->healthy = healthy;
+        simulation.advance(2s);
+      }
+    }
+    busy.source = ready.source = nullptr;
+    busy.position = ready.position;
+    simulation.advance(2s);
+    EXPECT_EQ(&simulation.replica_at(1), &busy);
+    simulation.fail_over(2s);
+    if (simulation.leader() != &ready) simulation.fail("the busy follower wins the tie");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_running_follow_hook), "wins the tie"}});
 }
 
 TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {

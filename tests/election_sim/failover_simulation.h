@@ -82,7 +82,7 @@ class FailoverSimulation final : public Simulation {
                                       .remembers = true,
                                       .has_follow_hook = true,
                                       .cleans_up = true,
-                                      .is_only_process = world.chance(1, 2),
+                                      .has_guardian = true,
                                       .may_pause = true,
                                       .never_leads = i == 2 && world.chance(1, 5),
                                       .max_lag = max_lag,
@@ -144,12 +144,25 @@ class FailoverSimulation final : public Simulation {
   std::deque<Replica>& replicas() { return replicas_; }
   const election::Snapshot& snapshot() const { return checker_.snapshot(); }
   void step_down() { befall(Incident::step_down, replicas_.front()); }
+  void force_to_lead(const Replica& replica) {
+    operate<election::HandOverMachine>(
+        election::HandOverConfig{
+            .name = kElectionName, .successor = replica.config.value, .force = true},
+        [](const Result<HandOver>&) {});
+  }
+  Replica& replica_at(std::size_t place) {
+    return replicas_.at(static_cast<std::size_t>(snapshot().queue.at(place).kv.value.back() - '0'));
+  }
+  void remember_absentee(const std::string& name) {
+    const election::Entry record{.process = {.label = name, .host = name}, .candidate = name};
+    apply(Put{.key = election::Keys(kElectionName).records + name, .value = record.encode()});
+  }
   // The checker does not hear of it, because these tests break a pause on purpose.
-  void set_paused(bool paused) {
+  void set_paused(bool paused, Duration wait = 1s) {
     operate<election::PauseMachine>(
         election::PauseConfig{.name = kElectionName, .resumes = !paused},
         [](const Result<PauseChange>& change) { EXPECT_TRUE(change); });
-    advance(1s);
+    advance(wait);
   }
   void wipe() { lose_store(true); }
   // It leads as etcdctl does, once it is the head of the queue.

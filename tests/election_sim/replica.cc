@@ -78,14 +78,15 @@ bool ReplicaProcess::order_hooks(const Order& order) {
     order_ = order;
     if (order.kind == Kind::lead) return hooks_.lead(now, turn_->valid_until());
     if (order.kind == Kind::stop) return hooks_.stop(now, order.reason);
+    if (order.kind == Kind::guard) return hooks_.guard(now, order.valid_until);
     if (order.kind == Kind::let_go) return hooks_.let_go(now);
     hooks_.follow(now, order.kind == Kind::follow);
   });
   return true;
 }
 
-void ReplicaProcess::adopt_demotion(const Order&) {
-  drive([this](Instant now) { hooks_.adopt_demotion(now); });
+void ReplicaProcess::adopt_demotion(const Order& term) {
+  drive([this, insists = term.insists](Instant now) { hooks_.adopt_demotion(now, insists); });
 }
 
 void ReplicaProcess::drive(std::function<void(Instant now)> tell) {

@@ -56,6 +56,8 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   void quit() override;
   // With its guardian, so that nothing is demoted.
   void kill();
+  // Whether the guardian would demote the service if only the candidate were killed now.
+  bool is_guarded() const { return hooks_.is_demotion_due(); }
 
  private:
   bool order_hooks(const election::Order& order) override;

@@ -50,9 +50,10 @@ struct CandidateConfig {
   bool remembers = false;
   bool has_follow_hook = false;  // otherwise it is always in sync
   bool cleans_up = false;        // the service takes Order::Kind::clean_up
-  // No other process of this candidate runs, so a term that it finds in the store is a dead one's.
-  bool is_only_process = false;
-  bool may_pause = false;  // the service takes Order::Kind::let_go
+  // See Order::insists. A hook that was written for release 0.2.0 may fail on a demoted service.
+  bool insists_on_clean_up = true;
+  bool has_guardian = false;  // the service takes Order::Kind::guard
+  bool may_pause = false;     // the service takes Order::Kind::let_go
   bool never_leads = false;
   // With this the rank is a position that only grows, and the service must answer ReadPosition.
   std::optional<std::int64_t> max_lag{};

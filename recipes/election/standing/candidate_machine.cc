@@ -108,7 +108,8 @@ Entry CandidateMachine::entry() const {
   Entry entry = merit_.entry();
   const PlaceState state = place_.state();
   entry.holds = pause_.kept_key();
-  entry.has_let_go = !entry.holds.empty() && role_.has_stopped() && !role_.is_letting_go();
+  entry.has_let_go = !entry.holds.empty() && role_.has_stopped() && !role_.is_letting_go() &&
+                     !role_.has_guard_order();
   if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
     entry.holds = place_.key();
   }
@@ -227,6 +228,7 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   if (report == Report::promoted && is_of_term) memory_.on_promoted();
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();
+  if (report == Report::demotion_given_up) memory_.waive_demotion();
   if (is_of_term) {
     if (report == Report::demotion_failed) place_.on_demotion_failed();
     if (report == Report::demoted) {

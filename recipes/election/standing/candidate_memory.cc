@@ -142,14 +142,16 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
   for (const auto& [candidate, record] : records_) {
-    const bool is_last_leader = last != nullptr && last->candidate == candidate;
+    const bool is_last_leader =
+        last != nullptr && last->candidate == candidate && !CONCLAVE_PLANTED(prunes_last_leader);
     if (!is_last_leader && snapshot.entry_of(candidate) == nullptr) absent.push_back(&record);
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
     const bool is_old =
         view_.terms.size() >= Memory::kTermsMax && view_.find(absent[i]->seen) == nullptr;
-    if (is_old || i >= kRecordsMax) txn.success.emplace_back(Delete{.key = absent[i]->key});
+    const bool is_surplus = i >= kRecordsMax && !CONCLAVE_PLANTED(keeps_all_records);
+    if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
   }
 }
 

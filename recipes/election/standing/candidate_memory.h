@@ -36,6 +36,8 @@ class CandidateMemory {
   void on_stopping(std::string reason);
   void on_demoted();
   void on_let_go() { owes_demotion_ = true; }
+  // This process will not demote the service, and the history does not say that it has.
+  void waive_demotion() { owes_demotion_ = false; }
 
   const Memory& view() const { return view_; }
   // What the cluster remembers of each candidate, by its id.

@@ -176,7 +176,8 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
                   !(first_ttl_ends_ && context_.is_due(now, *first_ttl_ends_));
 
   const Mark* invitation = snapshot.invitation_for(situation.entry_key);
-  if (config.max_lag && (invitation == nullptr || !invitation->force)) {
+  if (config.max_lag &&
+      (invitation == nullptr || !invitation->force || CONCLAVE_PLANTED(ignores_force))) {
     if (!is_in_sync(view, entry())) return std::string(kOutOfSync);
     if (is_unread_) return std::string(kNoPosition);
     if (is_behind_) return std::string(kBehind);

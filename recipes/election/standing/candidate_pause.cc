@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/digest.h"
+#include "conclave/election/planted_bugs.h"
 
 namespace conclave::election {
 namespace {
@@ -12,6 +13,8 @@ namespace {
 constexpr Duration kPauseTtl = std::chrono::hours(24 * 365 * 10);
 // An operator may resume a moment before the check has noticed that the service is back.
 constexpr Duration kRecoveryTime = std::chrono::seconds(5);
+// The session does not tell of its renewals, so they are looked up this often for the guardian.
+constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 
 }  // namespace
 
@@ -22,8 +25,23 @@ std::string CandidatePause::kept_key() const {
 }
 
 void CandidatePause::advance(session::Moment moment, bool goes_on) {
-  const Instant now = moment.now;
   if (!context_.config.remembers) return;
+  wants_guard_ = false;
+  follow_pause(moment, goes_on);
+  attend_guard(moment);
+}
+
+void CandidatePause::attend_guard(session::Moment moment) {
+  if (!wants_guard_ && !role_.has_guard_order()) return;
+  if (!wants_guard_ && taken_to_ == 0) return role_.let_go();
+  context_.is_due(moment.now, moment.now + kGuardInterval);
+  const Term* term = memory_.view().find(memory_.own_term());
+  if (term == nullptr || !moment.session_valid()) return;
+  role_.guard(kept_key(), term->fence, moment.valid_until);
+}
+
+void CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
+  const Instant now = moment.now;
   // Once the key may be on the session's lease, the service needs a deadline again.
   if (taken_to_ != 0 && memory_.owes_demotion()) {
     const bool is_in_time = session_.link().lease == taken_to_ && moment.session_valid() &&
@@ -122,7 +140,10 @@ void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
     clean_up();
     if (!role_.has_stopped()) return;
   }
-  if (!may_send(now)) return;
+  wants_guard_ = takes_back && config.has_guardian && config.cleans_up && memory_.owes_demotion() &&
+                 role_.state() == CandidateRole::State::idle &&
+                 !CONCLAVE_PLANTED(resumes_unguarded);
+  if ((wants_guard_ && !role_.is_guarded()) || !may_send(now)) return;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
   // An older release may have asked for a hand-over meanwhile, which nobody expects any more.
@@ -155,9 +176,29 @@ bool CandidatePause::take_back(const Snapshot& snapshot) {
 
 void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   revoke_long_lease(now);
-  // The term may be that of another process, which was started with the same value.
-  const bool runs = !snapshot.queue.empty() && snapshot.queue.front().term() == memory_.own_term();
-  if (!runs || context_.config.is_only_process) clean_up();
+  if (!memory_.owes_demotion()) return;
+  if (!snapshot.queue.empty()) {
+    const Place& head = snapshot.queue.front();
+    const bool is_of_candidate = head.term() == memory_.own_term() ||
+                                 (head.entry && head.entry->candidate == context_.candidate);
+    if (is_of_candidate && head.kv.lease != session_.link().lease && head.kv.lease != taken_to_) {
+      if (head.entry) other_entry_ = head.entry->key;
+      if (snapshot.memory_revision != taken_over_) taken_to_ = 0;
+      return;
+    }
+  }
+  // A process that has ended its term itself, and has outlived its key, sees to its own demotion.
+  const auto is_other = [this](const Entry& entry) { return entry.key == other_entry_; };
+  const bool lives = std::ranges::any_of(snapshot.ineligible, is_other) ||
+                     std::ranges::any_of(snapshot.queue, [&](const Place& place) {
+                       return place.entry && is_other(*place.entry);
+                     });
+  const Term* last = memory_.view().last_of(context_.candidate);
+  if (lives && last != nullptr && last->reason != kTermLost &&
+      !context_.config.insists_on_clean_up) {
+    return memory_.waive_demotion();
+  }
+  clean_up();
 }
 
 void CandidatePause::revoke_long_lease(Instant now) {

@@ -20,7 +20,11 @@ namespace conclave::election {
 // At a pause the leader moves its key to a long lease, and then lets go of its term. From then on
 // it is in the same state as a new process of that candidate. At the end of the pause, whichever
 // process runs moves the key to its session, and has the service promoted again. In every other
-// case the service is demoted.
+// case the service is demoted. The guardian has its deadline back before the key is moved, so the
+// process may die at any step.
+//
+// Two live processes may have the same value and host name, and then look like one candidate. So a
+// term is not left over while another process's key of this candidate leads.
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
@@ -42,6 +46,8 @@ class CandidatePause {
   std::string kept_key() const;
 
  private:
+  void follow_pause(session::Moment moment, bool goes_on);
+  void attend_guard(session::Moment moment);
   void keep(Instant now, const Snapshot& snapshot, const Pause& pause);
   void yield(Instant now, const Snapshot& snapshot, const Pause& pause);
   void resume(Instant now, const Snapshot& snapshot, const Pause& pause);
@@ -68,6 +74,8 @@ class CandidatePause {
   LeaseId taken_to_ = 0;         // the session to which the key may have been moved back
   std::int64_t taken_over_ = 0;  // the revision of the memory that this move has compared
   bool has_entered_ = false;
+  bool wants_guard_ = false;  // it is about to move the key back; valid during advance()
+  std::string other_entry_;   // of the other process of this candidate that was last seen leading
   std::optional<Instant> resuming_since_;
 
   std::uint64_t request_ = 0;  // the unanswered one; 0: none

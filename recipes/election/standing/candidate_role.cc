@@ -64,6 +64,7 @@ Entry CandidateRole::entry() const {
 
 void CandidateRole::promote(const std::string& key, Fence fence) {
   state_ = State::promoting;
+  guarded_until_.reset();
   is_busy_following_ = false;
   forget_leader();
   context_.actions.emplace_back(
@@ -76,16 +77,29 @@ void CandidateRole::clean_up(Fence fence) {
   state_ = State::demoting;
   stop_reason_ = StopReason::lost;
   is_cleaning_up_ = true;
+  guarded_until_.reset();
   forget_leader();
   context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up,
                                       .reason = stop_reason_,
                                       .value = context_.config.value,
-                                      .fence = fence});
+                                      .fence = fence,
+                                      .insists = context_.config.insists_on_clean_up});
+}
+
+void CandidateRole::guard(const std::string& key, Fence fence, Instant valid_until) {
+  if (guarded_until_ >= valid_until) return;
+  if (!std::exchange(guarded_until_, valid_until)) has_confirmed_guard_ = false;
+  context_.actions.emplace_back(Order{.kind = Order::Kind::guard,
+                                      .key = key,
+                                      .value = context_.config.value,
+                                      .fence = fence,
+                                      .valid_until = valid_until});
 }
 
 void CandidateRole::let_go() {
   state_ = State::idle;
   is_letting_go_ = true;
+  guarded_until_.reset();
   context_.actions.emplace_back(Order{.kind = Order::Kind::let_go});
 }
 
@@ -146,6 +160,7 @@ void CandidateRole::on_report(Instant now, Report report) {
       if (state_ != State::idle) state_ = State::demotion_failed;
       return;
     case Report::demoted:
+    case Report::demotion_given_up:
       inherits_demotion_ = is_cleaning_up_ = is_letting_go_ = false;
       if (std::exchange(state_, State::idle) == State::idle) return;
       if (stop_reason_ == StopReason::promotion_failed) rests_until_ = now + rests_.next();
@@ -157,6 +172,9 @@ void CandidateRole::on_report(Instant now, Report report) {
       return;
     case Report::let_go:
       is_letting_go_ = false;
+      return;
+    case Report::guarded:
+      has_confirmed_guard_ = true;
       return;
     case Report::work_ended:
       return;

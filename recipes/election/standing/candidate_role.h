@@ -39,8 +39,10 @@ class CandidateRole {
   void finish_withdrawal(Instant now, bool is_withdrawn);
   // Demotes a service that has no order to lead. Only while idle.
   void clean_up(Fence fence);
-  // Leaves the service promoted, for a pause. Only while leading.
+  // Leaves the service promoted, for a pause. Only while leading or guarded.
   void let_go();
+  // Gives a service that a pause has left promoted a deadline, or a later one. Only while idle.
+  void guard(const std::string& key, Fence fence, Instant valid_until);
   // `own_key`: the latest key of this candidate in the queue.
   void follow(const Snapshot& snapshot, const Memory& memory, const std::string& own_key);
 
@@ -52,6 +54,9 @@ class CandidateRole {
   bool is_ill() const { return health_ == Health::failing; }
   // Whether the service has yet to confirm let_go().
   bool is_letting_go() const { return is_letting_go_; }
+  // Whether guard() is in force, and whether the service has confirmed it.
+  bool has_guard_order() const { return guarded_until_.has_value(); }
+  bool is_guarded() const { return has_guard_order() && has_confirmed_guard_; }
   bool is_cleaning_up() const { return is_cleaning_up_; }
   // The order that the service is to follow now, if any.
   const std::optional<Order>& follow_order() const { return follow_order_; }
@@ -91,6 +96,8 @@ class CandidateRole {
   bool has_followed_ = false;          // the service's last attempt to follow has succeeded
   bool is_busy_following_ = false;
   bool is_letting_go_ = false;
+  std::optional<Instant> guarded_until_;
+  bool has_confirmed_guard_ = false;
   bool is_cleaning_up_ = false;  // the demotion is not that of a term
 };
 

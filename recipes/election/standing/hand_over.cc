@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/election/planted_bugs.h"
 #include "conclave/election/standing/succession.h"
 
 namespace conclave::election {
@@ -123,6 +124,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
 const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   if (!config_.steps_down) return successor_in(snapshot, config_.successor);
   const Place* best = better_than(snapshot, memory_, kAnyStanding);
+  if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
   if (best == nullptr && snapshot.queue.size() > 1) best = &snapshot.queue[1];
   if (best != nullptr) config_.successor = best->kv.value;
   return best;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 
+#include "conclave/base/clock.h"
 #include "conclave/session/fence.h"
 
 namespace conclave::election {
@@ -27,11 +28,15 @@ struct Order {
     wait,    // nobody leads, or the election is paused; an attempt to follow is terminated
     // Demote although no `lead` came before, because an earlier process or a pause has left the
     // service promoted. The order has that term's fence but no key. It ends with Report::demoted,
-    // and a failure is reported as after `stop`.
+    // and a failure is reported as after `stop`. See also `insists`.
     clean_up,
     // The election is paused. The term is over for the service's guardian, but the service is not
-    // demoted. The next order is `lead` or `clean_up`.
+    // demoted. The next order is `guard`, `lead` or `clean_up`.
     let_go,
+    // A pause is about to end. From now on the guardian demotes the service if the candidate dies
+    // or `valid_until` comes near, and does not report that. The order comes again with later
+    // times, until `lead`, `clean_up` or `let_go`.
+    guard,
   };
   Kind kind = Kind::wait;
   StopReason reason = StopReason::quit;
@@ -41,6 +46,9 @@ struct Order {
   Fence fence{};
   std::int64_t lease = 0;
   std::int64_t mod_revision = 0;
+  Instant valid_until{};  // of `guard`
+  // Of `clean_up`. If it is false, a few failures end the order with Report::demotion_given_up.
+  bool insists = true;
 };
 
 enum class Report : std::uint8_t {
@@ -55,6 +63,8 @@ enum class Report : std::uint8_t {
   following_failed,  // the service repeats it
   // Answers Order::Kind::let_go, unless the demotion had begun by itself; then `demoted` comes.
   let_go,
+  guarded,            // answers Order::Kind::guard
+  demotion_given_up,  // takes the place of `demoted`; see Order::insists
 };
 
 }  // namespace conclave::election

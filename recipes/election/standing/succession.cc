@@ -56,7 +56,8 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
 }
 
 Standing Standing::of(const Memory& memory, const Entry& entry) {
-  return {is_in_sync(memory, entry), entry.rank, !entry.follow_runs};
+  return {is_in_sync(memory, entry), entry.rank,
+          !entry.follow_runs || CONCLAVE_PLANTED(ignores_running_follow_hook)};
 }
 
 const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,

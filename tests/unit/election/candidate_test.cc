@@ -206,6 +206,31 @@ TEST_F(CandidateTest, APausedServiceIsNotDemotedAndItsNextProcessResumes) {
   EXPECT_EQ(demotions, 1);
 }
 
+// The callback of a program for release 0.2.0 may fail on a service that is not promoted.
+TEST_F(CandidateTest, OnlyAServiceThatOutlivesItsProcessIsDemotedForAnEarlierTerm) {
+  for (const bool outlives : {true, false}) {
+    election::Memory memory;
+    election::Term& term = memory.terms.emplace_back();
+    term.id = term.ended_ms = 2;
+    term.promoted = true;
+    term.candidate = election::candidate_id("a", HolderInfo::of_this_process({}).host);
+    Txn crash;
+    crash.success = {memory.put(election::Keys("db").memory)};
+    ASSERT_TRUE(session::commit(store_, crash));
+    std::atomic<int> attempts = 0;
+    const CandidateOptions options{.on_demote = [&]() -> Result<void> {
+                                     ++attempts;
+                                     return Error{Errc::io, "not promoted"};
+                                   },
+                                   .service_outlives_process = outlives};
+    const Candidate a = Candidate::start(store_, "db", "a", options).value();
+    EXPECT_TRUE(wait_until([&] { return outlives ? attempts > 3 : a.leads(); }));
+    EXPECT_EQ(a.leads(), !outlives);
+    EXPECT_EQ(attempts > 0, outlives);
+    EXPECT_FALSE(Election::history(store_, "db").value().at(0).demoted);
+  }
+}
+
 // The backup has the cluster's id and the session's lease, so only the watch can tell.
 TEST(CandidateMachine, ClosesItsSessionWhenAWatchFindsTheStoreRestored) {
   for (const ErrorReason reason : {ErrorReason::store_replaced, ErrorReason::none}) {
