@@ -311,6 +311,22 @@ TEST(FailoverSimulation, ARunningFollowHookBreaksATie) {
   expect_rule_holds(run, {{PLANTED_BUG(election, ignores_running_follow_hook), "wins the tie"}});
 }
 
+TEST(FailoverRules, ABetterCandidateIsAwaitedUntilItCanBeGivenTheTurn) {
+  const election::Entry own{.rank = 3, .candidate = "own", .position = 3, .key = "own"};
+  election::Entry better{.rank = 5, .candidate = "better", .position = 5, .key = "better"};
+  for (const bool waits : {false, true}) {
+    better.hindrance = waits ? std::string(election::kWaitingFor) + "another" : "";
+    const election::Snapshot snapshot{.queue = {{.entry = own}, {.entry = better}},
+                                      .records = {{"better", better}}};
+    const election::Memory& memory = snapshot.memory;
+    EXPECT_EQ(
+        election::better_than(snapshot, memory, election::Standing::of(memory, own)) != nullptr,
+        !waits);
+    EXPECT_EQ(election::better_absentee(snapshot, memory, snapshot.records, own, false) != nullptr,
+              waits);
+  }
+}
+
 TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
   election::Memory memory;
   for (election::TermId id = 2; id < 30; ++id) {

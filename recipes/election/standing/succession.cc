@@ -75,7 +75,9 @@ const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
       const bool is_queued = std::ranges::any_of(snapshot.queue, [&](const Place& place) {
         return place.entry && place.entry->key == running->key;
       });
-      if (is_queued || running->is_held_by_max_lag()) continue;
+      // One that is just leaving or entering the queue still says that it waits, and so could not
+      // be given the turn yet.
+      if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       standing.rank = running->rank;
     } else if (positions_move && last != nullptr && last->candidate == candidate &&
                !last->demoted) {
