@@ -1,4 +1,4 @@
-# Most of what a small source costs is the headers that it includes. So up to twelve sources of a target are compiled at a
+# Most of what a small source costs is the headers that it includes. So the sources of a target are compiled many at a
 # time: a generated file includes them one after another, and each header is parsed once for all of them.
 #
 # Two names in anonymous namespaces that are alike then collide ("redefinition of"). Rename one, or have its source
@@ -7,7 +7,7 @@
 #
 # CMake's own UNITY_BUILD writes absolute paths, by which ccache would miss in every other clone.
 option(CONCLAVE_BATCHES "compile several sources at a time; OFF compiles each by itself" ON)
-set(CONCLAVE_BATCH_SIZE 12)
+set(CONCLAVE_BATCH_SIZE 64 CACHE STRING "the most sources in a batch; with fewer, a change of one source compiles faster")
 
 # conclave_batch(RESULT NAME source …): puts into RESULT what the target NAME is to compile for these sources.
 function(conclave_batch result name)

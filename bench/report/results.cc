@@ -29,7 +29,8 @@ std::vector<Line> condense(const Results& results) {
     const double ours = line.spreads.front().median;
     for (std::size_t other = 1; other < line.spreads.size(); ++other) {
       line.ratios.push_back(
-          series.is_context ? 0 : times_better(ours, line.spreads[other].median, series.better));
+          series.is_context ? 0
+                            : bench::times_better(ours, line.spreads[other].median, series.better));
     }
     line.floor = find_floor(series.row, series.metric);
     if (line.floor != nullptr && !series.values.front().empty()) {

@@ -14,7 +14,7 @@ namespace conclave::bench {
 namespace {
 
 // Long, since one thread does the work of all members.
-constexpr std::chrono::minutes kSettleLimit(10);
+constexpr std::chrono::minutes kLargeSettleLimit(10);
 constexpr std::chrono::milliseconds kLookAtShardsEvery(20);
 
 class ShardGroup {
@@ -32,10 +32,10 @@ class ShardGroup {
     if (!client) return client.error();
     const auto session = std::make_shared<session::SessionCore>(
         (*client)->store(),
-        session::SessionConfig{.ttl = kSettleLimit,
-                               .margin = session::default_margin(kSettleLimit),
-                               .open_timeout = kSettleLimit,
-                               .close_timeout = kSettleLimit},
+        session::SessionConfig{.ttl = kLargeSettleLimit,
+                               .margin = session::default_margin(kLargeSettleLimit),
+                               .open_timeout = kLargeSettleLimit,
+                               .close_timeout = kLargeSettleLimit},
         ++seed_);
     const std::size_t index = members_.size();
     members_.push_back({*std::move(client), session, "member-" + std::to_string(10'000 + index)});
@@ -62,7 +62,7 @@ class ShardGroup {
         shards::assign(names, static_cast<std::size_t>(shards_));
     const UsageMeter meter(rig_.servers().pids());
     given_back_ = 0;
-    for (const TimePoint end = Clock::now() + kSettleLimit; Clock::now() < end;) {
+    for (const TimePoint end = Clock::now() + kLargeSettleLimit; Clock::now() < end;) {
       rig_.loop().run([] { return false; }, kLookAtShardsEvery);
       if (error_) return *error_;
       if (is_interrupted()) break;

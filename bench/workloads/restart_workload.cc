@@ -5,7 +5,7 @@
 namespace conclave::bench {
 namespace {
 
-constexpr std::chrono::seconds kSettle(3);
+constexpr std::chrono::seconds kRestartSettle(3);
 constexpr std::chrono::minutes kStartLimit(2);
 
 }  // namespace
@@ -15,7 +15,7 @@ Result<std::vector<Row>> run_restart(Rig& rig) {
   const Result<void> loaded = load(rig, 'k', keys);
   if (!loaded) return loaded.error();
   // Gives the server time to finish its writes in the background and to free memory.
-  rig.loop().run([] { return false; }, kSettle);
+  rig.loop().run([] { return false; }, kRestartSettle);
   const Memory full = memory_of(rig.server().pid());
 
   rig.disconnect();

@@ -20,7 +20,7 @@ constexpr std::size_t kLeaseConnections = 10;
 constexpr std::size_t kLeaseStreams = 1'000;
 constexpr double kWatchedPutsPerSecond = 10;
 constexpr std::int64_t kTtlSeconds = 30;
-constexpr std::int64_t kKeys = 100'000;
+constexpr std::int64_t kSoakKeys = 100'000;
 
 // The index of the first connection of each kind. Puts use those below kWatchFirst.
 constexpr std::size_t kWatchFirst = kPutConnections;
@@ -45,7 +45,7 @@ class Soak {
       : rig_(rig),
         options_(options),
         watchers_(rig),
-        source_('k', kKeys, rig.parameter("value-bytes")),
+        source_('k', kSoakKeys, rig.parameter("value-bytes")),
         watched_source_('w', 1'000, rig.parameter("value-bytes")),
         closes_first_(rig) {}
 

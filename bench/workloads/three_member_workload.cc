@@ -7,7 +7,7 @@
 namespace conclave::bench {
 namespace {
 
-constexpr std::chrono::seconds kReadyLimit(60);
+constexpr std::chrono::seconds kClusterReadyLimit(60);
 // Differs from the puts' prefix, so that the keys which the ranges read are each put exactly once.
 constexpr char kRangePrefix = 'r';
 
@@ -48,7 +48,7 @@ Result<void> add_ranges(Rig& rig, std::vector<Row>& rows) {
 }  // namespace
 
 Result<std::vector<Row>> run_three_members(Rig& rig) {
-  const Result<Leader> leader = wait_for_leader(rig, kReadyLimit);
+  const Result<Leader> leader = wait_for_leader(rig, kClusterReadyLimit);
   if (!leader) return leader.error();
   std::vector<Row> rows;
   rig.aim_at(leader->member);
@@ -62,7 +62,7 @@ Result<std::vector<Row>> run_three_members(Rig& rig) {
     added = add_ranges(rig, rows);
   }
   if (!added) return added.error();
-  const Result<Leader> still = wait_for_leader(rig, kReadyLimit);
+  const Result<Leader> still = wait_for_leader(rig, kClusterReadyLimit);
   if (!still) return still.error();
   if (*still != *leader) return failure("W20: another leads than at the beginning");
   return rows;

@@ -6,7 +6,8 @@ namespace conclave::test {
 namespace {
 
 const char* const kTooLarge = "INVALID_ARGUMENT etcdserver: request is too large";
-const char* const kTooMany = "INVALID_ARGUMENT etcdserver: too many operations in txn request";
+const char* const kTooManyOperations =
+    "INVALID_ARGUMENT etcdserver: too many operations in txn request";
 
 std::string code_of(const std::string& answer) {
   return answer.substr(0, answer.find(' '));
@@ -57,10 +58,10 @@ TEST_P(LimitsTest, TheOperationsOfATransactionAreAFlag) {
   use_fresh_server({"--max-txn-ops=2"});
   const std::string operation = "success { request_range { key: 'a' } } ";
   EXPECT_EQ(txn(operation + operation), "@1 then [range @1~ count=0, range @1~ count=0]");
-  EXPECT_EQ(txn(operation + operation + operation), kTooMany);
+  EXPECT_EQ(txn(operation + operation + operation), kTooManyOperations);
   EXPECT_EQ(txn("success { request_txn { " + operation + "} }"),
             "@1 then [txn @-~ then [range @1~ count=0]]");
-  EXPECT_EQ(txn("success { request_txn { " + operation + operation + "} }"), kTooMany);
+  EXPECT_EQ(txn("success { request_txn { " + operation + operation + "} }"), kTooManyOperations);
 }
 
 // Each of a hundred nested transactions may have 28 operations, so without this bound one request

@@ -13,7 +13,7 @@
 namespace conclave::replica {
 namespace {
 
-constexpr Instant kStart{std::chrono::hours(1)};
+constexpr Instant kLifeStart{std::chrono::hours(1)};
 constexpr std::uint64_t kThisLife = 9;
 constexpr std::int64_t kOldPuts = 10;
 
@@ -32,7 +32,7 @@ raft::Entry put_of_earlier_life(std::uint64_t sequence) {
 
 // Returns the number of the last Ready that has to be written.
 std::uint64_t process(Replica& replica, std::optional<Answer>& answer) {
-  EXPECT_TRUE(replica.process(kStart));
+  EXPECT_TRUE(replica.process(kLifeStart));
   const Output output = replica.take_output();
   if (!output.answers.empty()) answer = output.answers.front();
   return output.log_writes.empty() ? 0 : output.log_writes.back().ready_number;
@@ -50,7 +50,7 @@ TEST(EarlierLife, EntriesFromBeforeARestartAnswerNoNewCall) {
     recovered.entries.push_back(put_of_earlier_life(sequence));
   }
   auto replica =
-      Replica::create(std::move(options), storage, std::move(recovered), Random(1), kStart);
+      Replica::create(std::move(options), storage, std::move(recovered), Random(1), kLifeStart);
   ASSERT_TRUE(replica) << replica.error().message;
 
   // The member leads once its vote is on disk. The old entries are not applied yet, because the
@@ -63,7 +63,7 @@ TEST(EarlierLife, EntriesFromBeforeARestartAnswerNoNewCall) {
   etcdserverpb::PutRequest request;
   request.set_key("new");
   etcdserverpb::PutResponse response;
-  (*replica)->submit(5, api::PutCall{{&request, &response}}, kStart);
+  (*replica)->submit(5, api::PutCall{{&request, &response}}, kLifeStart);
   for (int round = 0; round < 5 && !answer; ++round) {
     if (unwritten != 0) (*replica)->log_persisted(unwritten);
     unwritten = process(**replica, answer);

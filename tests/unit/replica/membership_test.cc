@@ -9,7 +9,7 @@
 namespace conclave::replica {
 namespace {
 
-Member member(std::uint64_t id) {
+Member local_member(std::uint64_t id) {
   Member made;
   made.id = id;
   made.peer_urls = {"http://127.0.0.1:" + std::to_string(id)};
@@ -34,7 +34,7 @@ MemberPublish publish(std::uint64_t id, std::uint64_t incarnation) {
 }
 
 TEST(Membership, AMemberTellsAboutItself) {
-  Membership members({member(1), member(2)});
+  Membership members({local_member(1), local_member(2)});
   EXPECT_EQ(members.apply(publish(2, 77)), std::nullopt);
   EXPECT_EQ(members.find(2)->name, "m2");
   EXPECT_EQ(members.find(2)->client_urls, std::vector<std::string>{"http://c"});
@@ -42,7 +42,7 @@ TEST(Membership, AMemberTellsAboutItself) {
 }
 
 TEST(Membership, AMemberThatComesBackWithoutItsDataIsNotHeard) {
-  Membership members({member(1), member(2)});
+  Membership members({local_member(1), local_member(2)});
   EXPECT_TRUE(members.accepts(2, 77)) << "nothing is known of its data yet";
   EXPECT_EQ(members.apply(publish(2, 77)), std::nullopt);
   EXPECT_TRUE(members.accepts(2, 77));
@@ -52,7 +52,7 @@ TEST(Membership, AMemberThatComesBackWithoutItsDataIsNotHeard) {
 }
 
 TEST(Membership, ARemovedMemberIsNeverHeardAgain) {
-  Membership members({member(1), member(2)});
+  Membership members({local_member(1), local_member(2)});
   members.apply(change(MemberChange::REMOVE, 2), {.voters = {1}});
   EXPECT_EQ(members.find(2), nullptr);
   EXPECT_TRUE(members.removed(2));
@@ -60,7 +60,7 @@ TEST(Membership, ARemovedMemberIsNeverHeardAgain) {
 }
 
 TEST(Membership, ALearnerIsOneUntilItIsPromoted) {
-  Membership members({member(1)});
+  Membership members({local_member(1)});
   members.apply(change(MemberChange::ADD, 2, "http://two"), {.voters = {1}, .learners = {2}});
   EXPECT_TRUE(members.find(2)->learner);
   EXPECT_TRUE(members.has_peer_url("http://two"));
@@ -73,7 +73,7 @@ TEST(Membership, ALearnerIsOneUntilItIsPromoted) {
 }
 
 TEST(Membership, SurvivesItsEncoding) {
-  Membership members({member(1), member(2), member(3)});
+  Membership members({local_member(1), local_member(2), local_member(3)});
   members.apply(change(MemberChange::REMOVE, 3), {.voters = {1}, .learners = {2}});
   EXPECT_EQ(members.apply(publish(2, 5)), std::nullopt);
   const auto stored = members.take_write();
@@ -96,9 +96,9 @@ TEST(Membership, AnUnknownVersionIsRefusedAndNotCalledDamage) {
 
 // Other parts notice changes of the membership only by its version.
 TEST(Membership, TheMembersOfASnapshotAreANewVersion) {
-  Membership now({member(1), member(2)});
+  Membership now({local_member(1), local_member(2)});
   Membership brought;
-  ASSERT_TRUE(brought.restore(Membership({member(1), member(3)}).encode()));
+  ASSERT_TRUE(brought.restore(Membership({local_member(1), local_member(3)}).encode()));
   const std::uint64_t before = std::max(now.version(), brought.version());
   now.take_over(std::move(brought));
   EXPECT_GT(now.version(), before);

@@ -14,7 +14,7 @@ namespace {
 
 constexpr Instant kStart{std::chrono::hours(1)};
 
-Member member(std::uint64_t id) {
+Member named_member(std::uint64_t id) {
   return {id, "n" + std::to_string(id), {"http://n" + std::to_string(id)}, {}, false, 100 + id};
 }
 
@@ -23,8 +23,8 @@ enum class Past { none, repairs, has_committed };
 std::unique_ptr<Replica> start(const test::MemoryStorage& storage, Past past,
                                raft::LogPosition previous = {}) {
   Options options;
-  options.self = member(1);
-  options.initial_members = {member(1), member(2), member(3)};
+  options.self = named_member(1);
+  options.initial_members = {named_member(1), named_member(2), named_member(3)};
   options.incarnation = 9;
   options.repairs = past == Past::repairs;
   Replica::Recovered recovered;
@@ -61,7 +61,7 @@ TEST(RepairTest, MemberCountsAgainOnceItHasAppliedAnEntryOfItsOwn) {
   test::MemoryStorage storage;
   StateMachine snapshot(storage);
   ASSERT_TRUE(snapshot.load());
-  snapshot.begin(Membership({member(1), member(2), member(3)}), 1, 1);
+  snapshot.begin(Membership({named_member(1), named_member(2), named_member(3)}), 1, 1);
   ASSERT_TRUE(storage.commit(*snapshot.take_batch()));
   const auto replica = start(storage, Past::repairs, {1, 1});
 

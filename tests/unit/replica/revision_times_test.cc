@@ -5,13 +5,13 @@
 namespace conclave::replica {
 namespace {
 
-constexpr std::int64_t kSecond = 1000;
-constexpr std::int64_t kDay = 86400 * kSecond;
+constexpr std::int64_t kSecond_ms = 1000;
+constexpr std::int64_t kDay = 86400 * kSecond_ms;
 
 // One revision per second for a day: revision r was made at second r.
 RevisionTimes of_a_day() {
   RevisionTimes times;
-  for (std::int64_t second = 1; second <= 86400; ++second) times.note(second * kSecond, second);
+  for (std::int64_t second = 1; second <= 86400; ++second) times.note(second * kSecond_ms, second);
   return times;
 }
 
@@ -19,8 +19,8 @@ TEST(RevisionTimes, FindNoYoungerAndHardlyOlderRevisionThanAskedFor) {
   const RevisionTimes times = of_a_day();
   for (std::int64_t age = 0; age < 86000; age += 7) {
     const std::int64_t asked = 86400 - age;
-    EXPECT_LE(times.at(asked * kSecond), asked);
-    EXPECT_GE(times.at(asked * kSecond), asked - 10 - age / 9) << "at an age of " << age << " s";
+    EXPECT_LE(times.at(asked * kSecond_ms), asked);
+    EXPECT_GE(times.at(asked * kSecond_ms), asked - 10 - age / 9) << "at an age of " << age << " s";
   }
   EXPECT_EQ(times.at(0), 0);
 }
@@ -54,7 +54,7 @@ TEST(RevisionTimes, AreStoredWhenTheyChangedAndReadBack) {
   ASSERT_TRUE(again.restore(*stored));
   EXPECT_EQ(again.encode(), times.encode());
   times.forget_before(86000);
-  EXPECT_EQ(times.at(80000 * kSecond), 0);
+  EXPECT_EQ(times.at(80000 * kSecond_ms), 0);
   EXPECT_GE(times.at(kDay), 86000);
   EXPECT_TRUE(times.take_write());
 }
