@@ -150,7 +150,7 @@ void PermitMachine::grant(Moment moment, std::int64_t create_revision, std::int6
   overdue_at_ = Instant::max();
   seen_revision_ = revision;
   for (const WatchId id : {kAhead, kOwnKey, kLimit, kLateGate, kTimers}) stop_watch(id);
-  settle_at_ = moment.now + session::kBriskHold;
+  settle_at_ = moment.now + session::kFastPathHold;
   actions_.emplace_back(Granted{{create_revision}});
 }
 

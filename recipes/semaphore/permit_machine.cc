@@ -68,7 +68,7 @@ void PermitMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a permit is asked for once");
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
-  settle_at_ = moment.now + session::kBriskWait;
+  settle_at_ = moment.now + session::kFastPathWait;
   look(moment.now);
 }
 

@@ -47,10 +47,10 @@ struct RemoveKey {
   std::string prerequisite{};
 };
 
-// A lock or a permit is brisk at first: it opens no watch of its own, which would cost more than a
-// short wait or hold. It settles, and opens them, after these times.
-constexpr Duration kBriskWait = std::chrono::seconds(1);
-constexpr Duration kBriskHold = std::chrono::milliseconds(25);
+// A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more
+// than a short wait or hold. It settles, and opens them, after these times.
+constexpr Duration kFastPathWait = std::chrono::seconds(1);
+constexpr Duration kFastPathHold = std::chrono::milliseconds(25);
 
 // Asks for the events after a revision, from a watch that the session keeps (kept_watches.h), in
 // place of the one followed so far. Its notices have the id kFollowed.

@@ -27,8 +27,8 @@ Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
   // A term is long, and a hand-over deletes waiters' keys, which they have to notice at once.
-  config.brisk = config.kind != "elect";
-  const bool reuses_keys = config.brisk && !config.needs_new_key;
+  config.has_fast_path = config.kind != "elect";
+  const bool reuses_keys = config.has_fast_path && !config.needs_new_key;
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) {
     TurnConfig own = config;
     own.lease = lease;

@@ -27,7 +27,7 @@ struct TurnConfig {
   std::vector<std::string> also{};    // further names, to be held together with `name`
   std::string enters_with{};          // if set: ends with mismatch unless this key exists
 
-  bool brisk = false;          // see TurnMachine; make_turn() sets it for locks
+  bool has_fast_path = false;  // see TurnMachine; make_turn() sets it for locks
   bool needs_new_key = false;  // one that no earlier contender has had
 
   // `name` and `also`, each once.

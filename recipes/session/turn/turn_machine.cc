@@ -13,8 +13,8 @@ namespace {
 
 // So many waiters at most watch the whole queue, and hear of each release.
 constexpr std::size_t kFirstInLine = 4;
-// Each read walks the whole queue, and a brisk contender reads once more than a settled one. Behind
-// so many, its wait outlasts kBriskWait anyway.
+// Each read walks the whole queue, and the fast path needs one read more. Behind
+// so many contenders, its wait outlasts kFastPathWait anyway.
 constexpr std::int64_t kLongQueue = 2000;
 
 Watch watch_of_key(std::string key, std::int64_t after) {
@@ -48,7 +48,7 @@ void TurnMachine::start(Moment moment) {
   }
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
-  if (!settled_) settle_at_ = moment.now + kBriskWait;
+  if (!settled_) settle_at_ = moment.now + kFastPathWait;
   send_enter(moment.now);
 }
 
@@ -113,7 +113,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
 // A restore can bring back the key of an earlier contender that had our nonce, and that one may
 // have been a reader. Returns whether the entry has found such a key.
 bool TurnMachine::remove_earlier_keys(const TxnResult& answer) {
-  if (!config_.brisk || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
+  if (!config_.has_fast_path || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
   bool found = false;
   for (const OpResult& own : seats_.reads_at(answer, 0)) {
     for (const KeyValue& kv : page_of(own).kvs) {
@@ -171,7 +171,7 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   for (std::size_t i = 0; i < seats_.size(); ++i) {
     const std::vector<KeyValue>& found = page_of(own[i]).kvs;
     const bool deleted = found.empty() || found.front().create_revision != create_revision_;
-    if (deleted && config_.brisk && underway() && answer->revision < read_revision_) {
+    if (deleted && config_.has_fast_path && underway() && answer->revision < read_revision_) {
       spoilt_ = true;
       remove_own_keys();
       return end({Errc::session_lost, "the store was wiped or restored"});
@@ -216,7 +216,7 @@ void TurnMachine::decide(Moment moment, Seats::Reads pages) {
 
 void TurnMachine::grant(Instant now) {
   phase_ = Phase::holding;
-  if (!settled_) settle_at_ = now + kBriskHold;
+  if (!settled_) settle_at_ = now + kFastPathHold;
   stop_following();
   actions_.emplace_back(StopWatch{kPredecessor});
   actions_.emplace_back(Granted{{create_revision_}});

@@ -27,7 +27,7 @@ namespace conclave::session {
 //   the end of the predecessor says nothing about the own key. The contender then reads both in one
 //   linearizable transaction, and takes the turn only if the session is still valid when it looks
 //   at the answer.
-// - A brisk contender does without these watches until it settles (claim_machine.h). Meanwhile it
+// - The fast path does without these watches until it settles (claim_machine.h). Meanwhile it
 //   follows a watch that the session keeps. The first few in line follow the whole queue, whose
 //   events are ordered, and take the turn without a read once every older contender has gone and
 //   their own key has not. The others follow their predecessor, and read. ../README.md says why
@@ -113,7 +113,7 @@ class TurnMachine final : public ClaimMachine {
 
   std::string predecessor_;
   std::int64_t read_revision_ = 0;  // of the last answer
-  bool settled_ = !config_.brisk;
+  bool settled_ = !config_.has_fast_path;
   Instant settle_at_ = Instant::max();
   bool following_ = false;
   std::optional<GetResult> older_;  // all older keys, while it follows the whole queue

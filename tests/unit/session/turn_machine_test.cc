@@ -108,7 +108,7 @@ TEST_F(TurnMachineTest, WatchesPredecessorAndOwnKeyFromTheRevisionAfter) {
 TEST_F(TurnMachineTest, BehindThousandsItSettlesAtOnce) {
   for (const std::int64_t queued : {100, 5000}) {
     TurnConfig config;
-    config.brisk = true;
+    config.has_fast_path = true;
     start(config);
     TxnResult entry = entered({{.key = "n/9", .create_revision = 5, .lease = 9}}, true);
     std::get<GetResult>(entry.results.front()).count = queued;
@@ -165,7 +165,7 @@ TEST_F(TurnMachineTest, AnOwnKeyThatIsGoneNeverHolds) {
 
 // The command queues again after session_lost, and gives up after not_held.
 TEST_F(TurnMachineTest, AnOwnKeyThatAWipedStoreLacksIsALostSession) {
-  start({.name = "", .kind = "", .value = "", .brisk = true});
+  start({.name = "", .kind = "", .value = "", .has_fast_path = true});
   answer(entered({{.key = "n/9", .create_revision = 5, .lease = 9}}));
   machine_->on_watch(now(), kFollowed, {.kind = WatchNotice::Kind::compacted, .revision = 1});
   collect();
