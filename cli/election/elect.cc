@@ -135,7 +135,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
 }
 
 // The flag that chooses what `elect` does, if it does not campaign.
-std::pair<std::string, ElectFlags::Action> action_of(const Arguments& arguments) {
+std::pair<std::string, ElectFlags::Action> election_action_of(const Arguments& arguments) {
   using Action = ElectFlags::Action;
   if (arguments.operands.empty()) return {"list", Action::list};
   for (const auto& [flag, action] :
@@ -158,7 +158,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments) {
   const auto lines = hook_lines(arguments);
   if (!lines) return lines.error();
   if (const auto used = refuse_unused_check_flags(arguments, *lines); !used) return used.error();
-  const auto [flag, action] = action_of(arguments);
+  const auto [flag, action] = election_action_of(arguments);
   ElectFlags flags{.action = action,
                    .format = arguments.text("write-out"),
                    .shows_vacancies = arguments.is_set("vacancies"),
