@@ -186,9 +186,9 @@ summary::Summary summarize(ElectionRecord election) {
     out.problem("no_leader", "has no leader: " + vacancy_text(status), election.vacant_since_ms);
   }
   if (status.pause) out.line.emplace_back(std::string(", paused"));
-  out.fields.push_back({"candidates", std::ssize(status.candidates)});
-  out.fields.push_back({"not_standing", std::ssize(status.aside)});
-  out.fields.push_back({"paused", status.pause.has_value()});
+  out.fields.insert(out.fields.end(), {{"candidates", std::ssize(status.candidates)},
+                                       {"not_standing", std::ssize(status.aside)},
+                                       {"paused", status.pause.has_value()}});
   add_election_findings(out, status);
   out.state = std::move(election);
   return out;
