@@ -23,7 +23,6 @@ constexpr char kManagerUrl[] =
     "type.googleapis.com/"
     "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager";
 constexpr char kRouterUrl[] = "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router";
-constexpr char kExtensionsUrl[] = "type.googleapis.com/envoy.extensions.";
 
 // Values of Envoy's enumerations.
 constexpr std::uint32_t kApiV3 = 2;
@@ -132,13 +131,14 @@ wire::RouteConfiguration::RetryPolicy retry_policy() {
   retries.mutable_num_retries()->set_value(kRetriesOfRequest);
   auto& hosts = *retries.add_retry_host_predicate();
   hosts.set_name("envoy.retry_host_predicates.previous_hosts");
-  hosts.mutable_typed_config()->set_type_url(std::string(kExtensionsUrl) +
-                                             "retry.host.previous_hosts.v3.PreviousHostsPredicate");
+  hosts.mutable_typed_config()->set_type_url(
+      "type.googleapis.com/envoy.extensions."
+      "retry.host.previous_hosts.v3.PreviousHostsPredicate");
   retries.set_host_selection_retry_max_attempts(kPicksForRetry);
   auto& zones = *retries.mutable_retry_priority();
   zones.set_name("envoy.retry_priorities.previous_priorities");
   zones.mutable_typed_config()->set_type_url(
-      std::string(kExtensionsUrl) +
+      "type.googleapis.com/envoy.extensions."
       "retry.priority.previous_priorities.v3.PreviousPrioritiesConfig");
   wire::Number frequency;
   frequency.set_value(kTriesInZone);
