@@ -85,7 +85,7 @@ class WithCurrentEtcd(Servers):
 
     def move(self, server: Process, section: str, old: tuple[pathlib.Path, str],
              new: tuple[pathlib.Path, str]) -> Process:
-        fences = self.folder / f"fences-{section}"
+        fences = self.folder / f"fences-{section.split()[-1]}"
         lock = ("--user", "root:r", "lock", "job", "--ttl", "6s", "--", "sh", "-c")
         note = f"echo $CONCLAVE_FENCE >> {fences.name}"
         holder = self.conclave(*lock, note + "; exec sleep 600")
