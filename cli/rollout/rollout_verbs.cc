@@ -223,10 +223,10 @@ constexpr std::string_view kRolloutSetDetails =
     "Changes only the settings that you give. conclave rollout start --help explains them. To "
     "change the version or the canaries, start a new version instead.\n"
     "\n"
-    "A list, such as --waves, replaces the stored list, and the word none removes the list. "
-    "--recheck=false turns rechecks off. Hosts that are upgrading keep their permits and "
-    "their deadlines. If you change --soak during a soak, the soak starts again with the new "
-    "length.";
+    "A flag that takes several values, such as --waves or --window, replaces all its stored "
+    "values. The value none removes them. --recheck=false turns rechecks off. Hosts that are "
+    "upgrading keep their permits and their deadlines. If you change --soak during a soak, the "
+    "soak starts again with the new length.";
 
 constexpr std::string_view kRolloutResumeDetails =
     "A rollout also pauses itself when the store is restored from a backup, because the "

@@ -9,7 +9,8 @@ inline constexpr Flag kTtlFlag{
     .name = "ttl",
     .kind = FlagKind::duration,
     .fallback = "10",
-    .help = "how long the next waiter has to wait if this machine dies; at most 8760h"};
+    .help =
+        "how long it takes until another machine can take over if this one dies; at most 8760h"};
 inline constexpr Flag kConflictFlag{
     .name = "conflict-exit-code",
     .letter = 'E',
