@@ -34,4 +34,19 @@ UniqueFd listen_for_next_process(const std::string& identity);
 UniqueFd accept_next_process(const UniqueFd& listener);
 UniqueFd connect_to_earlier_guardian(const std::string& identity);
 
+// While it exists, it shows the other processes in this network namespace that a process of this
+// candidate is running.
+class RunningMark {
+ public:
+  RunningMark(const std::string& election, const std::string& value);
+
+  // Whether no other process with this id has such a mark now. In doubt it returns false.
+  bool is_absent(std::int64_t pid) const;
+
+ private:
+  std::string candidate_;
+  int slot_ = 0;
+  UniqueFd socket_;
+};
+
 }  // namespace conclave::runner

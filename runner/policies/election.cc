@@ -21,6 +21,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
+#include "conclave/runner/hooks/hook_guardian.h"
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/election_wait.h"
@@ -99,6 +100,8 @@ class ElectionPolicy final : CandidacyPort {
       if (config.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
+    const auto mark = std::make_shared<const RunningMark>(name_, config.value);
+    config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
     to_core([listener = listener()](CandidateCore& core) { core.start(listener); });

@@ -108,11 +108,12 @@ class OnConclaved(Candidates):
         self.sees(f"{A} follow {B}")
         self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "follow"])
 
-    def crash_as_leader(self, *flags: object) -> None:
-        """Kills A's process with its guardians, and leaves its key to expire."""
-        self.ttl = 5
+    def crash_as_leader(self, *flags: object) -> str:
+        """Kills A's process with its guardians. Returns the lease of its key, which outlasts the test."""
+        self.ttl = 600
         leader = self.stand(A, *flags)
         self.serves("db", A)
+        lease = self.output("get", "db/", "--prefix", "--keys-only").removeprefix("db/").split("+")[0]
         processes = family(leader.pid)
         for process in processes:
             os.kill(process, signal.SIGSTOP)
@@ -120,10 +121,22 @@ class OnConclaved(Candidates):
         for process in reversed(processes):
             os.kill(process, signal.SIGKILL)
         leader.wait()
+        return lease
 
     def test_the_next_process_finishes_the_demotion_of_one_killed_with_its_guardians(self) -> None:
+        lease = self.crash_as_leader()
+        self.stand(A)
+        self.sees(self.events(f"{A} lead {A}")[0].replace("lead", "demote"))  # with that term's fence
+        self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(A) == 2)
+        self.assertFalse(self.shown("elect", "db", "--history")["terms"][0]["demoted"])
+        self.do("lease", "revoke", lease)
+        self.sees(f"{A} lead {A}", 2)
+        self.until("a recorded demotion", lambda: self.shown("elect", "db", "--history")["terms"][0]["demoted"])
+        self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "lead"])
+
+    def test_a_candidate_with_a_maximum_lag_insists_on_that_demotion(self) -> None:
         flags = ("--max-lag", 0, "--priority-from", "echo 1")
-        self.crash_as_leader(*flags)
+        self.do("lease", "revoke", self.crash_as_leader(*flags))
         self.touch(f"{A}.demote.fails")
         self.stand(A, *flags)
         self.sees(f"{A} demote begins", 4)
@@ -133,9 +146,11 @@ class OnConclaved(Candidates):
         self.sees(f"{A} lead {A}", 2)
 
     def test_a_command_line_of_release_0_2_goes_on_if_that_demotion_fails(self) -> None:
-        self.crash_as_leader()
+        lease = self.crash_as_leader()
         self.touch(f"{A}.demote.fails")
         self.stand(A)
+        self.sees(f"{A} demote begins", 3)
+        self.do("lease", "revoke", lease)
         self.sees(f"{A} lead {A}", 2)
         self.assertEqual(self.events(f"{A} demote"), [f"{A} demote begins"] * 3)
         self.assertIn("going on without that demotion", self.recent())
@@ -149,6 +164,9 @@ class OnConclaved(Candidates):
         self.assertEqual(self.events(f"{A} demote"), [])
         first.terminate()
         self.sees(f"{A} lead {A}", 2)
+        first.wait()
+        self.stand(A)  # This one must notice the second process, although the first is gone.
+        self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(A) == 2)
         self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "lead"])
 
     def test_forgetting_the_last_candidate_leaves_no_key(self) -> None:

@@ -225,6 +225,33 @@ TEST(FailoverRules, AGuardedServiceIsDemotedAtItsDeadlineOrWhenItsCandidateDies)
   }
 }
 
+TEST(FailoverSimulation, ANamesakeOnAnotherMachineDemotesOnlyItsOwnService) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt);
+    simulation.stop_checking();
+    Replica& leader = *simulation.leader();
+    Replica& namesake = simulation.replica_at(1);
+    const election::TermId term = simulation.snapshot().queue.front().term();
+    const LeaseId lease = simulation.snapshot().queue.front().kv.lease;
+    namesake.process->kill();
+    namesake.config = leader.config;
+    namesake.config.is_absent_here = [](std::int64_t) { return true; };
+    namesake.takes_writes = true;
+    simulation.advance(15s);
+    for (int pauses = 0; pauses < 3; ++pauses) {
+      EXPECT_TRUE(leader.takes_writes);
+      EXPECT_FALSE(namesake.takes_writes);
+      EXPECT_EQ(simulation.snapshot().queue.front().kv.lease, lease);
+      const election::Term* recorded = simulation.snapshot().memory.find(term);
+      ASSERT_NE(recorded, nullptr);
+      EXPECT_FALSE(recorded->has_ended() || recorded->demoted);
+      simulation.set_paused(true);
+      simulation.set_paused(false);
+    }
+  }
+}
+
 TEST(FailoverSimulation, ForceOverridesTheMaximumLagAndSetsANewMark) {
   const SeedRun run = [](std::uint64_t seed) {
     FailoverSimulation simulation(seed, false);

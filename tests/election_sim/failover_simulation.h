@@ -63,6 +63,7 @@ class FailoverSimulation final : public Simulation {
     const Duration ttl = world.between(2s, 4s);
     for (int i = 0; i < 3; ++i) {
       const std::string host = "host-" + std::to_string(i);
+      const auto tells_absence = [knows = world.chance(1, 2)](std::int64_t) { return knows; };
       replicas_.push_back({.config = {.name = kElectionName,
                                       .value = host,
                                       .process = {.label = "", .host = host},
@@ -82,6 +83,7 @@ class FailoverSimulation final : public Simulation {
                                       .remembers = true,
                                       .has_follow_hook = true,
                                       .cleans_up = true,
+                                      .is_absent_here = tells_absence,
                                       .has_guardian = true,
                                       .may_pause = true,
                                       .never_leads = i == 2 && world.chance(1, 5),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -50,6 +51,9 @@ struct CandidateConfig {
   bool remembers = false;
   bool has_follow_hook = false;  // otherwise it is always in sync
   bool cleans_up = false;        // the service takes Order::Kind::clean_up
+  // Tells whether this machine has no other process of this candidate with that process id. It
+  // must not block. Without it, a leftover demotion waits until the earlier process's key is gone.
+  std::function<bool(std::int64_t pid)> is_absent_here{};
   // See Order::insists. A hook that was written for release 0.2.0 may fail on a demoted service.
   bool insists_on_clean_up = true;
   bool has_guardian = false;  // the service takes Order::Kind::guard

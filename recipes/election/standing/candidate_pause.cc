@@ -21,7 +21,10 @@ constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 std::string CandidatePause::kept_key() const {
   const Memory& view = memory_.view();
   const Term* term = view.paused_term();
-  return view.pause && term != nullptr && term->id == memory_.own_term() ? view.pause->key : "";
+  // Only a live process on another machine can have paused a disowned term.
+  const bool is_own =
+      term != nullptr && term->id == memory_.own_term() && term->id != disowned_term_;
+  return view.pause && is_own ? view.pause->key : "";
 }
 
 void CandidatePause::advance(session::Moment moment, bool goes_on) {
@@ -184,6 +187,7 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     if (is_of_candidate && head.kv.lease != session_.link().lease && head.kv.lease != taken_to_) {
       if (head.entry) other_entry_ = head.entry->key;
       if (snapshot.memory_revision != taken_over_) taken_to_ = 0;
+      if (head.entry) clean_up_if_absent(head.entry->process);
       return;
     }
   }
@@ -198,6 +202,15 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
       !context_.config.insists_on_clean_up) {
     return memory_.waive_demotion();
   }
+  clean_up();
+}
+
+// It asks once for each term. If that process ends later, its guardian demotes the service.
+void CandidatePause::clean_up_if_absent(const HolderInfo& holder) {
+  const TermId term = memory_.own_term();
+  if (std::exchange(examined_term_, term) == term) return;
+  if (!context_.config.is_absent_here || !context_.config.is_absent_here(holder.pid)) return;
+  disowned_term_ = term;
   clean_up();
 }
 

@@ -23,8 +23,10 @@ namespace conclave::election {
 // case the service is demoted. The guardian has its deadline back before the key is moved, so the
 // process may die at any step.
 //
-// Two live processes may have the same value and host name, and then look like one candidate. So a
-// term is not left over while another process's key of this candidate leads.
+// Two live processes may have the same value and host name, and then look like one candidate. While
+// another process's key of this candidate leads, the service is therefore demoted only if that
+// process does not run on this machine. It may be alive on another one, so its key and its term are
+// left alone, and the history learns of the demotion once the key is gone.
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
@@ -53,6 +55,7 @@ class CandidatePause {
   void resume(Instant now, const Snapshot& snapshot, const Pause& pause);
   bool take_back(const Snapshot& snapshot);
   void after_pause(Instant now, const Snapshot& snapshot);
+  void clean_up_if_absent(const HolderInfo& holder);
   void revoke_long_lease(Instant now);
   void clean_up();
   // Returns a transaction that replaces the pause, if nothing has changed since the snapshot.
@@ -76,6 +79,8 @@ class CandidatePause {
   bool has_entered_ = false;
   bool wants_guard_ = false;  // it is about to move the key back; valid during advance()
   std::string other_entry_;   // of the other process of this candidate that was last seen leading
+  TermId examined_term_ = 0;  // the last one whose process it has looked for
+  TermId disowned_term_ = 0;  // its service was demoted while another process's key led
   std::optional<Instant> resuming_since_;
 
   std::uint64_t request_ = 0;  // the unanswered one; 0: none
