@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
@@ -199,6 +200,26 @@ TEST_F(RareRolloutOrders, ACanaryThatDoesNotWaitPassesThoseWhoWaitForIt) {
     serve(waiter, {Instant(), kNowMs});
     return runs({.id = "a", .zone = "z"});
   });
+}
+
+TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
+  for (const std::string id : {"a", "b", "c"}) {
+    const std::string status = id == "c" ? "down" : "up";
+    ASSERT_TRUE(
+        commit({.success = {Put{.key = registry::instance_key("web", id),
+                                .value = "address=" + id + ":80\nstatus=" + status + "\n"}}}));
+  }
+  RolloutPlan plan{.version = "1", .canaries = {"a"}};
+  plan.keep_up = {{"web", 2}};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  EXPECT_FALSE(runs({.id = "a", .drain_host = "a"}));
+  // A host that is down is exempt from keep_up, but it does not go before the canary.
+  EXPECT_FALSE(runs({.id = "c", .drain_host = "c"}));
+
+  plan.keep_up = {{"web", 1}};
+  ASSERT_TRUE(commit(made({.kind = Kind::set, .plan = plan})));
+  EXPECT_TRUE(runs({.id = "a", .drain_host = "a"}));
+  EXPECT_TRUE(runs({.id = "c", .drain_host = "c"}));
 }
 
 TEST_F(RareRolloutOrders, ANewMachineIsDueButANewStateDirectoryIsNot) {

@@ -323,6 +323,44 @@ class RolloutSimulation final : public Simulation {
         order({.kind = Order::unhold, .host = id});
       }
     }
+    if (ending && keep_up_forbids_every_host()) {
+      RolloutPlan lower = rollout::terms_of(look());
+      if (--lower.keep_up.front().instances == 0) lower.keep_up.clear();
+      order({.kind = Order::set, .plan = lower});
+    }
+  }
+
+  // A host whose command was cut off stays drained, and the plan may forbid its repair, for example
+  // until a canary is done. If the service cannot spare one more host, every admission would break
+  // a promise, so the operator has to decide. This is judged without the product's rules. A host
+  // that is done counts as in service, so that a drain which it has left behind gets no help.
+  bool keep_up_forbids_every_host() {
+    const RolloutChecker::State& known = checker_.known();
+    const RolloutPlan& plan = known.plan.value().terms;
+    if (plan.keep_up.empty() || !known.holders.empty()) return false;
+    const auto is_drained = [this](const std::string& id) {
+      return checker_.state_of(id) != RolloutHost::State::done &&
+             server.store().find(registry::override_key(kService, id)) != nullptr;
+    };
+    std::vector<std::string> next;
+    std::int64_t in_service = 0;
+    for (std::int64_t i = 0; i < fleet_; ++i) {
+      if (is_due(host(i))) next.push_back(host(i));
+      if (!is_drained(host(i))) ++in_service;
+    }
+    std::vector<std::string> canaries = plan.canaries;
+    std::erase_if(canaries, [this](const std::string& id) {
+      return checker_.state_of(id) >= RolloutHost::State::skipped;
+    });
+    if (!canaries.empty()) next = std::move(canaries);
+    return !next.empty() && std::ranges::none_of(next, is_drained) &&
+           in_service <= plan.keep_up.front().instances;
+  }
+
+  bool is_due(const std::string& id) const {
+    const RolloutChecker::State& known = checker_.known();
+    return checker_.state_of(id) < RolloutHost::State::skipped && !known.held.contains(id) &&
+           (known.listed.empty() || known.listed.contains(id));
   }
 
   void heal() {
@@ -341,11 +379,7 @@ class RolloutSimulation final : public Simulation {
     if (!known.plan) return "there is no plan";
     if (!known.holders.empty()) return known.holders.begin()->first + " has a permit";
     for (std::int64_t i = 0; i < fleet_; ++i) {
-      if (checker_.state_of(host(i)) < RolloutHost::State::skipped &&
-          !known.held.contains(host(i)) &&
-          (known.listed.empty() || known.listed.contains(host(i)))) {
-        return host(i) + " is not done";
-      }
+      if (is_due(host(i))) return host(i) + " is not done";
     }
     return "";
   }
