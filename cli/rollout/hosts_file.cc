@@ -60,9 +60,12 @@ std::string_view take_hosts_line(std::string_view& text) {
 std::optional<std::string> take_quoted_cell(std::string_view& text) {
   std::string cell;
   for (std::size_t at = 1; at < text.size(); ++at) {
-    if (text[at] == '"' && !text.substr(++at).starts_with('"')) {
-      text.remove_prefix(at);
-      return cell;
+    if (text[at] == '"') {
+      ++at;
+      if (!text.substr(at).starts_with('"')) {
+        text.remove_prefix(at);
+        return cell;
+      }
     }
     cell += text[at];
   }

@@ -55,7 +55,7 @@ void Change::write(const std::string& id, const Record& record) {
   if (id == snapshot_.id && snapshot_.rechecks.contains(id)) owes_recheck_ = false;
 }
 
-void Change::reopen(Record record) {
+void Change::reopen(const Record& record) {
   if (!tally_.past_first && tally_.first > 0) --tally_.first;
   write(snapshot_.id, record);
 }
@@ -111,7 +111,7 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token) {
     former.push_back(record.machine);
     record.state = HostState::due;
     record.reason = "it is a new machine";
-    reopen(std::move(record));
+    reopen(record);
   } else if (sizes.empty() || tally_.first >= sizes.front()) {
     tally_.past_first = true;
   }
@@ -252,7 +252,7 @@ void Change::end_recheck(const std::string& failure) {
   count_failure(
       {.id = snapshot_.id, .version = version, .round = round_, .first_wave = !tally_.past_first},
       record.reason);
-  reopen(std::move(record));
+  reopen(record);
 }
 
 void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {

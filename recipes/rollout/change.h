@@ -40,7 +40,7 @@ class Change {
   void end_recheck(const std::string& failure);
   void waive_recheck() { owes_recheck_ = false; }
   // Makes the snapshot's host, which is done, due again. `record` is its new record.
-  void reopen(Record record);
+  void reopen(const Record& record);
   // Begins the holder's deadline, or removes it if `length` is 0. The caller writes the holder.
   void start_deadline(Holder& holder, std::chrono::milliseconds length);
   // Notes that a host has ended now, and begins the soak that `plan` asks for.

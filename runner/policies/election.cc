@@ -112,7 +112,7 @@ class ElectionPolicy final : CandidacyPort {
       for (const auto& call : calls_->take()) call();
       if (finished_) return outcome(*finished_);
       attend_hooks();
-      checks_->expect(candidacy_.expectation());
+      if (checks_) checks_->expect(candidacy_.expectation());
       if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
       supervisor_.sleep(extend_interval_for(options_.ttl),
                         {calls_->fd(), hooks_ ? hooks_->fd() : -1});
