@@ -1,6 +1,7 @@
 // Orders of events that the simulation reaches only with many seeds.
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -39,6 +40,7 @@ class RareRolloutOrders : public testing::Test {
     for (auto actions = asker.take_actions(); !actions.empty(); actions = asker.take_actions()) {
       for (const AcquireMachine::Action& action : actions) {
         if (const auto* send = std::get_if<machine::SendTxn>(&action)) {
+          if (before_txn_) before_txn_(send->txn);
           asker.on_txn(clocks, send->request, store_.txn(send->txn));
         } else if (const auto* grant = std::get_if<machine::SendGrant>(&action)) {
           asker.on_grant(clocks, store_.grant(grant->ttl, grant->id, clocks.now));
@@ -78,6 +80,7 @@ class RareRolloutOrders : public testing::Test {
 
   std::uint64_t seed_ = 100;
   const Keys keys_{"r"};
+  std::function<void(const Txn&)> before_txn_;  // called for each transaction that serve() answers
   sim::ModelStore store_;
 };
 
@@ -220,6 +223,25 @@ TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
   ASSERT_TRUE(commit(made({.kind = Kind::set, .plan = plan})));
   EXPECT_TRUE(runs({.id = "a", .drain_host = "a"}));
   EXPECT_TRUE(runs({.id = "c", .drain_host = "c"}));
+}
+
+TEST_F(RareRolloutOrders, AnInstanceThatDiesJustBeforeAnAdmissionCounts) {
+  before_txn_ = [this](const Txn& txn) {
+    const sim::ModelStore before = store_;
+    const bool admits = commit(txn) && snapshot("a").own() != nullptr;
+    store_ = before;
+    if (admits) commit({.success = {Delete{.key = registry::instance_key("web", "b")}}});
+  };
+  expect_broken_only_by(planted_bugs.instances_not_compared, [this] {
+    for (const std::string id : {"a", "b"}) {
+      EXPECT_TRUE(commit({.success = {Put{.key = registry::instance_key("web", id),
+                                          .value = "address=" + id + ":80\nstatus=up\n"}}}));
+    }
+    RolloutPlan plan{.version = "1"};
+    plan.keep_up = {{"web", 1}};
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+    return !runs({.id = "a", .drain_host = "a"});
+  });
 }
 
 TEST_F(RareRolloutOrders, ANewMachineIsDueButANewStateDirectoryIsNot) {

@@ -87,7 +87,6 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, deadline_by_wall_clock), "deadline"},
       {PLANTED_BUG(rollout, soak_by_wall_clock), "soak"},
       {PLANTED_BUG(rollout, holders_count_as_up), "too few instances"},
-      {PLANTED_BUG(rollout, instances_not_compared), "too few instances"},
       {PLANTED_BUG(rollout, recheck_ignored), "before the recheck"},
       {PLANTED_BUG(rollout, recheck_comes_early), "its recheck before the soak"},
       {PLANTED_BUG(rollout, list_ignored), "not listed"}};
@@ -96,7 +95,7 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, waiter_goes_first)},
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
-  constexpr std::size_t kInRareOrdersTest = 3;
+  constexpr std::size_t kInRareOrdersTest = 4;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + kInRareOrdersTest,
             sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);

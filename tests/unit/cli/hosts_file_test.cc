@@ -32,8 +32,8 @@ TEST(HostsFile, IsReadAsPeopleAndSpreadsheetsSaveIt) {
            "# our \"fleet\n\n  web1\t\ta  #new, fast\nweb2 # old\nweb3, a\n\n",
            "\xef\xbb\xbfhost;zone\r\nweb1;a\r\nweb2;\r\n;\r\nweb3;a\r\n",
            "sep=;\rHost Name;Zone;\rweb1;a;\rweb2\rweb3 ; a # new; fast\r",
-           "Zone,Note,ID,Hostname\na,\"two\nlines, \"\"x\"\"\",1,web1\n,see # "
-           "5,2,web2\na,,3,web3\n",
+           ("Zone,Note,ID,Hostname\na,\"two\nlines, \"\"x\"\"\",1,web1\n,see # "
+            "5,2,web2\na,,3,web3\n"),
            "\"host\",\"zone\"\n\"# a, b\",\n\"web1\",\"a\"\nhost,zone\nweb2\xc2\xa0,\"\"\nweb3,a\n",
            "host\tnote\tzone\nweb1\t\ta\nweb2\tis old\nweb3\t\ta\n",
            "HOST  ZONE\nweb1  a\nweb2\nweb3  a\n", utf16}) {
