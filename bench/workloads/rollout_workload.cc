@@ -24,12 +24,12 @@ std::string rollout_host_name(std::int64_t number) {
   return "host-" + std::to_string(number);
 }
 
-// Hosts with a connection each. The one that has worked longest ends when the limit is reached, so
-// the rollout is always nearly full.
+// Hosts with a connection each. The one that has worked longest ends when `at_once` hosts are at
+// work, so the rollout is always nearly full. The plan must admit that many, or no host ever ends.
 class RolloutFleet {
  public:
-  RolloutFleet(Rig& rig, const std::string& name, std::int64_t size)
-      : rig_(rig), keys_(name), size_(size), at_once_(rig.parameter("w27-at-once")) {}
+  RolloutFleet(Rig& rig, const std::string& name, std::int64_t size, std::int64_t at_once)
+      : rig_(rig), keys_(name), size_(size), at_once_(at_once) {}
 
   // Returns when each host has left a key below `prefix`, which shows that it waits.
   Result<void> start(const std::string& prefix) {
@@ -135,27 +135,35 @@ Result<double> time_rollout_status(const Rollout& rollout, std::int64_t RolloutS
   return took.count();
 }
 
-// Lists the hosts, and keeps up half of a service that is spread evenly over them.
-Result<void> guard_plan(Rig& rig, Client& client, const std::string& service, RolloutPlan& plan) {
+// Lists the hosts, and keeps up half of a service that is spread evenly over them. Returns how
+// many instances the service can spare.
+Result<std::int64_t> guard_plan(Rig& rig, Client& client, const std::string& service,
+                                RolloutPlan& plan) {
   const std::int64_t instances = std::min(rig.parameter("w27-instances"), plan.fleet);
+  if (instances < 2) return failure("W27: the guarded rows need at least 2 hosts and 2 instances");
   for (std::int64_t i = 1; i <= plan.fleet; ++i) plan.hosts.push_back({rollout_host_name(i)});
   for (std::int64_t i = 1; i <= instances; ++i) {
     const std::string host = rollout_host_name(i * plan.fleet / instances);
     const auto put = client.put(registry::instance_key(service, host), "address=" + host + ":80\n");
     if (!put) return put.error();
   }
-  plan.keep_up = {{service, std::max<std::int64_t>(instances / 2, 1)}};
+  plan.keep_up = {{service, instances / 2}};
   plan.deadline = std::chrono::hours(1);
-  return {};
+  return instances - instances / 2;
 }
 
 Result<Row> admit_fleet(Rig& rig, Client& client, const std::string& name, std::int64_t hosts,
                         bool is_guarded) {
   const Rollout rollout(client, name);
-  RolloutPlan plan{.version = "1", .fleet = hosts, .limit = {rig.parameter("w27-at-once")}};
-  RolloutFleet fleet(rig, name, hosts);
-  Result<void> good = is_guarded ? guard_plan(rig, client, name, plan) : Result<void>();
-  if (good) good = rollout.order({.kind = RolloutOrder::Kind::start, .plan = plan});
+  std::int64_t at_once = rig.parameter("w27-at-once");
+  RolloutPlan plan{.version = "1", .fleet = hosts, .limit = {at_once}};
+  if (is_guarded) {
+    const Result<std::int64_t> spare = guard_plan(rig, client, name, plan);
+    if (!spare) return spare.error();
+    at_once = std::min(at_once, *spare);
+  }
+  RolloutFleet fleet(rig, name, hosts, at_once);
+  Result<void> good = rollout.order({.kind = RolloutOrder::Kind::start, .plan = plan});
   if (good) good = rollout.order({.kind = RolloutOrder::Kind::pause});
   if (good) good = fleet.start(fleet.keys().gate);
   if (!good) return good.error();
@@ -173,7 +181,7 @@ Result<Row> admit_fleet(Rig& rig, Client& client, const std::string& name, std::
   const auto count = static_cast<double>(hosts);
   Row row{
       "W27/" + name,
-      std::to_string(hosts) + " hosts, " + plan.limit.text() + " at once",
+      std::to_string(hosts) + " hosts, " + std::to_string(at_once) + " at once",
       {{"requests", "/host", static_cast<double>(fleet.requests() - before) / count, Better::lower},
        {kRate, "hosts/s", count / usage.seconds, Better::higher},
        {"status", "ms", std::max(*waiting_ms, *done_ms), Better::lower}}};
@@ -187,7 +195,7 @@ Result<Row> wait_for_window(Rig& rig, Client& client) {
   const auto opens = (std::chrono::floor<std::chrono::hours>(now).count() + 12) % 24;
   const std::string hour = std::to_string(100 + opens).substr(1);
   const RolloutPlan plan{.version = "1", .windows = {hour + ":00-" + hour + ":30"}};
-  RolloutFleet fleet(rig, "window", hosts);
+  RolloutFleet fleet(rig, "window", hosts, rig.parameter("w27-at-once"));
   Result<void> good =
       Rollout(client, "window").order({.kind = RolloutOrder::Kind::start, .plan = plan});
   if (good) good = fleet.start(fleet.keys().notes);
