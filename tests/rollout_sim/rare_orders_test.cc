@@ -207,7 +207,7 @@ TEST_F(RareRolloutOrders, ACanaryThatDoesNotWaitPassesThoseWhoWaitForIt) {
 
 TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
   for (const std::string id : {"a", "b", "c"}) {
-    const std::string status = id == "c" ? "down" : "up";
+    const char* status = id == "c" ? "down" : "up";
     ASSERT_TRUE(
         commit({.success = {Put{.key = registry::instance_key("web", id),
                                 .value = "address=" + id + ":80\nstatus=" + status + "\n"}}}));
