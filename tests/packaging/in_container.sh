@@ -50,6 +50,8 @@ eventually test -e demote
 
 # The manual's one line, on Debian's own cluster.
 apt_get install postgresql
+# The container has no /sbin/init, so the package does not start its cluster.
+systemctl start postgresql@15-main
 runuser -u postgres -- createdb app
 sed 's/10.0.0.7/127.0.0.1/' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
 systemctl stop db-master
