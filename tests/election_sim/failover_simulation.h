@@ -104,7 +104,8 @@ class FailoverSimulation final : public Simulation {
     weather_ = {};
     for (const auto& process : processes_) process->client().set_weather({});
     // The longest rest after a failed promotion is 30 s, but few runs need that long.
-    advance(12s);
+    // A replica may still be stalled for some seconds, and then waits up to 5 s to follow again.
+    advance(16s);
     for (int i = 0; i < 12 && !failed() && !is_calm(); ++i) advance(5s);
     if (!failed()) checker_.check_settled();
     return report;
