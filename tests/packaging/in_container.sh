@@ -55,6 +55,8 @@ systemctl start postgresql@15-main
 runuser -u postgres -- createdb app
 sed 's/10.0.0.7/127.0.0.1/' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
 systemctl stop db-master
+# That unit has led the election db, so --max-lag would wait for it.
+conclave elect db --forget "$(uname -n):6379"
 systemctl enable --now conclave-elect@db
 is_primary() { says f runuser -u postgres -- psql -Atc 'SELECT pg_is_in_recovery()'; }
 eventually says 5432 conclave discover db -w addr
