@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "conclave/base/digest.h"
+
 namespace conclave::etcd_snapshot::bolt {
 
 // A file of bbolt, etcd's database: numbered pages of equal size. Integers are little-endian.
@@ -33,11 +35,9 @@ inline constexpr std::uint16_t kLeaf = 2;
 inline constexpr std::uint16_t kMeta = 4;
 inline constexpr std::uint32_t kBucketFlag = 1;
 
-// FNV-1a, of the fields before the checksum.
+// Of the fields before the checksum.
 constexpr std::uint64_t meta_checksum(std::string_view fields) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char byte : fields) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
-  return hash;
+  return fnv1a(fields);
 }
 
 // What a meta page says of its file.

@@ -6,17 +6,17 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/digest.h"
 
 namespace conclave::server {
 namespace {
 
 constexpr std::chrono::seconds kJoinTimeout{30};
 
-// FNV-1a, 64 bits. The ids are computed once and then stored, so it only matters that different
+// The ids are computed once and then stored, so it only matters that different
 // names rarely have the same hash.
 std::uint64_t id_of(std::string_view name) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char byte : name) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
+  const std::uint64_t hash = fnv1a(name);
   return hash == 0 ? 1 : hash;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "conclave/base/digest.h"
 #include "conclave/base/os/random_seed.h"
 
 namespace conclave {
@@ -15,11 +16,7 @@ constexpr std::int64_t kRingPoints = 100;
 // The same everywhere, so that all gateways send a key to the same instance: FNV-1a, and then the
 // last step of SplitMix64, since FNV alone leaves the places of similar texts close together.
 std::uint64_t place_of(std::string_view text) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9;
-  hash = (hash ^ (hash >> 27)) * 0x94d049bb133111eb;
-  return hash ^ (hash >> 31);
+  return mix_bits(fnv1a(text));
 }
 
 std::uint64_t seed_of(const BalancerOptions& options) {

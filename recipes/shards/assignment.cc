@@ -5,6 +5,7 @@
 #include <limits>
 #include <string_view>
 
+#include "conclave/base/digest.h"
 #include "conclave/shards/planted_bugs.h"
 
 namespace conclave::shards {
@@ -12,16 +13,11 @@ namespace {
 
 // Do not change these two: members that run different versions must compute the same ranks.
 std::uint64_t hash_of(std::string_view name) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  return hash;
+  return fnv1a(name);
 }
 
 std::uint64_t rank_of(std::uint64_t hash, std::uint64_t shard) {
-  hash += shard * 0x9e3779b97f4a7c15;
-  hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9;
-  hash = (hash ^ (hash >> 27)) * 0x94d049bb133111eb;
-  return hash ^ (hash >> 31);
+  return mix_bits(hash + shard * 0x9e3779b97f4a7c15);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "conclave/base/digest.h"
 #include "conclave/runner/hooks/hook_guardian.h"
 
 namespace conclave::runner {
@@ -16,9 +17,7 @@ namespace {
 // directory. Its hash is FNV-1a, which stays the same from one release to the next.
 template <class Call>
 UniqueFd local_socket(const std::string& purpose, const std::string& identity, Call call) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const unsigned char byte : identity) hash = (hash ^ byte) * 0x100000001b3;
-  const std::string name = "conclave-" + purpose + "-" + std::to_string(hash);
+  const std::string name = "conclave-" + purpose + "-" + std::to_string(fnv1a(identity));
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::ranges::copy(name, address.sun_path + 1);
