@@ -1,10 +1,12 @@
 #include "conclave/base/text/url.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <arpa/inet.h>
 
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 
 namespace conclave {
@@ -19,24 +21,17 @@ constexpr std::string_view kForm = "is not of the form http://host:port";
 // In lower case; empty if there is none.
 std::string scheme_of(std::string_view text) {
   const std::size_t end = text.find("://");
-  std::string scheme(text.substr(0, end == std::string_view::npos ? 0 : end));
-  for (char& letter : scheme) {
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  }
-  return scheme;
+  return lower_cased(text.substr(0, end == std::string_view::npos ? 0 : end));
 }
 
 Result<std::vector<Url>> parse_list(std::string_view text, Result<Url> (*parse)(std::string_view)) {
   std::vector<Url> urls;
-  std::size_t begin = 0;
-  while (true) {
-    const std::size_t comma = text.find(',', begin);
-    Result<Url> url = parse(text.substr(begin, comma - begin));
+  for (const std::string_view part : split_at(text, ',')) {
+    Result<Url> url = parse(part);
     if (!url) return url.error();
     urls.push_back(*std::move(url));
-    if (comma == std::string_view::npos) return urls;
-    begin = comma + 1;
   }
+  return urls;
 }
 
 }  // namespace
@@ -75,11 +70,9 @@ Result<Url> parse_url(std::string_view text) {
   }
   if (host.empty()) return malformed(text, kForm);
   url.host = host;
-  const std::string_view port = rest.substr(colon + 1);
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), url.port);
-  if (error != std::errc() || end != port.data() + port.size()) {
-    return malformed(text, "has a port that is not a number from 0 to 65535");
-  }
+  const auto port = parse_integer<std::uint16_t>(rest.substr(colon + 1));
+  if (!port) return malformed(text, "has a port that is not a number from 0 to 65535");
+  url.port = *port;
   return url;
 }
 
@@ -118,8 +111,7 @@ Url advertised_url(Url url) {
 Result<std::vector<NamedUrls>> parse_named_urls(std::string_view text) {
   std::vector<NamedUrls> all;
   while (!text.empty()) {
-    const std::string_view part = text.substr(0, text.find(','));
-    text.remove_prefix(std::min(text.size(), part.size() + 1));
+    const std::string_view part = take_until(text, ',');
     const std::size_t equals = part.find('=');
     Result<Url> url = parse_url(part.substr(equals == std::string_view::npos ? 0 : equals + 1));
     if (equals == std::string_view::npos || equals == 0 || !url) {
