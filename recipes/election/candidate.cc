@@ -120,6 +120,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       followed_.reset();
       following_token_ = following_.get_token();
       stops_ = order.kind == Kind::stop || finished_;
+      if (order.kind == Kind::wait) ++unanswered_waits_;
       lets_go_ = lets_go_ || order.kind == Kind::let_go;
       cleans_up_ = cleans_up_ || order.kind == Kind::clean_up;
       if (order.kind != Kind::lead) return;
@@ -138,10 +139,14 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     if (options_.read_position) positions = std::jthread([this] { read_positions(); });
     std::unique_lock lock(mutex_);
     for (;;) {
-      changed_.wait(lock,
-                    [this] { return finished_ || turn_ || cleans_up_ || leader_ || trouble_; });
+      changed_.wait(lock, [this] {
+        return finished_ || turn_ || cleans_up_ || leader_ || trouble_ || unanswered_waits_ > 0;
+      });
       if (finished_) return forget_terms();
-      if (turn_) {
+      if (unanswered_waits_ > 0) {
+        --unanswered_waits_;
+        report(Report::waiting);
+      } else if (turn_) {
         serve_term(lock);
       } else if (std::exchange(cleans_up_, false)) {
         demote(lock);
@@ -250,6 +255,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   bool stops_ = false;
   bool lets_go_ = false;
   bool cleans_up_ = false;
+  int unanswered_waits_ = 0;
   std::optional<Leader> leader_;    // that the thread has yet to follow
   std::optional<Leader> followed_;  // that the callback `follow` has yet to succeed for
   std::stop_token following_token_;

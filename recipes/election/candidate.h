@@ -42,7 +42,8 @@ struct CandidateOptions {
   // those that are in sync. `over` fires when that leader's term has ended.
   std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
   // Returns the service's position, such as a replication offset, which takes the place of
-  // `priority`. It is called once a second and when a term ends, also while another callback runs.
+  // `priority`. It is called once a second, when a term ends, and after each on_leader, on_demote
+  // and follow. It also runs beside these, but such a result decides nothing.
   std::function<Result<std::int64_t>()> read_position{};
   // The candidate does not lead while it is out of sync, or more than this below the position of
   // the last leader. It needs read_position, and a position that only grows.

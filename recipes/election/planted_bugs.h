@@ -50,6 +50,8 @@ struct PlantedBugs {
   bool ignores_max_lag = false;
   // Under a maximum lag, positions from before the end of the term decide.
   bool chooses_by_old_positions = false;
+  // A position counts although it was read before or during the candidate's last hook.
+  bool trusts_position_before_hook = false;
   // Under a maximum lag, a hand-over does not wait for the successor.
   bool hands_over_at_once = false;
   // A candidate that is only to follow campaigns.

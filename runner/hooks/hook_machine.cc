@@ -40,6 +40,7 @@ void HookMachine::stop(Instant now, election::StopReason reason) {
 void HookMachine::follow(Instant now, bool is_due) {
   stop_following();
   following_due_ = is_due;
+  if (!is_due) ++unanswered_waits_;
   if (term_ == Term::none) forget_failures();
   advance(now);
 }
@@ -154,6 +155,10 @@ void HookMachine::stop_following() {
 
 void HookMachine::advance(Instant now) {
   wake_at_ = Instant::max();
+  const bool runs_follow_hook = hook_ && hook_->job == HookJob::follow;
+  for (; unanswered_waits_ > 0 && !runs_follow_hook; --unanswered_waits_) {
+    report(election::Report::waiting);
+  }
   if (term_ != Term::none && !CONCLAVE_PLANTED(demotes_on_order_only) &&
       has_come(now, valid_until_ - margins_.terminate)) {
     if (acts()) report(election::Report::out_of_time);

@@ -51,7 +51,8 @@ class HookMachine {
   void extend(Instant now, Instant valid_until);
   void stop(Instant now, election::StopReason reason);
   // `is_due`: there is a new leader to follow; otherwise there is none. Like every other order,
-  // this terminates an attempt to follow the former leader.
+  // this terminates an attempt to follow the former leader. Without a new leader, Report::waiting
+  // tells when that attempt has ended.
   void follow(Instant now, bool is_due);
   // Another process has left a demotion undone. Ends with Report::demoted, as a term does.
   // `insists`: see election::Order.
@@ -110,6 +111,7 @@ class HookMachine {
   // From guard() until the next term. The candidate awaits no demotion then, and a report of one
   // could cross its next order.
   bool demotes_silently_ = false;
+  int unanswered_waits_ = 0;  // calls of follow() without a leader
   bool following_due_ = false;
   bool follows_newest_ = false;  // the hook that runs is about the present leader
 

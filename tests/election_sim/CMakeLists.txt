@@ -2,7 +2,8 @@
 file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standing/*.cc)
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
-          failover_checker.cc failover_sim_test.cc replica.cc model_guardian.cc ${standing}
+          failover_checker.cc failover_data_test.cc failover_sim_test.cc replica.cc
+          model_guardian.cc ${standing}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
           ${CMAKE_SOURCE_DIR}/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy.cc
           ${CMAKE_SOURCE_DIR}/runner/hooks/service_health.cc

@@ -55,6 +55,9 @@ void FailoverChecker::check_max_lag(const Replica& replica, const std::string& k
   if (replica.position + replica.config.max_lag.value() < mark_) {
     return simulation_.fail(who + " leads although it is too far behind");
   }
+  if (replica.read_at < replica.changed_at) {
+    return simulation_.fail(who + " is chosen by a position from before its last hook");
+  }
   if (was_restored_) return;
   if (replica.read_at < ended_at_) simulation_.fail(who + " is chosen by an old position");
   if (!handed_over_.contains(key) || replica.position >= final_position_) return;

@@ -183,14 +183,6 @@ TEST(FailoverSimulation, OneLeaderRemainsIfAnotherIsElectedBeforeAPauseIsWritten
   }
 }
 
-// For a directed case: it passes on a few seeds, and finds each of the bugs.
-void expect_rule_holds(const SeedRun& run, const std::vector<PlantedBug>& bugs) {
-  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
-    for (const auto& violation : run(seed).violations) ADD_FAILURE() << violation;
-  }
-  expect_bugs_found(3, run, bugs);
-}
-
 TEST(FailoverSimulation, TheGuardianHasADeadlineBeforeAPausedKeyIsTakenBack) {
   const SeedRun run = [](std::uint64_t seed) {
     FailoverSimulation simulation(seed, false);
@@ -392,7 +384,7 @@ TEST(FailoverSimulation, FindsEachPlantedBug) {
   expect_bugs_found(200, under({Incident::step_down}),
                     {{PLANTED_BUG(election, hands_over_at_once), "loses data"}});
   expect_bugs_found(
-      200, under({Incident::stall, Incident::cold_start}),
+      200, under({Incident::stall, Incident::stall, Incident::stall, Incident::cold_start}),
       {{PLANTED_BUG(election, waits_for_nobody), "does not wait for a better candidate"},
        {PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::cold_start}),

@@ -14,6 +14,7 @@
 #include "conclave/machine/operation.h"
 
 #include "tests/election_sim/failover_checker.h"
+#include "tests/recipes_sim/seeds.h"
 #include "tests/recipes_sim/store_faults.h"
 
 namespace conclave::sim {
@@ -151,6 +152,11 @@ class FailoverSimulation final : public Simulation {
     operate<election::HandOverMachine>(
         election::HandOverConfig{
             .name = kElectionName, .successor = replica.config.value, .force = true},
+        [](const Result<HandOver>&) {});
+  }
+  void hand_over_to(const Replica& replica) {
+    operate<election::HandOverMachine>(
+        election::HandOverConfig{.name = kElectionName, .successor = replica.config.value},
         [](const Result<HandOver>&) {});
   }
   Replica& replica_at(std::size_t place) {
@@ -337,5 +343,13 @@ class FailoverSimulation final : public Simulation {
   std::vector<std::unique_ptr<RecipeProcess>> processes_;
   std::vector<std::shared_ptr<void>> operators_;
 };
+
+// For a directed case: it passes on a few seeds, and finds each of the bugs.
+inline void expect_rule_holds(const SeedRun& run, const std::vector<PlantedBug>& bugs) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    for (const auto& violation : run(seed).violations) ADD_FAILURE() << violation;
+  }
+  expect_bugs_found(3, run, bugs);
+}
 
 }  // namespace conclave::sim

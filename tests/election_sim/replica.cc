@@ -61,7 +61,7 @@ void ReplicaProcess::check_and_read() {
 }
 
 void ReplicaProcess::read_position() {
-  executor_.run_at(executor_.now() + world_.between(1ms, 80ms),
+  executor_.run_at(executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
                    [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
                     position = replica_.position] {
                      if (reading != reading_) return;
@@ -148,6 +148,7 @@ void ReplicaProcess::end_hook_after(Duration length, HookJob job, std::function<
                    [this, hook = ++hook_, job, effect = std::move(effect)] {
                      drive([this, hook, job, effect](Instant now) {
                        if (hook != hook_) return;
+                       replica_.changed_at = world_.now();
                        hooks_.on_end(now, job, effect());
                      });
                    });
@@ -164,7 +165,7 @@ bool ReplicaProcess::follow(const Order& order) {
   replica_.takes_writes = false;
   replica_.promoted_on.clear();
   replica_.source = leader;
-  replica_.position = leader->position;
+  replica_.position = leader->position - replica_.lag_after_follow;
   if (replica_.has_data_of.insert(order.key).second) replica_.synced_at = world_.now();
   return true;
 }

@@ -35,9 +35,12 @@ struct Replica {
   Duration follow_time{};   // that its follow hook needs, beyond the usual
   Duration restart_time{};  // for which the service is down from the start of its follow hook
   Instant down_until{};
+  std::int64_t lag_after_follow = 0;  // how far its follow hook leaves it behind the leader
   int follow_runs = 0;
   std::set<std::string> has_data_of{};  // the keys of the terms that it has led or followed
   Instant synced_at{};                  // when the last of these was added
+  Duration read_time{};                 // that a reading needs, beyond the usual
+  Instant changed_at{};                 // when its last hook ended
   Instant read_at{};                    // when the latest finished reading of its position began
 };
 

@@ -47,7 +47,8 @@ struct CandidateConfig {
   Announcement as_leader{};
   Announcement as_follower{};
 
-  // The cluster remembers this candidate and the terms (memory.h). The rest needs this.
+  // The cluster remembers this candidate and the terms (memory.h). The rest needs this. Together
+  // with `changing` it makes the rank a position, and the service must then answer ReadPosition.
   bool remembers = false;
   bool has_follow_hook = false;  // otherwise it is always in sync
   bool cleans_up = false;        // the service takes Order::Kind::clean_up
@@ -59,7 +60,7 @@ struct CandidateConfig {
   bool has_guardian = false;  // the service takes Order::Kind::guard
   bool may_pause = false;     // the service takes Order::Kind::let_go
   bool never_leads = false;
-  // With this the rank is a position that only grows, and the service must answer ReadPosition.
+  // With this the rank is a position that only grows.
   std::optional<std::int64_t> max_lag{};
   // The session's TTL. It bounds each wait for another candidate.
   Duration ttl = std::chrono::seconds(10);

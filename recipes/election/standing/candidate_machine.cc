@@ -11,8 +11,8 @@ namespace conclave::election {
 
 namespace {
 
-// How long a candidate that ends waits until the store has noted its demotion, and under a maximum
-// lag also its final position.
+// How long a candidate that ends waits until the store has noted its demotion and its final
+// position. Under a maximum lag the next choice depends on that position, so it waits longer.
 constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
 constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
 
@@ -130,14 +130,15 @@ void CandidateMachine::note_stop() {
 bool CandidateMachine::may_finish(Moment moment) {
   const CandidateConfig& config = context_.config;
   if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
-  const bool owes_position = config.max_lag &&
+  const bool owes_position = config.changing &&
                              memory_.view().vacant_after() == memory_.own_term() &&
-                             (!merit_.is_fresh() || !session_.is_written());
+                             (merit_.is_outdated() || !merit_.is_fresh() || !session_.is_written());
   if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
   const Instant since = finishing_since_.value_or(moment.now);
   finishing_since_ = since;
-  return context_.is_due(moment.now,
-                         since + (owes_position ? kFinalReadingTimeout : kRecordingTimeout));
+  const Duration patience =
+      owes_position && config.max_lag ? kFinalReadingTimeout : kRecordingTimeout;
+  return context_.is_due(moment.now, since + patience);
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
@@ -224,7 +225,9 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   }
   const RoleState before = role_.state();
   const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
+  const bool ran_hook = role_.runs_hook();
   role_.on_report(moment.now, report);
+  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) merit_.on_hook_ended();
   if (report == Report::promoted && is_of_term) memory_.on_promoted();
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();

@@ -55,6 +55,7 @@ Entry CandidateMerit::entry() const {
   entry.max_lag = config.max_lag;
   entry.position = facts_.position;
   entry.is_unread = is_unread_;
+  entry.is_outdated = is_outdated();
   entry.is_new = facts_.is_new;
   entry.seen = facts_.seen;
   entry.synced = facts_.synced;
@@ -63,30 +64,34 @@ Entry CandidateMerit::entry() const {
   entry.follow_fails = entry.follow_runs && facts_.follow_fails;
   entry.mark = facts_.mark;
   entry.mark_term = facts_.mark_term;
-  entry.read_after = facts_.read_after;
+  entry.read_after = entry.is_outdated ? 0 : facts_.read_after;
   return entry;
 }
 
 void CandidateMerit::advance(Instant now, const Situation& situation) {
-  const CandidateConfig& config = context_.config;
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!memory_.is_current() || snapshot == nullptr) return;
+  if (memory_.is_current() && snapshot != nullptr) judge(now, *snapshot, situation);
+  if (is_outdated() && asked_serial_ < after_hook_serial_) ask_for_position(now);
+}
+
+void CandidateMerit::judge(Instant now, const Snapshot& snapshot, const Situation& situation) {
+  const CandidateConfig& config = context_.config;
   if (config.remembers) note_terms();
-  const Mark* request = snapshot->pending_request();
+  const Mark* request = snapshot.pending_request();
   const bool is_successor = request != nullptr && !situation.queue_key.empty() &&
                             request->to == situation.queue_key &&
                             memory_.view().vacant_after() == 0;
   if (config.max_lag) {
-    ask_for_position(now, situation, is_successor && !snapshot->ready);
+    note_need_for_position(now, situation, is_successor && !snapshot.ready);
     // A running leader's position moves on between two readings, so only a new reading can show
     // that this candidate has fallen behind. A successor stays, because the leader waits for it.
     const bool is_final = memory_.view().vacant_after() != 0 && is_fresh();
     if (is_final || is_behind_ || (!is_judged_ && !is_successor)) is_behind_ = is_behind();
     is_judged_ = true;
   }
-  const std::string before = std::exchange(hindrance_, find_hindrance(now, *snapshot, situation));
+  const std::string before = std::exchange(hindrance_, find_hindrance(now, snapshot, situation));
   if (hindrance_ != before && !hindrance_.empty() && role_.may_lead() &&
-      role_.state() == CandidateRole::State::idle && snapshot->acting_leader() == nullptr) {
+      role_.state() == CandidateRole::State::idle && snapshot.acting_leader() == nullptr) {
     context_.actions.emplace_back(Remark{"not campaigning: " + hindrance_});
   }
 }
@@ -115,10 +120,13 @@ void CandidateMerit::note_terms() {
   if (own == nullptr) return;
   if (std::exchange(facts_.mark_term, own->id) != own->id) facts_.mark.reset();
   if (is_unread_ || !role_.entry().changing) return;
+  // A promotion may discard data. A reading during the demotion does show what the leader has had.
+  if (!own->promoted || (is_outdated() && role_.state() == CandidateRole::State::leading)) return;
   facts_.mark = is_monotonic ? std::max(facts_.mark, facts_.position) : facts_.position;
 }
 
-void CandidateMerit::ask_for_position(Instant now, const Situation& situation, bool is_successor) {
+void CandidateMerit::note_need_for_position(Instant now, const Situation& situation,
+                                            bool is_successor) {
   const Memory& view = memory_.view();
   const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
                        view.paused_term()->id == memory_.own_term();
@@ -134,18 +142,29 @@ void CandidateMerit::ask_for_position(Instant now, const Situation& situation, b
              !context_.is_due(now, ask_again_at_)) {
     return;
   }
+  ask_for_position(now);
+}
+
+void CandidateMerit::ask_for_position(Instant now) {
   ask_again_at_ = now + kCatchUpInterval;
   context_.actions.emplace_back(ReadPosition{++asked_serial_});
+}
+
+bool CandidateMerit::is_outdated() const {
+  const CandidateConfig& config = context_.config;
+  return config.remembers && config.changing &&
+         (role_.runs_hook() || answered_serial_ < after_hook_serial_) &&
+         !CONCLAVE_PLANTED(trusts_position_before_hook);
 }
 
 bool CandidateMerit::is_fresh() const {
   if (!context_.config.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
   const TermId ended = memory_.view().vacant_after();
-  return ended == 0 || facts_.read_after == ended;
+  return !is_outdated() && (ended == 0 || facts_.read_after == ended);
 }
 
 Rank CandidateMerit::final_position() const {
-  const bool is_read = facts_.read_after == memory_.own_term() && !is_unread_;
+  const bool is_read = facts_.read_after == memory_.own_term() && position();
   return is_read ? facts_.mark : std::nullopt;
 }
 

@@ -29,6 +29,8 @@ class CandidateMerit {
 
   void on_position(Rank position, std::uint64_t serial);
   void on_following(TermId term, bool succeeded);
+  // Only a reading that begins from now on describes the service's data.
+  void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
   void on_session_opened() { first_ttl_ends_.reset(); }
   // Call it before anything below, whenever an input has come.
   void advance(Instant now, const Situation& situation);
@@ -37,8 +39,10 @@ class CandidateMerit {
   const std::string& hindrance() const { return hindrance_; }
   // The role's entry with what this class adds, except for hindrance().
   Entry entry() const;
-  Rank position() const { return is_unread_ ? std::nullopt : facts_.position; }
-  // Whether its position was read after the last term had ended, or need not be.
+  Rank position() const { return is_unread_ || is_outdated() ? std::nullopt : facts_.position; }
+  // See Entry::is_outdated.
+  bool is_outdated() const;
+  // Whether its position was read after the last term and its last hook had ended, or need not be.
   bool is_fresh() const;
   // The highest position of its own last term, once it has read its position after the demotion or
   // the pause.
@@ -49,7 +53,9 @@ class CandidateMerit {
 
  private:
   void note_terms();
-  void ask_for_position(Instant now, const Situation& situation, bool is_successor);
+  void note_need_for_position(Instant now, const Situation& situation, bool is_successor);
+  void judge(Instant now, const Snapshot& snapshot, const Situation& situation);
+  void ask_for_position(Instant now);
   std::string find_hindrance(Instant now, const Snapshot& snapshot, const Situation& situation);
 
   CandidateContext& context_;
@@ -64,9 +70,10 @@ class CandidateMerit {
   std::string hindrance_;
   std::optional<Instant> first_ttl_ends_;
 
-  TermId to_read_after_ = 0;         // the term whose end calls for a reading
-  std::uint64_t needed_serial_ = 0;  // the first request that was made after that end
-  std::uint64_t asked_serial_ = 0;   // of the latest request
+  TermId to_read_after_ = 0;             // the term whose end calls for a reading
+  std::uint64_t needed_serial_ = 0;      // the first request that was made after that end
+  std::uint64_t after_hook_serial_ = 0;  // the first one after the last hook
+  std::uint64_t asked_serial_ = 0;       // of the latest request
   std::uint64_t answered_serial_ = 0;
   Instant ask_again_at_{};
 };

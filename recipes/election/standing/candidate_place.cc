@@ -14,7 +14,7 @@ namespace {
 
 // How long a candidate that stops for its own reasons tries to give the turn to a successor.
 constexpr Duration kGivingTimeout = std::chrono::seconds(1);
-// How long the head waits for a better candidate that is about to enter, without a maximum lag.
+// Without a maximum lag, how long the head waits for a candidate that may be better.
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
 
 std::uint64_t hex_number_at(std::string_view text, std::size_t at) {
@@ -260,7 +260,7 @@ void CandidatePlace::catch_up(Instant now) {
   if (snapshot == nullptr) return leave();
   if (is_asked()) {
     const std::optional<Entry>& successor = snapshot->find(snapshot->pending_request()->to)->entry;
-    const Rank reached = !successor                     ? Rank()
+    const Rank reached = !successor || successor->is_outdated || successor->is_unread ? Rank()
                          : successor->candidate.empty() ? successor->rank
                                                         : successor->position;
     const Rank needed = merit_.final_position();
@@ -390,15 +390,15 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
   const Memory& view = memory_.view();
-  const bool may_ask =
-      state_ == State::waiting && !view.pause &&
-      (has_followed(view, merit_.entry()) || CONCLAVE_PLANTED(preempts_out_of_sync));
+  // The stored entry counts, because its rank is the one that is compared.
+  const Place* own = snapshot->find(key_);
+  const bool may_ask = state_ == State::waiting && !view.pause && own != nullptr && own->entry &&
+                       (has_followed(view, *own->entry) || CONCLAVE_PLANTED(preempts_out_of_sync));
   const std::optional<Mark> request =
       preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
   context_.is_due(now, preemption.timer());
   if (!request || !may_send(now)) return;
-  request_ =
-      context_.send(now, request_txn(context_.keys, *snapshot, *snapshot->find(key_), *request));
+  request_ = context_.send(now, request_txn(context_.keys, *snapshot, *own, *request));
 }
 
 // Whatever has come of the transaction, the next step follows from a new snapshot.

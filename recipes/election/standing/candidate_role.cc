@@ -45,6 +45,11 @@ bool CandidateRole::may_lead() const {
   return is_healthy() && !awaits_rank_ && !inherits && !is_cleaning_up_;
 }
 
+bool CandidateRole::runs_hook() const {
+  return state_ == State::promoting || state_ == State::demoting ||
+         (runs_follow_hook_ && context_.config.has_follow_hook);
+}
+
 Entry CandidateRole::entry() const {
   Entry entry = entry_;
   entry.rank = rank();
@@ -65,7 +70,7 @@ Entry CandidateRole::entry() const {
 void CandidateRole::promote(const std::string& key, Fence fence) {
   state_ = State::promoting;
   guarded_until_.reset();
-  is_busy_following_ = false;
+  is_busy_following_ = runs_follow_hook_ = false;
   forget_leader();
   context_.actions.emplace_back(
       Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
@@ -77,6 +82,7 @@ void CandidateRole::clean_up(Fence fence) {
   state_ = State::demoting;
   stop_reason_ = StopReason::lost;
   is_cleaning_up_ = true;
+  runs_follow_hook_ = false;
   guarded_until_.reset();
   forget_leader();
   context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up,
@@ -169,6 +175,10 @@ void CandidateRole::on_report(Instant now, Report report) {
     case Report::following_failed:
       has_followed_ = report == Report::followed && state_ == State::idle;
       is_busy_following_ = report != Report::followed;
+      if (report == Report::followed && follow_order_) runs_follow_hook_ = false;
+      return;
+    case Report::waiting:
+      if (--unanswered_waits_ == 0 && !follow_order_) runs_follow_hook_ = false;
       return;
     case Report::let_go:
       is_letting_go_ = false;
@@ -203,7 +213,11 @@ void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
   // If it was started twice, the other process has promoted its service.
   if (is_self) has_followed_ = false;
   if (leader == nullptr || is_self) {
-    if (std::exchange(follow_order_, std::nullopt)) context_.actions.emplace_back(Order{});
+    if (std::exchange(follow_order_, std::nullopt) ||
+        (runs_follow_hook_ && unanswered_waits_ == 0)) {
+      ++unanswered_waits_;
+      context_.actions.emplace_back(Order{.kind = Order::Kind::wait});
+    }
     return;
   }
   const KeyValue& kv = leader->kv;
@@ -212,7 +226,7 @@ void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
       follow_order_->fence.revision == kv.create_revision) {
     return;
   }
-  is_busy_following_ = true;
+  is_busy_following_ = runs_follow_hook_ = true;
   context_.actions.emplace_back(follow_order_.emplace(Order{.kind = Order::Kind::follow,
                                                             .key = kv.key,
                                                             .value = kv.value,

@@ -63,6 +63,8 @@ class CandidateRole {
   // Whether it was told to follow and has not succeeded since. That outlasts the leader's term,
   // because a hook needs time to end.
   bool is_busy_following() const { return is_busy_following_; }
+  // Whether a promotion, a demotion or an attempt to follow may be changing the service's data now.
+  bool runs_hook() const;
   // Whether the service serves as a follower.
   bool is_following() const { return state_ == State::idle && has_followed_; }
   // Every state of the service that keeps it from leading belongs here, with its text in entry().
@@ -95,6 +97,8 @@ class CandidateRole {
   std::optional<Order> follow_order_;  // the last one, for as long as that leader acts
   bool has_followed_ = false;          // the service's last attempt to follow has succeeded
   bool is_busy_following_ = false;
+  bool runs_follow_hook_ = false;  // until the hook has succeeded, or is known to have ended
+  int unanswered_waits_ = 0;
   bool is_letting_go_ = false;
   std::optional<Instant> guarded_until_;
   bool has_confirmed_guard_ = false;

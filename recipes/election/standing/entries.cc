@@ -30,7 +30,7 @@ constexpr std::pair<const char*, bool Entry::*> kEntryFlags[] = {
     {"may_pause", &Entry::may_pause},       {"never_leads", &Entry::never_leads},
     {"unread", &Entry::is_unread},          {"new", &Entry::is_new},
     {"has_let_go", &Entry::has_let_go},     {"follow_runs", &Entry::follow_runs},
-    {"follow_fails", &Entry::follow_fails}};
+    {"follow_fails", &Entry::follow_fails}, {"outdated", &Entry::is_outdated}};
 constexpr std::pair<const char*, TermId Entry::*> kEntryTerms[] = {
     {"seen", &Entry::seen},
     {"synced", &Entry::synced},

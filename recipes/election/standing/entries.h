@@ -73,8 +73,11 @@ struct Entry {
   bool may_pause = false;
   bool never_leads = false;
   std::optional<std::int64_t> max_lag{};
-  Rank position{};          // the last one that it has read, whatever its rank is
-  bool is_unread = false;   // the latest reading has failed, or there has been none
+  Rank position{};         // the last one that it has read, whatever its rank is
+  bool is_unread = false;  // the latest reading has failed, or there has been none
+  // A hook may have changed the data since the latest reading began. The rank and the position are
+  // then only for display: a follow hook that rewinds the service lowers them.
+  bool is_outdated = false;
   bool is_new = false;      // it is in its first TTL, and may wait for a better candidate
   bool has_let_go = false;  // a pause keeps its key, and nothing will demote its service
   bool follow_runs = false;
@@ -91,6 +94,7 @@ struct Entry {
   std::string key{};
   std::int64_t revision = 0;
 
+  Rank current_rank() const { return is_outdated ? std::nullopt : rank; }
   bool waits_for_better() const;
   bool is_held_by_max_lag() const;
   // Whether only the rules that an operator can override keep it out of the queue.

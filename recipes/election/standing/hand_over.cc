@@ -9,6 +9,13 @@
 namespace conclave::election {
 namespace {
 
+// How long the choice of a successor waits for a candidate whose hook has just ended.
+constexpr Duration kReadingTimeout = std::chrono::seconds(2);
+
+bool is_about_to_be_read(const Place& place) {
+  return place.entry && place.entry->is_outdated && !place.entry->follow_runs;
+}
+
 // Of several keys with that value the newest: the others may be of a process that was killed, and
 // the turn would rest with them until their leases end.
 const Place* successor_in(const Snapshot& snapshot, const std::string& value) {
@@ -46,6 +53,7 @@ HandOverMachine::HandOverMachine(HandOverConfig config)
 void HandOverMachine::start(Clocks clocks) {
   if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
   answer_by_ = clocks.now + kFirstAnswerTimeout;
+  readings_by_ = clocks.now + kReadingTimeout;
   reader_.want(clocks.now, SnapshotReader::Interest::entries);
   advance(clocks);
 }
@@ -54,6 +62,7 @@ void HandOverMachine::advance(Clocks clocks) {
   const Instant now = clocks.now;
   if (ended_) return;
   if (now >= send_at_) send_at_ = Instant::max();
+  if (now >= readings_by_) readings_by_ = Instant::max();
   const Snapshot* snapshot = reader_.snapshot();
   if (snapshot != nullptr && !sending_) {
     answer_by_ = Instant::max();
@@ -80,6 +89,10 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   if (config_.steps_down && (former_ ? !snapshot.is_head(former_->key) : snapshot.queue.empty())) {
     return fail(Errc::not_found,
                 former_ ? "the leader's term has ended meanwhile" : "nobody leads " + config_.name);
+  }
+  if (readings_by_ != Instant::max() && snapshot.acting_leader() != nullptr &&
+      std::ranges::any_of(snapshot.queue, is_about_to_be_read)) {
+    return;
   }
   const Place* successor = choose(snapshot);
   if (successor == nullptr) return invite(now, snapshot);
@@ -186,6 +199,8 @@ bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<En
     doubt = " is not in sync with the leader";
   } else if (is_guarded && !(successor && (successor->max_lag || position))) {
     doubt = " reports no position";
+  } else if (!is_guarded && successor && successor->is_outdated) {
+    doubt = " has reported no position since its follow hook began";
   } else if (const std::string lag = lag_text(position, memory_.mark());
              !is_guarded && !lag.empty()) {
     doubt = " was behind the leader at the last reading" + lag;
@@ -317,7 +332,7 @@ std::vector<HandOverMachine::Action> HandOverMachine::take_actions() {
 }
 
 Instant HandOverMachine::timer() const {
-  return std::min({answer_by_, config_.deadline, send_at_, reader_.timer()});
+  return std::min({answer_by_, config_.deadline, send_at_, readings_by_, reader_.timer()});
 }
 
 }  // namespace conclave::election

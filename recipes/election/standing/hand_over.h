@@ -67,8 +67,9 @@ class HandOverMachine {
   Keys keys_;
   SnapshotReader reader_;
   std::vector<Action> actions_;
-  Instant answer_by_ = Instant::max();  // of the first read
-  bool sending_ = false;                // the only transaction is unanswered
+  Instant answer_by_ = Instant::max();    // of the first read
+  Instant readings_by_ = Instant::max();  // until then it waits for positions; max(): no longer
+  bool sending_ = false;                  // the only transaction is unanswered
   Instant send_at_ = Instant::max();
   bool may_be_stored_ = false;
   bool is_stored_ = false;

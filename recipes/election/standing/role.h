@@ -25,7 +25,9 @@ struct Order {
     lead,    // promote; it comes again only after Report::demoted or `let_go`
     stop,    // demote; it comes again if the reason becomes more urgent
     follow,  // it replaces an earlier one that is still due
-    wait,    // nobody leads, or the election is paused; an attempt to follow is terminated
+    // Nobody leads, or the election is paused. An attempt to follow is terminated, and the service
+    // answers with Report::waiting.
+    wait,
     // Demote although no `lead` came before, because an earlier process or a pause has left the
     // service promoted. The order has that term's fence but no key. It ends with Report::demoted,
     // and a failure is reported as after `stop`. See also `insists`.
@@ -65,6 +67,7 @@ enum class Report : std::uint8_t {
   let_go,
   guarded,            // answers Order::Kind::guard
   demotion_given_up,  // takes the place of `demoted`; see Order::insists
+  waiting,            // comes once for each Order::Kind::wait, when no attempt to follow is running
 };
 
 }  // namespace conclave::election

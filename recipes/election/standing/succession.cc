@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "conclave/election/planted_bugs.h"
 
@@ -22,6 +23,19 @@ Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& suc
                   created_at(successor.kv.key, successor.kv.create_revision),
                   modified_at(keys.request, snapshot.request_revision)};
   return txn;
+}
+
+// Positions decide among those that are in sync, or among all if none is.
+bool depends_on_outdated_position(const Snapshot& snapshot, const Memory& memory,
+                                  const Entry& own) {
+  std::vector<const Entry*> rivals{&own};
+  for (std::size_t i = 1; i < snapshot.queue.size(); ++i) {
+    const std::optional<Entry>& entry = snapshot.queue[i].entry;
+    if (entry && entry->hindrance.empty()) rivals.push_back(&*entry);
+  }
+  const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(memory, *entry); };
+  if (!std::ranges::all_of(rivals, is_out_of_sync)) std::erase_if(rivals, is_out_of_sync);
+  return rivals.size() > 1 && std::ranges::any_of(rivals, &Entry::is_outdated);
 }
 
 }  // namespace
@@ -56,7 +70,7 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
 }
 
 Standing Standing::of(const Memory& memory, const Entry& entry) {
-  return {is_in_sync(memory, entry), entry.rank,
+  return {is_in_sync(memory, entry), entry.current_rank(),
           !entry.follow_runs || CONCLAVE_PLANTED(ignores_running_follow_hook)};
 }
 
@@ -66,10 +80,11 @@ const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
   if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
   const Term* last = memory.last_promoted();
   const Entry* best = nullptr;
-  Standing highest{is_in_sync(memory, own), own.rank};
+  Standing highest{is_in_sync(memory, own), own.current_rank()};
   for (const auto& [candidate, record] : records) {
     if (candidate == own.candidate || record.never_leads) continue;
     const Entry* running = snapshot.entry_of(candidate);
+    const bool has_led = last != nullptr && last->candidate == candidate;
     Standing standing{is_in_sync(memory, record), record.position};
     if (running != nullptr && running->is_fit() && !running->is_unread) {
       const bool is_queued = std::ranges::any_of(snapshot.queue, [&](const Place& place) {
@@ -79,10 +94,10 @@ const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
       // be given the turn yet.
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       standing.rank = running->rank;
-    } else if (positions_move && last != nullptr && last->candidate == candidate &&
-               !last->demoted) {
+    } else if (has_led && positions_move && !last->demoted) {
       return &record;
     }
+    if (record.is_outdated && standing.in_sync && (positions_move || !has_led)) return &record;
     if (standing <= highest) continue;
     best = &record;
     highest = standing;
@@ -91,6 +106,7 @@ const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
 }
 
 bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+  if (depends_on_outdated_position(snapshot, memory, own)) return true;
   const TermId ended = memory.vacant_after();
   const Term* last = memory.last_promoted();
   const auto is_unheard = [&](const Entry& entry) {
@@ -157,7 +173,8 @@ std::optional<Mark> Preemption::consider(Instant now, const Snapshot& snapshot,
   const Place* own = snapshot.find(key);
   const Place* leader = snapshot.acting_leader();
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
-      !snapshot.ready) {
+      !snapshot.ready || leader->entry->is_outdated ||
+      (own->entry->is_outdated && !CONCLAVE_PLANTED(preempts_out_of_sync))) {
     higher_since_.reset();
     return std::nullopt;
   }

@@ -44,13 +44,15 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
 
 // A remembered candidate that is better than `own`, but is absent, unhealthy or without a position.
 // Null: none. With `positions_move`, a last leader counts as better if its term had no orderly end,
-// because it may have gone on writing after the store last heard of it.
+// because it may have gone on writing after the store last heard of it. A follower that is in sync
+// counts as better if a hook has changed its data since the last reading.
 const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
                              const std::map<std::string, Entry>& records, const Entry& own,
                              bool positions_move);
 
 // Whether the head, whose entry is `own`, should give others a moment before it chooses: one that
-// has yet to read its position after the last term, or a better one that is about to enter.
+// has yet to read its position after the last term or after a hook, or a better one that is about
+// to enter.
 bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 
 // Asks the head to hand over, if it still leads, the successor is still queued, and no other

@@ -19,9 +19,10 @@ class HookMachineTest : public testing::Test {
   std::string did() {
     constexpr const char* kKinds[] = {"start ", "ask ", "terminate ", "kill "};
     constexpr const char* kJobs[] = {"promote", "follow", "demote", "command"};
-    constexpr const char* kReports[] = {"promoted",   "promotion_failed", "out_of_time",
-                                        "work_ended", "demotion_failed",  "demoted",
-                                        "followed",   "following_failed", "let_go"};
+    constexpr const char* kReports[] = {"promoted",   "promotion_failed",  "out_of_time",
+                                        "work_ended", "demotion_failed",   "demoted",
+                                        "followed",   "following_failed",  "let_go",
+                                        "guarded",    "demotion_given_up", "waiting"};
     std::string text;
     for (const HookAction& action : machine_.take_actions()) {
       if (!text.empty()) text += ", ";
@@ -161,11 +162,11 @@ TEST_F(HookMachineTest, OnlyTheNewestLeaderIsFollowedAndAfterTheDemotion) {
   EXPECT_EQ(end(5s, HookJob::follow, false), "start promote");
 }
 
-TEST_F(HookMachineTest, FollowingEndsWithItsLeadersTermAndIsNotReported) {
+TEST_F(HookMachineTest, FollowingEndsWithItsLeadersTermAndOnlyItsEndIsReported) {
   machine_.follow(at(0s), true);
   machine_.follow(at(1s), false);
   EXPECT_EQ(did(), "start follow, terminate follow");
-  EXPECT_EQ(end(2s, HookJob::follow), "");
+  EXPECT_EQ(end(2s, HookJob::follow), "waiting");
   EXPECT_EQ(machine_.timer(), Instant::max());
 }
 
