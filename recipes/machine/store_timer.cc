@@ -1,74 +1,73 @@
 #include "conclave/machine/store_timer.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
+#include <limits>
 #include <utility>
 #include <variant>
+
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::machine {
 namespace {
 
 constexpr std::string_view kTimerLengthField = "length_ms=";
 // The longest TTL that etcd grants.
-constexpr std::int64_t kLongestTimerSeconds = 9'000'000'000;
+constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
+// Stands in a timer's put until its lease is granted. No store and no recipe chooses a negative id.
+constexpr LeaseId kLeaseNotGranted = std::numeric_limits<LeaseId>::min();
 
-// Until its lease is granted, a timer's put has the TTL in seconds in place of the lease, and
-// `ignore_lease` is set. No valid request has both.
-Put* as_timer_without_lease(Op& op) {
-  Put* put = std::get_if<Put>(&op);
-  return put != nullptr && put->ignore_lease && put->lease != 0 ? put : nullptr;
+// 0 if the timer's value cannot be read.
+std::chrono::milliseconds length_of_timer(std::string_view value) {
+  if (!value.starts_with(kTimerLengthField)) return {};
+  value.remove_prefix(kTimerLengthField.size());
+  return std::chrono::milliseconds(leading_integer<std::int64_t>(value));
 }
 
 // Instant::max() if the value cannot be read, so that only the store can end the timer.
 Instant end_of_timer(std::string_view value, Instant first_seen) {
-  if (!value.starts_with(kTimerLengthField)) return Instant::max();
-  std::int64_t length_ms = 0;
-  std::from_chars(value.data() + kTimerLengthField.size(), value.data() + value.size(), length_ms);
-  if (length_ms <= 0 || length_ms / 1000 >= kLongestTimerSeconds) return Instant::max();
-  const Duration length = std::chrono::milliseconds(length_ms);
+  const std::chrono::milliseconds length = length_of_timer(value);
+  if (length.count() <= 0 || length >= kLongestTimer) return Instant::max();
   return first_seen > Instant::max() - length ? Instant::max() : first_seen + length;
-}
-
-// Gives the lease to all timers of that TTL.
-void attach_timers(Txn& txn, std::int64_t ttl_seconds, LeaseId lease) {
-  for (Op& op : txn.success) {
-    Put* timer = as_timer_without_lease(op);
-    if (timer == nullptr || timer->lease != ttl_seconds) continue;
-    timer->lease = lease;
-    timer->ignore_lease = false;
-  }
 }
 
 }  // namespace
 
 Put start_timer(std::string key, std::chrono::milliseconds length) {
-  const std::int64_t ttl_seconds = std::chrono::ceil<std::chrono::seconds>(length).count();
   return {.key = std::move(key),
           .value = std::string(kTimerLengthField) + std::to_string(length.count()) + "\n",
-          .lease = std::clamp<std::int64_t>(ttl_seconds, 1, kLongestTimerSeconds),
-          .ignore_lease = true};
+          .lease = kLeaseNotGranted};
+}
+
+std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op) {
+  const Put* put = std::get_if<Put>(&op);
+  if (put == nullptr || put->lease != kLeaseNotGranted) return std::nullopt;
+  const auto ttl = std::chrono::ceil<std::chrono::seconds>(length_of_timer(put->value));
+  return std::clamp(ttl, std::chrono::seconds(1), kLongestTimer);
 }
 
 void send_txn(Store& store, Txn txn, Instant deadline, Store::Done<TxnResult> done) {
-  const auto timer = std::ranges::find_if(txn.success, as_timer_without_lease);
-  if (timer == txn.success.end()) return store.txn(std::move(txn), deadline, std::move(done));
-  const std::int64_t ttl_seconds = std::get<Put>(*timer).lease;
+  std::optional<std::chrono::seconds> ttl;
+  for (const Op& op : txn.success) {
+    if (!ttl) ttl = missing_lease_ttl(op);
+  }
+  if (!ttl) return store.txn(std::move(txn), deadline, std::move(done));
   // A short lease may expire before the transaction arrives. Callers would take that not_found for
   // the end of their own lease, but they only need to try again.
-  const auto fail = [done](Error error) {
-    if (error.code == Errc::not_found) error = {Errc::unavailable, "a timer ran out too soon"};
-    done(std::move(error));
+  const auto finish = [done = std::move(done)](Result<TxnResult> answer) {
+    if (answer || answer.error().code != Errc::not_found) return done(std::move(answer));
+    done(Error{Errc::unavailable, "a timer ran out too soon"});
   };
-  store.grant(std::chrono::seconds(ttl_seconds), 0, deadline,
-              [&store, txn = std::move(txn), deadline, ttl_seconds, done = std::move(done),
-               fail](const Result<Grant>& grant) mutable {
-                if (!grant) return fail(grant.error());
-                attach_timers(txn, ttl_seconds, grant->id);
-                send_txn(store, std::move(txn), deadline, [done, fail](Result<TxnResult> answer) {
-                  answer ? done(std::move(answer)) : fail(answer.error());
-                });
-              });
+  store.grant(
+      *ttl, 0, deadline,
+      [&store, txn = std::move(txn), deadline, ttl, finish](const Result<Grant>& grant) mutable {
+        if (!grant) return finish(grant.error());
+        // Timers of the same TTL share the lease.
+        for (Op& op : txn.success) {
+          if (missing_lease_ttl(op) == ttl) std::get<Put>(op).lease = grant->id;
+        }
+        send_txn(store, std::move(txn), deadline, finish);
+      });
 }
 
 void TimerWatch::observe(const std::vector<KeyValue>& timers, Instant now) {

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,8 @@ namespace conclave::machine {
 // The operation that starts the timer `key`, or starts it again. It must stand directly in the
 // `success` branch of a transaction that is sent by send_txn(). A store refuses it otherwise.
 Put start_timer(std::string key, std::chrono::milliseconds length);
+// The TTL of the lease that `op` still needs; nullopt unless it is a put of start_timer().
+std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op);
 
 // Like Store::txn(), but first grants the leases of the timers that the transaction starts. If the
 // transaction is not carried out, those leases expire unused. The driver of every machine and

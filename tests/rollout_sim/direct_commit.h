@@ -1,9 +1,9 @@
 #pragma once
 
-#include <chrono>
 #include <variant>
 
 #include "conclave/base/result.h"
+#include "conclave/machine/store_timer.h"
 #include "conclave/store/types.h"
 
 namespace conclave::sim {
@@ -12,12 +12,11 @@ namespace conclave::sim {
 template <class GrantLease>
 Result<Txn> with_timer_leases(Txn txn, const GrantLease& grant) {
   for (Op& op : txn.success) {
-    Put* timer = std::get_if<Put>(&op);
-    if (timer == nullptr || !timer->ignore_lease) continue;
-    const auto lease = grant(std::chrono::seconds(timer->lease));
+    const auto ttl = machine::missing_lease_ttl(op);
+    if (!ttl) continue;
+    const auto lease = grant(*ttl);
     if (!lease) return lease.error();
-    timer->lease = lease->id;
-    timer->ignore_lease = false;
+    std::get<Put>(op).lease = lease->id;
   }
   return txn;
 }
