@@ -15,6 +15,15 @@
 
 namespace conclave::machine {
 
+// A callback that does not keep `owner` alive, and calls `task` only if it still exists. So `task`
+// may capture `this`.
+template <class Owner, class Task>
+auto if_alive(std::enable_shared_from_this<Owner>& owner, Task task) {
+  return [weak = owner.weak_from_this(), task = std::move(task)](const auto&... arguments) {
+    if (const auto alive = weak.lock()) task(arguments...);
+  };
+}
+
 // Runs a machine on a Store: sends the requests that the machine decides on, keeps its watches and
 // its timer, and gives it the answers.
 //
@@ -162,26 +171,24 @@ class Driver : public std::enable_shared_from_this<Host> {
   // Makes a store callback that passes its argument to `give` and then runs the machine's actions.
   template <class Give>
   auto to_machine(Give give) {
-    return [weak = this->weak_from_this(), give = std::move(give)](const auto& heard) {
-      const std::shared_ptr<Host> host = weak.lock();
-      if (!host || host->stopped()) return;
-      host->before_answer();
-      give(*host, heard);
-      host->run();
-    };
+    return if_alive(*this, [this, give = std::move(give)](const auto& heard) {
+      if (stopped_) return;
+      host().before_answer();
+      give(host(), heard);
+      run();
+    });
   }
 
   void arm_timer() {
     executor().cancel(std::exchange(timer_, 0));
     const Instant when = host().machine().timer();
     if (when == Instant::max()) return;
-    timer_ = executor().run_at(when, [weak = this->weak_from_this()] {
-      const std::shared_ptr<Host> host = weak.lock();
-      if (!host) return;
-      static_cast<Driver&>(*host).timer_ = 0;
-      host->machine().on_timer(host->present());
-      host->run();
-    });
+    const auto ring = [this] {
+      timer_ = 0;
+      host().machine().on_timer(host().present());
+      run();
+    };
+    timer_ = executor().run_at(when, if_alive(*this, ring));
   }
 
   std::shared_ptr<void> memory_;  // of store_, in case a handle outlives its Client

@@ -58,6 +58,11 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
     operation_->start(present());
     this->run();
   }
+  // Like start(), but the driver keeps itself alive until the operation has ended.
+  void start_detached() {
+    self_ = this->shared_from_this();
+    start();
+  }
   void give_up(bool cancelled) {
     operation_->give_up(present(), cancelled);
     this->run();
@@ -73,6 +78,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   void report(Fact fact) {
     if (auto* ended = std::get_if<Ended<Value>>(&fact)) {
       this->stop();
+      self_.reset();
       on_end_(std::move(ended->result));
     } else if (on_fact_) {
       on_fact_(std::move(fact));
@@ -82,6 +88,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   std::shared_ptr<Operation> operation_;
   std::function<void(Result<Value>)> on_end_;
   std::function<void(Fact)> on_fact_;
+  std::shared_ptr<OperationDriver> self_;
 };
 
 // Blocks until the operation has ended. `on_fact` gets its other facts on the calling thread, so it

@@ -35,9 +35,12 @@ void PrefixFollower::start(Instant now) {
   read_page(now);
 }
 
-void PrefixFollower::on_cluster(Instant now, std::uint64_t cluster_id) {
-  if (cluster_id == 0 || cluster_id == options_.cluster_id) return;
-  if (std::exchange(options_.cluster_id, cluster_id) != 0) reload(now);
+bool PrefixFollower::on_cluster(Instant now, std::uint64_t cluster_id) {
+  if (cluster_id == 0) return false;
+  const std::uint64_t before = std::exchange(options_.cluster_id, cluster_id);
+  const bool has_changed = before != 0 && before != cluster_id;
+  if (has_changed) reload(now);
+  return has_changed;
 }
 
 void PrefixFollower::reload(Instant now) {
@@ -97,6 +100,7 @@ void PrefixFollower::on_page(Instant now, const Result<GetResult>& answer) {
   next_.resumed = resumes;
   actions_.emplace_back(std::exchange(next_, {}));
   phase_ = Phase::watching;
+  reload_at_ = Instant::max();
   schedule_probe(now);
   start_watch();
 }
@@ -205,6 +209,10 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
 }
 
 void PrefixFollower::on_timer(Instant now) {
+  if (now >= reload_at_) {
+    reload_at_ = Instant::max();
+    reload(now);
+  }
   if (now >= retry_at_) {
     retry_at_ = Instant::max();
     if (phase_ != Phase::watching) {
@@ -223,7 +231,7 @@ void PrefixFollower::on_timer(Instant now) {
 }
 
 Instant PrefixFollower::timer() const {
-  return is_watching() ? std::min(retry_at_, probe_at_) : retry_at_;
+  return std::min({retry_at_, reload_at_, is_watching() ? probe_at_ : Instant::max()});
 }
 
 void PrefixFollower::pause() {

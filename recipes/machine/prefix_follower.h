@@ -68,12 +68,12 @@ using FollowAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanc
 //
 // - the watch ends because the store lacks its revisions,
 // - the cluster id changes, or the store's revision is below the follower's,
-// - a probe at the follower's own revision finds other keys than the follower has, or
-// - two probes of the present find other keys, and the watch has delivered nothing between them.
+// - a probe at the follower's own revision finds other keys than the follower has,
+// - two probes of the present find other keys, and the watch has delivered nothing between them, or
+// - the watch does not deliver the owner's own write; see expect_write().
 //
-// A host can run a follower directly (driver.h, blocking_follower.h), or a machine can embed it.
-// That machine must forward SendGet responses, notices of WatchId{} and on_timer() to the follower,
-// and must not use SendGet or that watch id itself.
+// A host can run a follower directly (driver.h, blocking_follower.h), or a machine can derive from
+// FollowingMachine.
 class PrefixFollower {
  public:
   explicit PrefixFollower(FollowOptions options);
@@ -84,7 +84,8 @@ class PrefixFollower {
   void start(Instant now);
   // Optional: call this before each response and notice with Store::cluster_id(). Otherwise a watch
   // that is being created just when the id changes could wait for revisions of the old cluster.
-  void on_cluster(Instant now, std::uint64_t cluster_id);
+  // Returns whether the id has changed.
+  bool on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
   void on_timer(Instant now);
@@ -94,6 +95,11 @@ class PrefixFollower {
   void resume();
   // Rereads the range and sets `gap`. The owner calls this when it suspects that its copy is wrong.
   void reload(Instant now);
+  // The store has acknowledged a write of the owner. If it goes back to a backup before the watch
+  // has delivered that write, the watch notices nothing. So the follower reloads after 10 s, unless
+  // the owner has seen the write in an update by then, and has called confirm_write().
+  void expect_write(Instant now) { reload_at_ = now + std::chrono::seconds(10); }
+  void confirm_write() { reload_at_ = Instant::max(); }
 
   std::vector<FollowAction> take_actions();
   Instant timer() const;
@@ -139,6 +145,7 @@ class PrefixFollower {
   Loaded next_;                // the pages so far, and `gap`
   std::uint64_t request_ = 0;  // answers to all earlier requests are ignored
   Instant retry_at_ = Instant::max();
+  Instant reload_at_ = Instant::max();
   Backoff backoff_ = kRetryBackoff;
   Instant answered_at_ = Instant::min();
   std::optional<Error> problem_;
@@ -168,5 +175,47 @@ void follow(PrefixFollower& follower, std::vector<Action>& actions, Take take) {
         action);
   }
 }
+
+// The base of a machine that embeds a follower. `Own` are the machine's further actions and facts.
+// The machine must not use SendGet or WatchId{} itself.
+template <class... Own>
+class FollowingMachine {
+ public:
+  using Action = std::variant<SendGet, StartWatch, StopWatch, Own...>;
+
+  void start(Instant now) {
+    follower_.start(now);
+    take_updates(now);
+  }
+  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
+    follower_.on_get(now, request, answer);
+    take_updates(now);
+  }
+  void on_watch(Instant now, const WatchNotice& notice) {
+    follower_.on_watch(now, notice);
+    take_updates(now);
+  }
+  void on_timer(Instant now) {
+    follower_.on_timer(now);
+    take_updates(now);
+  }
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+
+ protected:
+  explicit FollowingMachine(FollowOptions options) : follower_(std::move(options)) {}
+  ~FollowingMachine() = default;
+
+  // Passes the follower's updates to take(), and its requests to the driver. A machine overrides it
+  // to act after each input.
+  virtual void take_updates(Instant now) {
+    follow(follower_, actions_, [&](const auto& update) { take(now, update); });
+  }
+  virtual void take(Instant now, const Loaded& loaded) = 0;
+  virtual void take(Instant now, const Advanced& advanced) = 0;
+  virtual void take(Instant now, const FollowFailed& failed) = 0;
+
+  PrefixFollower follower_;
+  std::vector<Action> actions_;
+};
 
 }  // namespace conclave::machine

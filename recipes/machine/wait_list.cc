@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/machine/planted_bugs.h"
 
@@ -21,30 +22,25 @@ void WaitList::add(ChangeWait wait) {
   if (woken_) attempt_all();
   if (!CONCLAVE_PLANTED(wait_misses_earlier_change) && wait.attempt()) return;
   if (!on_shutdown_) {
-    on_shutdown_.emplace(executor_.shutdown_token(), [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->close();
-    });
+    on_shutdown_.emplace(executor_.shutdown_token(), if_alive(*this, [this] { close(); }));
   }
   const std::uint64_t id = ++last_id_;
   Entry& entry = entries_[id];
   entry.wait = std::move(wait);
   if (const std::optional<Instant> deadline = entry.wait.deadline) {
-    entry.timer = executor_.run_at(*deadline, [weak = weak_from_this(), id] {
-      if (const auto self = weak.lock()) self->fail(id, {Errc::timed_out, "no change in time"});
-    });
+    const auto expire = [this, id] { fail(id, {Errc::timed_out, "no change in time"}); };
+    entry.timer = executor_.run_at(*deadline, if_alive(*this, expire));
   }
-  entry.on_stop.emplace(entry.wait.stop, [weak = weak_from_this(), id, &executor = executor_] {
-    executor.post([weak, id] {
-      if (const auto self = weak.lock()) self->fail(id, cancelled_wait());
-    });
-  });
+  const auto cancel = if_alive(*this, [this, id] { fail(id, cancelled_wait()); });
+  entry.on_stop.emplace(entry.wait.stop,
+                        [cancel, &executor = executor_] { executor.post(cancel); });
 }
 
 void WaitList::wake() {
   if (entries_.empty() || std::exchange(woken_, true)) return;
-  executor_.post([weak = weak_from_this()] {
-    if (const auto self = weak.lock(); self && self->woken_) self->attempt_all();
-  });
+  executor_.post(if_alive(*this, [this] {
+    if (woken_) attempt_all();
+  }));
 }
 
 // Handlers cannot change the list meanwhile: all that they can call posts a task.
