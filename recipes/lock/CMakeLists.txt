@@ -1,5 +1,4 @@
 conclave_room(lock
-  SOURCES detached_lock.cc lock_config.cc lock_list.cc lock_token.cc multi_mutex.cc mutex.cc mutex_queue.cc shared_mutex.cc
-          token_call.cc token_machine.cc
+  SOURCES detached_lock.cc lock_list.cc lock_token.cc multi_mutex.cc mutex.cc shared_mutex.cc
   DEPENDS base store machine session
   PUBLIC_HEADERS detached_lock.h lock_list.h multi_mutex.h mutex.h shared_mutex.h)

@@ -1,14 +1,13 @@
 #include "conclave/lock/detached_lock.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <memory>
 #include <utility>
 
-#include "conclave/lock/lock_config.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/lock/lock_token.h"
-#include "conclave/lock/token_call.h"
+#include "conclave/machine/actions.h"
 #include "conclave/session/await.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/store_calls.h"
@@ -26,36 +25,30 @@ constexpr std::chrono::hours kLongestDetachedTtl(8760);
 
 // The id follows from the key's nonce, so that a token finds its lease also without that key.
 LeaseId detached_lease_of(const Guard& held) {
-  const std::string& key = held.key();
-  std::uint64_t nonce = 0;
-  std::from_chars(key.data() + key.rfind('-') + 1, key.data() + key.size(), nonce, 16);
+  const auto nonce =
+      leading_integer<std::uint64_t>(held.key().substr(held.key().rfind('-') + 1), 16);
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
 // After a success the claim is dropped, not released. It stays with its session for as long as its
 // keys are there, and then removes what a late request may create.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
-  const Result<Instant> valid_until =
-      session::await<Result<Instant>>(turn->executor(), [turn, ttl](Handler<Instant> done) {
-        locks::start_token_call(turn->store(),
-                                {.verb = TokenRequest::Verb::detach,
-                                 .held = turn->guard(),
-                                 .deadline = turn->executor().now() + kDetachTimeout,
-                                 .new_lease = detached_lease_of(turn->guard()),
-                                 .ttl = ttl},
-                                std::move(done));
-      });
-  if (valid_until) return DetachedLock{locks::token_of(turn->guard()), turn->guard(), *valid_until};
+  const Guard held = turn->guard();
+  const Result<Instant> valid_until = locks::token_call(turn->store(),
+                                                        {.verb = TokenRequest::Verb::detach,
+                                                         .held = held,
+                                                         .new_lease = detached_lease_of(held),
+                                                         .ttl = ttl},
+                                                        kDetachTimeout);
+  if (valid_until) return DetachedLock{locks::token_of(held), held, *valid_until};
+  const Error& error = valid_until.error();
   const Result<void> released = session::release(turn, std::chrono::seconds(2));
-  if (valid_until.error().code == Errc::unknown_outcome) {
-    if (released)
-      return Error{Errc::unavailable, valid_until.error().message, valid_until.error().reason};
-    return Error{Errc::unknown_outcome, valid_until.error().message +
-                                            "; it may be held with the token " +
-                                            locks::token_of(turn->guard())};
+  if (error.code == Errc::unknown_outcome) {
+    if (released) return Error{Errc::unavailable, error.message, error.reason};
+    return Error{error.code,
+                 error.message + "; it may be held with the token " + locks::token_of(held)};
   }
-  if (!released && released.error().code == Errc::session_lost) return released.error();
-  return valid_until.error();
+  return !released && released.error().code == Errc::session_lost ? released.error() : error;
 }
 
 // `wait`: nullptr for a try.
@@ -66,7 +59,7 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
   }
   std::vector<std::string> names = options.also;
   names.insert(names.begin(), name);
-  session::TurnConfig config = locks::lock_config(names, options.label, options.shared);
+  session::TurnConfig config = session::lock_config(names, options.label, options.shared);
   config.needs_new_key = true;  // see detached_lease_of()
   const auto turn = wait == nullptr
                         ? session::try_turn(session.core(), std::move(config))

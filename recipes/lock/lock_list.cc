@@ -1,7 +1,6 @@
 #include "conclave/lock/lock_list.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <optional>
 #include <string_view>
@@ -10,6 +9,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
@@ -27,10 +27,8 @@ constexpr std::string_view kJobLockEnd = "/lock";
 
 // The lease that the last part of a key names, in the form of etcdctl and Go; 0: none.
 LeaseId lease_named_by(std::string_view key) {
-  const std::string_view part = key.substr(key.rfind('/') + 1);
-  std::uint64_t id = 0;
-  const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), id, 16);
-  return error == std::errc{} && end == part.data() + part.size() ? static_cast<LeaseId>(id) : 0;
+  const auto id = parse_integer<std::uint64_t>(key.substr(key.rfind('/') + 1), 16);
+  return static_cast<LeaseId>(id.value_or(0));
 }
 
 // Collects the contenders below a prefix, by the names of their queues.

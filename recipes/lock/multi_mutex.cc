@@ -1,6 +1,5 @@
 #include "conclave/lock/multi_mutex.h"
 
-#include "conclave/lock/lock_config.h"
 #include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
@@ -25,7 +24,7 @@ GuardedTxn MultiLock::txn() const {
 
 MultiMutex::MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options)
     : session_(session.core()), names_(std::move(names)), options_(std::move(options)) {
-  if (!names_.empty()) names_ = locks::lock_config(names_, {}, false).names();
+  if (!names_.empty()) names_ = session::lock_config(names_, {}, false).names();
 }
 
 Result<MultiLock> MultiMutex::acquire(std::stop_token stop) {
@@ -34,21 +33,21 @@ Result<MultiLock> MultiMutex::acquire(std::stop_token stop) {
 
 Result<MultiLock> MultiMutex::acquire(const AcquireOptions& options) {
   auto turn = session::wait_for_turn(
-      session_, locks::lock_config(names_, options_.label, options_.shared), options);
+      session_, session::lock_config(names_, options_.label, options_.shared), options);
   if (!turn) return turn.error();
   return MultiLock(*std::move(turn), names_);
 }
 
 Result<MultiLock> MultiMutex::try_acquire() {
   auto turn =
-      session::try_turn(session_, locks::lock_config(names_, options_.label, options_.shared));
+      session::try_turn(session_, session::lock_config(names_, options_.label, options_.shared));
   if (!turn) return turn.error();
   return MultiLock(*std::move(turn), names_);
 }
 
 void MultiMutex::async_acquire(AsyncOptions options, Handler<MultiLock> done) {
   session::async_wait_for_turn(
-      session_, locks::lock_config(names_, options_.label, options_.shared), std::move(options),
+      session_, session::lock_config(names_, options_.label, options_.shared), std::move(options),
       session::with_handle(std::move(done), [names = names_](auto turn) {
         return MultiLock(std::move(turn), names);
       }));

@@ -1,10 +1,11 @@
 #include "conclave/lock/mutex.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/lock/lock_config.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 
@@ -20,7 +21,7 @@ Mutex::Mutex(Session& session, std::string name, MutexOptions options)
     : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
 
 session::TurnConfig Mutex::turn_config() const {
-  return locks::lock_config({name_}, options_.label, /*shared=*/false);
+  return session::lock_config({name_}, options_.label, /*shared=*/false);
 }
 
 Result<Lock> Mutex::acquire(std::stop_token stop) {
@@ -115,6 +116,25 @@ Guard Mutex::guard() const {
 }
 GuardedTxn Mutex::txn() const {
   return held().txn();
+}
+
+Result<QueueState> Mutex::list(Store& store, const std::string& name) {
+  return session::read_queue_state(store, name);
+}
+
+Result<void> Mutex::break_holder(Store& store, const std::string& name, Fence holder) {
+  const Result<QueueState> queue = list(store, name);
+  if (!queue) return queue.error();
+  const Error gone{Errc::not_held, "that holder of " + name + " has gone"};
+  const auto found = std::ranges::find(queue->contenders, holder, &Contender::fence);
+  if (found == queue->contenders.end() || !found->holds) return gone;
+  // A holder stays one for as long as its key has this create revision.
+  const Result<TxnResult> answer = session::commit(
+      store,
+      {.compares = {created_at(found->key, holder.revision)}, .success = {Delete{found->key}}});
+  if (!answer) return answer.error();
+  if (!answer->succeeded) return gone;
+  return {};
 }
 
 }  // namespace conclave

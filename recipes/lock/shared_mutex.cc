@@ -3,8 +3,7 @@
 #include <iterator>
 
 #include "conclave/base/check.h"
-#include "conclave/lock/lock_config.h"
-#include "conclave/lock/token_call.h"
+#include "conclave/lock/lock_token.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
@@ -31,7 +30,7 @@ SharedMutex::SharedMutex(Session& session, std::string name, MutexOptions option
     : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
 
 Result<ReadWriteLock> SharedMutex::take(bool shared, const AcquireOptions* options) {
-  session::TurnConfig config = locks::lock_config({name_}, options_.label, shared);
+  session::TurnConfig config = session::lock_config({name_}, options_.label, shared);
   auto turn = options == nullptr ? session::try_turn(session_, std::move(config))
                                  : session::wait_for_turn(session_, std::move(config), *options);
   if (!turn) return turn.error();
@@ -40,7 +39,7 @@ Result<ReadWriteLock> SharedMutex::take(bool shared, const AcquireOptions* optio
 
 void SharedMutex::take_async(bool shared, AsyncOptions options, Handler<ReadWriteLock> done) {
   session::async_wait_for_turn(
-      session_, locks::lock_config({name_}, options_.label, shared), std::move(options),
+      session_, session::lock_config({name_}, options_.label, shared), std::move(options),
       session::with_handle(std::move(done),
                            [shared](auto turn) { return ReadWriteLock(std::move(turn), shared); }));
 }

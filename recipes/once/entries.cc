@@ -1,9 +1,9 @@
 #include "conclave/once/entries.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 
@@ -50,18 +50,15 @@ std::string encode(const LaterAsks& later) {
 }
 
 LaterAsks decode_asks(std::string_view value) {
-  const Fields fields = Fields::decode(value).value_or(Fields());
-  const auto number = [&fields](std::string_view name) {
-    return std::max<std::int64_t>(0, fields.number(name).value_or(0));
-  };
-  return {.last_ms = number("last_ms"),
-          .left_out = number("left_out"),
-          .tick_ms = number("tick_ms"),
-          .regular_ms = number("regular_ms")};
+  const Fields fields = Fields::of(value);
+  return {.last_ms = fields.bounded_number("last_ms"),
+          .left_out = fields.bounded_number("left_out"),
+          .tick_ms = fields.bounded_number("tick_ms"),
+          .regular_ms = fields.bounded_number("regular_ms")};
 }
 
 std::string encode(const JobRun& run) {
-  Fields fields = Fields::decode(run.info.encode()).value_or(Fields());
+  Fields fields = Fields::of(run.info.encode());
   fields.set("tick_ms", run.tick_ms);
   fields.set("regular_ms", run.regular_ms);
   fields.set("attempt", run.attempt);
@@ -81,12 +78,9 @@ std::optional<JobRun> decode(const KeyValue& kv) {
   if (slash == std::string_view::npos || !key.substr(0, slash).ends_with("/run")) {
     return std::nullopt;
   }
-  std::uint64_t number = 0;
-  const auto [end, failure] =
-      std::from_chars(key.data() + slash + 1, key.data() + key.size(), number, 16);
-  if (failure != std::errc{} || end != key.data() + key.size()) return std::nullopt;
+  const auto number = parse_integer<std::uint64_t>(key.substr(slash + 1), 16);
   const std::optional<Fields> fields = Fields::decode(kv.value);
-  if (!fields) return std::nullopt;
+  if (!number || !fields) return std::nullopt;
   std::optional<HolderInfo> info = HolderInfo::decode(kv.value);
   const std::optional<std::int64_t> tick_ms = fields->number("tick_ms", -1);
   const std::optional<std::int64_t> regular_ms = fields->number("regular_ms", -1);
@@ -98,7 +92,7 @@ std::optional<JobRun> decode(const KeyValue& kv) {
       !duration_ms || !fence) {
     return std::nullopt;
   }
-  JobRun run{.number = static_cast<std::int64_t>(number),
+  JobRun run{.number = static_cast<std::int64_t>(*number),
              .tick_ms = *tick_ms,
              .regular_ms = *regular_ms,
              .attempt = *attempt,

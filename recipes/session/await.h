@@ -8,7 +8,8 @@
 #include <utility>
 
 #include "conclave/machine/own_thread.h"
-#include "conclave/store/executor.h"
+#include "conclave/store/guests.h"
+#include "conclave/store/store.h"
 
 namespace conclave::session {
 
@@ -55,6 +56,58 @@ T await(Executor& executor, Begin begin) {
   const std::stop_callback on_shutdown(executor.shutdown_token(),
                                        [&completion] { completion->set(forked_child_error()); });
   return completion->wait();
+}
+
+// A value that a task sets, and for which one thread waits as the executor's guest.
+//
+// Threads: any. Share it between the task and the thread, so that each may end before the other.
+template <class T>
+class GuestReply {
+ public:
+  explicit GuestReply(Executor& executor) : wakeup_(std::make_shared<guests::Wakeup>(executor)) {}
+
+  // Does nothing after the first call.
+  void set(T value) {
+    {
+      const std::lock_guard lock(mutex_);
+      if (value_) return;
+      value_.emplace(std::move(value));
+    }
+    wakeup_->notify();
+  }
+  // Ends wait_for() without a value.
+  void nudge() { wakeup_->notify(); }
+
+  T wait() {
+    for (;; wakeup_->wait()) {
+      const std::lock_guard lock(mutex_);
+      if (value_) return std::move(*value_);
+    }
+  }
+  // Waits for a value, a nudge or the timeout; returns whether there is a value.
+  bool wait_for(Duration timeout) {
+    wakeup_->wait(timeout);
+    const std::lock_guard lock(mutex_);
+    return value_.has_value();
+  }
+
+ private:
+  std::shared_ptr<guests::Wakeup> wakeup_;
+  std::mutex mutex_;
+  std::optional<T> value_;
+};
+
+// Like await(), but faster. Only for tasks that lead to no code of the user: see store/guests.h.
+template <class T, class Begin>
+T await_as_guest(Store& store, Begin begin) {
+  Executor& executor = store.executor();
+  if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) return machine::own_thread_error();
+  const auto reply = std::make_shared<GuestReply<T>>(executor);
+  guests::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
+    begin([reply](T value) { reply->set(std::move(value)); });
+  });
+  return reply->wait();
 }
 
 }  // namespace conclave::session

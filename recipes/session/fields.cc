@@ -1,6 +1,10 @@
 #include "conclave/session/fields.h"
 
-#include <charconv>
+#include <algorithm>
+
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 
 namespace conclave::session {
 namespace {
@@ -39,14 +43,24 @@ std::string Fields::text(std::string_view name) const {
   return found == fields_.end() ? std::string() : found->second;
 }
 
+void Fields::set_lines(std::string name, const std::vector<std::string>& lines) {
+  if (!lines.empty()) set(std::move(name), joined(lines, "\n") + "\n");
+}
+
+std::vector<std::string> Fields::lines(std::string_view name) const {
+  const std::string value = text(name);
+  const std::vector<std::string_view> parts = split_at(value, '\n');
+  return std::vector<std::string>(parts.begin(), parts.end() - 1);
+}
+
 std::optional<std::int64_t> Fields::number(std::string_view name, std::int64_t absent) const {
   const auto found = fields_.find(name);
   if (found == fields_.end()) return absent;
-  const std::string& text = found->second;
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return parse_integer<std::int64_t>(found->second);
+}
+
+std::int64_t Fields::bounded_number(std::string_view name) const {
+  return std::clamp<std::int64_t>(number(name).value_or(0), 0, std::int64_t{1} << 48);
 }
 
 std::map<std::string, std::string> Fields::below(std::string_view prefix) const {
@@ -65,17 +79,53 @@ std::string Fields::encode() const {
 }
 
 std::optional<Fields> Fields::decode(std::string_view text) {
+  if (!text.empty() && !text.ends_with('\n')) return std::nullopt;
   Fields fields;
   while (!text.empty()) {
-    const std::size_t end = text.find('\n');
-    if (end == std::string_view::npos) return std::nullopt;
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(end + 1);
+    const std::string_view line = take_until(text, '\n');
     const std::size_t equals = line.find('=');
     if (equals == std::string_view::npos) return std::nullopt;
     fields.set(std::string(line.substr(0, equals)), unescape(line.substr(equals + 1)));
   }
   return fields;
+}
+
+void FieldCodec::always(const char* name, std::string& text) {
+  if (!reads_) return fields_.set(name, text);
+  text = fields_.text(name);
+}
+
+void FieldCodec::always(const char* name, std::int64_t& number) {
+  if (!reads_) return fields_.set(name, number);
+  number = fields_.bounded_number(name);
+}
+
+void FieldCodec::always(const char* name, std::chrono::milliseconds& length) {
+  if (!reads_) return fields_.set(name, length.count());
+  length = std::chrono::milliseconds(fields_.bounded_number(name));
+}
+
+void FieldCodec::if_set(const char* name, std::string& text) {
+  if (reads_ || !text.empty()) always(name, text);
+}
+
+void FieldCodec::if_set(const char* name, std::int64_t& number) {
+  if (reads_ || number != 0) always(name, number);
+}
+
+void FieldCodec::if_set(const char* name, std::vector<std::string>& lines) {
+  if (!reads_) return fields_.set_lines(name, lines);
+  lines = fields_.lines(name);
+}
+
+void FieldCodec::if_set(const char* name, bool& flag) {
+  std::string value = "1";
+  if_set(name, flag, value);
+}
+
+void FieldCodec::if_set(const char* name, bool& flag, std::string& reason) {
+  if (reads_) flag = fields_.has(name);
+  if (reads_ || flag) always(name, reason);
 }
 
 }  // namespace conclave::session

@@ -12,7 +12,6 @@
 #include "conclave/session/wall_clock.h"
 
 namespace conclave {
-namespace {}  // namespace
 
 std::string HolderInfo::encode() const {
   session::Fields fields;

@@ -7,9 +7,9 @@
 
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/timeout.h"
-#include "conclave/session/guest_call.h"
-#include "conclave/session/loss_wait.h"
+#include "conclave/session/await.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/turn/async_wait.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 

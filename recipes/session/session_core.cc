@@ -20,13 +20,12 @@ void SessionCore::open(Done done) {
     return done(Error{Errc::cancelled, "the session was closed before it opened"});
   }
   opened_ = std::move(done);
-  on_shutdown_.emplace(executor().shutdown_token(), [weak = weak_from_this()] {
-    const auto self = weak.lock();
-    if (!self) return;
+  const auto shut_down = [this] {
     const Error reason{Errc::session_lost, "the client was destroyed"};
-    if (const Done closed = std::exchange(self->closed_, nullptr)) closed(reason);
-    self->close(reason, [](const Result<void>&) {});
-  });
+    if (const Done closed = std::exchange(closed_, nullptr)) closed(reason);
+    close(reason, [](const Result<void>&) {});
+  };
+  on_shutdown_.emplace(executor().shutdown_token(), machine::if_alive(*this, shut_down));
   machine_.open(executor().now());
   run();
 }
@@ -118,12 +117,9 @@ void SessionCore::change_need(RenewalNeed from, RenewalNeed to) {
 void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> removed) {
   if (ended_) return;
   const std::uint64_t id = ++last_remover_;
-  const auto remover = std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed),
-                                                    [weak = weak_from_this(), id] {
-                                                      if (const auto self = weak.lock()) {
-                                                        self->removers_.erase(id);
-                                                      }
-                                                    });
+  const auto remover =
+      std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed),
+                                   machine::if_alive(*this, [this, id] { removers_.erase(id); }));
   removers_.emplace(id, remover);
   remover->start();
 }

@@ -18,7 +18,7 @@
 #include "conclave/session/turn/claim_machine.h"
 #include "conclave/session/turn/entry_gate.h"
 #include "conclave/session/turn/kept_watches.h"
-#include "conclave/session/turn/key_remover.h"
+#include "conclave/session/turn/key_removal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::session {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "conclave/machine/store_timer.h"
-#include "conclave/session/guest_call.h"
+#include "conclave/session/await.h"
 
 namespace conclave::session {
 

@@ -29,7 +29,7 @@ function(plant_bugs room)
   conclave_optimize_lightly(planted_${room})
   target_sources(recipes_sim_test PRIVATE $<TARGET_OBJECTS:planted_${room}>)
 endfunction()
-plant_bugs(session session/*.cc session/turn/*.cc lock/token_*.cc)
+plant_bugs(session session/*.cc session/turn/*.cc lock/lock_token.cc)
 plant_bugs(semaphore semaphore/admission.cc semaphore/entries.cc semaphore/limit.cc semaphore/permit_life.cc
            semaphore/permit_machine.cc semaphore/permit_requests.cc)
 plant_bugs(registry registry/following/directory_*.cc registry/following/missing_instances.cc

@@ -8,8 +8,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/election/election.h"
+#include "conclave/lock/lock_token.h"
 #include "conclave/lock/planted_bugs.h"
-#include "conclave/lock/token_call.h"
 #include "conclave/machine/planted_bugs.h"
 #include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/async_wait.h"

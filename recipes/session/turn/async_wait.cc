@@ -21,11 +21,8 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
   void begin(const AsyncOptions& options) {
     machine::mark_own_thread(executor_);
     if (options.stop.stop_requested()) return cancel();
-    on_stop_.emplace(options.stop, [weak = weak_from_this(), &executor = executor_] {
-      executor.post([weak] {
-        if (const auto self = weak.lock()) self->cancel();
-      });
-    });
+    const auto task = machine::if_alive(*this, [this] { cancel(); });
+    on_stop_.emplace(options.stop, [task, &executor = executor_] { executor.post(task); });
     if (options.deadline) {
       timer_ = executor_.run_at(*options.deadline, [self = shared_from_this()] {
         self->finish(Error{Errc::timed_out, "the wait timed out"});

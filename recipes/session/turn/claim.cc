@@ -58,14 +58,13 @@ void Claim::release(Instant deadline, Done done) {
   }
   held_ = false;
   release_done_ = std::move(done);
-  grace_timer_ = executor().run_at(deadline, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) {
-      self->grace_timer_ = 0;
-      const std::string effect = self->outlives_session_ ? self->key_ + " may still be held"
-                                                         : "the key goes with the session";
-      self->finish_release(Error{Errc::unknown_outcome, "no answer to the release; " + effect});
-    }
-  });
+  const auto give_up = [this] {
+    grace_timer_ = 0;
+    const std::string effect =
+        outlives_session_ ? key_ + " may still be held" : "the key goes with the session";
+    finish_release(Error{Errc::unknown_outcome, "no answer to the release; " + effect});
+  };
+  grace_timer_ = executor().run_at(deadline, machine::if_alive(*this, give_up));
   machine_->release();
   run();
 }
@@ -89,9 +88,9 @@ void Claim::after_actions() {
 
 void Claim::report(RemoveKey remove) {
   ++removals_;
-  auto removed = [weak = weak_from_this(), own_key = remove.key == key_](Removed outcome) {
-    if (const auto self = weak.lock()) self->on_removed(own_key, outcome);
-  };
+  auto removed = machine::if_alive(*this, [this, own_key = remove.key == key_](Removed outcome) {
+    on_removed(own_key, outcome);
+  });
   if (!remove.outlives_session) {
     return session_->remove_key(std::move(remove), std::move(removed));
   }
@@ -100,22 +99,22 @@ void Claim::report(RemoveKey remove) {
 }
 
 void Claim::report(Follow follow) {
-  session_->watches().leave(follower_);
-  auto sink = [weak = weak_from_this()](const WatchNotice& notice) {
-    const auto self = weak.lock();
-    if (!self || self->stopped()) return;
-    self->before_answer();
-    self->machine_->on_watch(self->present(), kFollowed, notice);
-    self->run();
-  };
-  follower_ = session_->watches().follow(std::move(follow.watch), follow.after, std::move(sink));
-  for (const WatchNotice& notice : std::exchange(follower_.earlier, {})) {
+  session_->watches().unsubscribe(subscription_);
+  auto sink = machine::if_alive(*this, [this](const WatchNotice& notice) {
+    if (stopped()) return;
+    before_answer();
+    machine_->on_watch(present(), kFollowed, notice);
+    run();
+  });
+  subscription_ =
+      session_->watches().subscribe(std::move(follow.watch), follow.after, std::move(sink));
+  for (const WatchNotice& notice : std::exchange(subscription_.earlier, {})) {
     machine_->on_watch(present(), kFollowed, notice);
   }
 }
 
 void Claim::report(StopFollowing) {
-  session_->watches().leave(follower_);
+  session_->watches().unsubscribe(subscription_);
 }
 
 void Claim::report(const Waiting& waiting) {
@@ -132,13 +131,13 @@ void Claim::report(const Granted& granted) {
 
 void Claim::report(Ended ended) {
   ended_ = error_of_wait(std::move(ended.error), executor().now() - started_at_);
-  grace_timer_ = executor().run_at(executor().now() + kRemovalGrace, [weak = weak_from_this()] {
-    const auto self = weak.lock();
-    if (!self) return;
-    self->grace_timer_ = 0;
-    if (self->ended_) self->finish_wait(*std::exchange(self->ended_, std::nullopt));
-    self->leave_session_if_done();
-  });
+  const auto give_up = [this] {
+    grace_timer_ = 0;
+    if (ended_) finish_wait(*std::exchange(ended_, std::nullopt));
+    leave_session_if_done();
+  };
+  grace_timer_ =
+      executor().run_at(executor().now() + kRemovalGrace, machine::if_alive(*this, give_up));
 }
 
 void Claim::report(ClaimLost lost) {
@@ -198,7 +197,7 @@ void Claim::leave_session_if_done() {
   if (remover_ && removals_ > 0) return;
   // Stop the watches here, on the executor: the user may destroy the claim on another thread.
   stop();
-  session_->watches().leave(follower_);
+  session_->watches().unsubscribe(subscription_);
   set_need(RenewalNeed::none);
   session_->dismiss(shared_from_this());
 }

@@ -95,7 +95,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   Instant started_at_;
   bool is_lost_ = false;
   bool returns_nonce_;
-  KeptWatches::Follower follower_;
+  KeptWatches::Subscription subscription_;
   RenewalNeed need_ = RenewalNeed::none;
   Done wait_done_;
   Done release_done_;

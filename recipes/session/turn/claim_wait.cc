@@ -4,7 +4,7 @@
 #include <atomic>
 #include <utility>
 
-#include "conclave/session/guest_call.h"
+#include "conclave/session/await.h"
 #include "conclave/session/turn/async_wait.h"
 
 namespace conclave::session {

@@ -15,7 +15,7 @@ constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
 // An event can overtake the answer that makes a claim wait for it, so the latest ones are kept.
 constexpr std::size_t kRecentEvents = 8;
 // After so many notices that nobody needed, a new watch would have been cheaper. A range also has
-// events while its followers hold, or find nobody ahead.
+// events while its subscribers hold, or find nobody ahead.
 constexpr int kIdleNoticesOfKey = 2;
 constexpr int kIdleNoticesOfRange = 16;
 
@@ -36,7 +36,7 @@ WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
 }  // namespace
 
 struct KeptWatches::Kept {
-  struct Reader {
+  struct Subscriber {
     std::int64_t after = 0;
     Sink sink;
   };
@@ -46,7 +46,7 @@ struct KeptWatches::Kept {
   // `recent` has every event after this revision. nullopt: the watch has not begun yet.
   std::optional<std::int64_t> since;
   std::vector<Event> recent;
-  std::map<std::uint64_t, Reader> followers;
+  std::map<std::uint64_t, Subscriber> subscribers;
   int idle_notices = 0;
   Instant idle_since{};
   Executor::TimerId timer = 0;
@@ -59,21 +59,21 @@ struct KeptWatches::Kept {
     recent.erase(recent.begin(), first);
   }
 
-  // A sink may make any follower leave, or end the session.
-  void tell(const WatchNotice& notice) {
-    for (const auto& [id, reader] : std::map(followers)) {
-      if (!followers.contains(id)) continue;
+  // A sink may make any subscriber leave, or end the session.
+  void notify(const WatchNotice& notice) {
+    for (const auto& [id, subscriber] : std::map(subscribers)) {
+      if (!subscribers.contains(id)) continue;
       if (notice.kind != WatchNotice::Kind::events) {
-        reader.sink(notice);
+        subscriber.sink(notice);
         continue;
       }
-      const WatchNotice news = events_after(reader.after, notice.events);
-      if (!news.events.empty()) reader.sink(news);
+      const WatchNotice later = events_after(subscriber.after, notice.events);
+      if (!later.events.empty()) subscriber.sink(later);
     }
   }
 };
 
-KeptWatches::Follower KeptWatches::follow(Watch watch, std::int64_t after, Sink sink) {
+KeptWatches::Subscription KeptWatches::subscribe(Watch watch, std::int64_t after, Sink sink) {
   Name name{watch.key, watch.range_end, watch.no_put};
   std::shared_ptr<Kept>& kept = watches_[name];
   if (!kept) {
@@ -86,15 +86,15 @@ KeptWatches::Follower KeptWatches::follow(Watch watch, std::int64_t after, Sink 
                                   if (const auto alive = weak.lock()) on_notice(*alive, notice);
                                 });
   }
-  Follower follower{.kept = kept, .id = ++last_follower_};
-  kept->followers.emplace(follower.id, Kept::Reader{after, std::move(sink)});
+  Subscription subscription{.kept = kept, .id = ++last_subscriber_};
+  kept->subscribers.emplace(subscription.id, Kept::Subscriber{after, std::move(sink)});
   kept->idle_notices = 0;
   if (const std::optional<std::int64_t> since = kept->since) {
-    follower.earlier.push_back(watch_began_at(*since));
-    WatchNotice news = events_after(after, kept->recent);
-    if (!news.events.empty()) follower.earlier.push_back(std::move(news));
+    subscription.earlier.push_back(watch_began_at(*since));
+    WatchNotice later = events_after(after, kept->recent);
+    if (!later.events.empty()) subscription.earlier.push_back(std::move(later));
   }
-  return follower;
+  return subscription;
 }
 
 // The sinks come last, since they may destroy this object.
@@ -109,11 +109,11 @@ void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
       if (!kept.since) {
         // This store does not say where a watch begins.
         kept.since = notice.revision;
-        return kept.tell(watch_began_at(notice.revision));
+        return kept.notify(watch_began_at(notice.revision));
       }
       kept.remember(notice.events);
       const int most = std::get<1>(kept.name).empty() ? kIdleNoticesOfKey : kIdleNoticesOfRange;
-      if (kept.followers.empty() && ++kept.idle_notices >= most) close(kept);
+      if (kept.subscribers.empty() && ++kept.idle_notices >= most) close(kept);
       break;
     }
     case WatchNotice::Kind::compacted:
@@ -121,15 +121,15 @@ void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
       close(kept);
       break;
   }
-  kept.tell(notice);
+  kept.notify(notice);
 }
 
-void KeptWatches::leave(Follower& follower) {
-  const std::shared_ptr<Kept> kept = std::exchange(follower.kept, {}).lock();
+void KeptWatches::unsubscribe(Subscription& subscription) {
+  const std::shared_ptr<Kept> kept = std::exchange(subscription.kept, {}).lock();
   if (!kept) return;
-  kept->followers.erase(follower.id);
+  kept->subscribers.erase(subscription.id);
   kept->idle_since = store_.executor().now();
-  if (kept->followers.empty() && kept->timer == 0 && kept->handle) close_when_idle(kept);
+  if (kept->subscribers.empty() && kept->timer == 0 && kept->handle) close_when_idle(kept);
 }
 
 void KeptWatches::close_when_idle(const std::shared_ptr<Kept>& kept) {
@@ -139,7 +139,7 @@ void KeptWatches::close_when_idle(const std::shared_ptr<Kept>& kept) {
     const std::shared_ptr<Kept> alive = weak.lock();
     if (!alive) return;
     alive->timer = 0;
-    if (alive->followers.empty()) close_when_idle(alive);
+    if (alive->subscribers.empty()) close_when_idle(alive);
   });
 }
 

@@ -16,7 +16,7 @@ namespace conclave::session {
 // lock again and again waits for the same keys each time, so it needs no request to watch them.
 //
 // Each begins at the store's present: etcd serves a watch that begins in the past only every
-// 100 ms. One that nobody follows ends after a second, or after a few events.
+// 100 ms. One without subscribers ends after a second, or after a few events.
 //
 // Threads: the executor's tasks. Call clear() there before it is destroyed elsewhere.
 class KeptWatches {
@@ -24,10 +24,10 @@ class KeptWatches {
 
  public:
   using Sink = std::function<void(const WatchNotice&)>;
-  struct Follower {
+  struct Subscription {
     std::weak_ptr<Kept> kept{};
     std::uint64_t id = 0;
-    // Notices that came before follow(). They precede those that the sink gets.
+    // Notices that came before subscribe(). They precede those that the sink gets.
     std::vector<WatchNotice> earlier{};
   };
 
@@ -37,9 +37,9 @@ class KeptWatches {
 
   // Passes on the events of `watch` after the revision `after`. The first notice is `created`; if
   // its revision is above `after`, the events up to it are missing.
-  Follower follow(Watch watch, std::int64_t after, Sink sink);
-  // Does nothing for one that has left.
-  void leave(Follower& follower);
+  Subscription subscribe(Watch watch, std::int64_t after, Sink sink);
+  // Does nothing for a subscription that has ended.
+  void unsubscribe(Subscription& subscription);
   void clear();
 
  private:
@@ -51,7 +51,7 @@ class KeptWatches {
 
   Store& store_;
   std::map<Name, std::shared_ptr<Kept>> watches_;
-  std::uint64_t last_follower_ = 0;
+  std::uint64_t last_subscriber_ = 0;
 };
 
 }  // namespace conclave::session

@@ -8,31 +8,21 @@
 namespace conclave::session {
 namespace {
 
-Delete deletion(std::string key, std::string range_end) {
-  Delete erase;
-  erase.key = std::move(key);
-  erase.range_end = std::move(range_end);
-  return erase;
-}
-
 Txn removal_of(const RemoveKey& what) {
   Txn txn;
   if (CONCLAVE_PLANTED(release_by_name)) {
     const std::string name = what.key.substr(0, what.key.find('+'));
-    txn.success.emplace_back(deletion(name, prefix_end(name)));
+    txn.success.emplace_back(Delete{name, prefix_end(name)});
     return txn;
   }
-  Compare compare = created_at(what.key, what.create_revision);
-  if (what.uncertain || what.create_revision == 0) {
-    compare.relation = Compare::Relation::greater;
-    compare.number = 0;
-  }
-  txn.compares.push_back(std::move(compare));
-  txn.success.emplace_back(deletion(what.key, {}));
+  const bool knows_revision = !what.uncertain && what.create_revision != 0;
+  txn.compares.push_back(knows_revision ? created_at(what.key, what.create_revision)
+                                        : exists(what.key));
+  txn.success.emplace_back(Delete{what.key});
   txn.success.insert(txn.success.end(), what.with.begin(), what.with.end());
   if (!what.prerequisite.empty()) {
-    txn.success.emplace_back(deletion(what.prerequisite, {}));
-    txn.failure.emplace_back(deletion(what.prerequisite, {}));
+    txn.success.emplace_back(Delete{what.prerequisite});
+    txn.failure.emplace_back(Delete{what.prerequisite});
   }
   return txn;
 }
@@ -100,6 +90,24 @@ void KeyRemoval::on_timer(Instant now) {
 
 std::vector<KeyRemovalAction> KeyRemoval::take_actions() {
   return std::exchange(actions_, {});
+}
+
+KeyRemover::KeyRemover(Store& store, RemoveKey what, std::function<void(Removed)> removed,
+                       std::function<void()> done)
+    : Driver(store),
+      removal_(std::move(what)),
+      removed_(std::move(removed)),
+      done_(std::move(done)) {}
+
+void KeyRemover::start() {
+  removal_.start(executor().now());
+  run();
+}
+
+void KeyRemover::after_actions() {
+  if (removal_.done()) done_();
+  // Call `removed_` last, because the callback may end the session.
+  if (outcome_ && removed_) std::exchange(removed_, nullptr)(*outcome_);
 }
 
 }  // namespace conclave::session

@@ -25,6 +25,22 @@ Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::
 
 }  // namespace
 
+TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
+                       bool shared) {
+  TurnConfig config;
+  if (!names.empty()) {
+    config.name = names.front();
+    config.also.assign(names.begin() + 1, names.end());
+  }
+  config.kind = "lock";
+  config.shared = shared;
+  HolderInfo info = HolderInfo::of_this_process(label);
+  info.shared = shared;
+  if (!config.also.empty()) info.names = config.names();
+  config.value = info.encode();
+  return config;
+}
+
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
   // A term is long, and a hand-over deletes waiters' keys, which they have to notice at once.
   config.has_fast_path = config.kind != "elect";

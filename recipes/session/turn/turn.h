@@ -3,6 +3,7 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/session/queue.h"
@@ -14,6 +15,10 @@ namespace conclave::session {
 
 // How long a try waits for the store's answer.
 constexpr Duration kTryTimeout = std::chrono::seconds(5);
+
+// The turn of this process for the locks `names`, with the value that its keys get.
+TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
+                       bool shared);
 
 // A turn is the claim on the first place of a queue. `config` needs no lease and no nonce, which
 // come from the session.

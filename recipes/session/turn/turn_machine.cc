@@ -35,14 +35,14 @@ const Error kMalformed{Errc::refused, "the store's answer does not fit the quest
 }  // namespace
 
 TurnMachine::TurnMachine(TurnConfig config)
-    : config_(std::move(config)), seats_(config_), plain_entry_(!config_.only_if_free) {}
+    : config_(std::move(config)), entries_(config_), plain_entry_(!config_.only_if_free) {}
 
 void TurnMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a turn starts once");
-  if (std::ranges::any_of(seats_, [](const Seat& seat) { return seat.name.empty(); })) {
+  if (std::ranges::any_of(entries_, [](const QueueEntry& entry) { return entry.name.empty(); })) {
     return end({Errc::invalid_argument, "a name must not be empty"});
   }
-  if (seats_.size() > kMostNames) {
+  if (entries_.size() > kMostNames) {
     return end({Errc::invalid_argument,
                 "at most " + std::to_string(kMostNames) + " locks can be taken at once"});
   }
@@ -60,12 +60,12 @@ void TurnMachine::send(Instant now, Txn txn) {
 }
 
 void TurnMachine::send_enter(Instant now) {
-  send(now, seats_.entry_txn(config_, plain_entry_));
+  send(now, entries_.enter_txn(config_, plain_entry_));
 }
 
 void TurnMachine::send_read(Instant now, const std::string& debris) {
   stop_following();
-  send(now, seats_.read_txn(create_revision_, debris));
+  send(now, entries_.read_txn(create_revision_, debris));
 }
 
 void TurnMachine::retry(Instant now, const Error& error) {
@@ -100,7 +100,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
     return retry(moment.now, error);
   }
   if (!answer->succeeded) return on_refused_entry(moment, *answer);
-  const Seats::Reads pages = seats_.reads_at(*answer, 0);
+  const QueueEntries::Reads pages = entries_.reads_at(*answer, 0);
   create_revision_ = answer->revision;
   if (pages.empty()) {
     remove_own_keys();
@@ -115,7 +115,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
 bool TurnMachine::remove_earlier_keys(const TxnResult& answer) {
   if (!config_.has_fast_path || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
   bool found = false;
-  for (const OpResult& own : seats_.reads_at(answer, 0)) {
+  for (const OpResult& own : entries_.reads_at(answer, 0)) {
     for (const KeyValue& kv : page_of(own).kvs) {
       if (uncertain_ && kv.value == config_.value) continue;
       actions_.emplace_back(RemoveKey{kv.key, kv.create_revision});
@@ -129,23 +129,23 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
   if (remove_earlier_keys(answer)) {
     return retry(moment.now, {Errc::unavailable, "the store has brought back " + key()});
   }
-  create_revision_ = seats_.found_revision(answer);
+  create_revision_ = entries_.found_revision(answer);
   if (create_revision_ != 0) {
     // An earlier attempt, whose answer was lost, has created the key.
     watch_own(answer.revision);
     phase_ = Phase::waiting;
     return send_read(moment.now);
   }
-  const Seats::Reads pages = seats_.reads_at(answer, seats_.size());
+  const QueueEntries::Reads pages = entries_.reads_at(answer, entries_.size());
   if (plain_entry_ || pages.empty()) {
     if (uncertain_) remove_own_keys();
     if (config_.enters_with.empty()) return end(kMalformed);
     return end({Errc::mismatch, config_.enters_with + " is gone"});
   }
-  for (std::size_t i = 0; i < seats_.size(); ++i) {
-    if (seats_.find_ahead(seats_[i], page_of(pages[i])) == nullptr) continue;
+  for (std::size_t i = 0; i < entries_.size(); ++i) {
+    if (entries_.find_ahead(entries_[i], page_of(pages[i])) == nullptr) continue;
     if (uncertain_) remove_own_keys();
-    return end({Errc::would_block, seats_[i].name + " is taken"});
+    return end({Errc::would_block, entries_[i].name + " is taken"});
   }
   // Only keys of nested names exist, or readers beside a reader. They are not in the way, but they
   // make the compare fail.
@@ -165,10 +165,10 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   }
   // The reads are the last operations, after a deletion perhaps.
   const std::size_t count = answer->results.size();
-  const Seats::Reads own = seats_.reads_at(*answer, count - 2 * seats_.size());
-  const Seats::Reads pages = seats_.reads_at(*answer, count - seats_.size());
+  const QueueEntries::Reads own = entries_.reads_at(*answer, count - 2 * entries_.size());
+  const QueueEntries::Reads pages = entries_.reads_at(*answer, count - entries_.size());
   if (own.empty() || pages.empty()) return retry(moment.now, kMalformed);
-  for (std::size_t i = 0; i < seats_.size(); ++i) {
+  for (std::size_t i = 0; i < entries_.size(); ++i) {
     const std::vector<KeyValue>& found = page_of(own[i]).kvs;
     const bool deleted = found.empty() || found.front().create_revision != create_revision_;
     if (deleted && config_.has_fast_path && underway() && answer->revision < read_revision_) {
@@ -176,7 +176,7 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
       remove_own_keys();
       return end({Errc::session_lost, "the store was wiped or restored"});
     }
-    if (deleted || found.front().lease == 0) taken_away(moment, seats_[i], !deleted);
+    if (deleted || found.front().lease == 0) taken_away(moment, entries_[i], !deleted);
     if (phase_ == Phase::ended) return;
   }
   watch_own(answer->revision);
@@ -185,27 +185,27 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
 
 // Decides who is next: at some revision our keys exist, and each page has the keys of its queue
 // that are older, the nearest first.
-void TurnMachine::decide(Moment moment, Seats::Reads pages) {
+void TurnMachine::decide(Moment moment, QueueEntries::Reads pages) {
   phase_ = Phase::waiting;
-  for (std::size_t i = 0; i < seats_.size(); ++i) {
-    const KeyValue* ahead = seats_.find_ahead(seats_[i], page_of(pages[i]));
-    if (ahead != nullptr) return wait_behind(moment.now, seats_[i], *ahead, page_of(pages[i]));
+  for (std::size_t i = 0; i < entries_.size(); ++i) {
+    const KeyValue* ahead = entries_.find_ahead(entries_[i], page_of(pages[i]));
+    if (ahead != nullptr) return wait_behind(moment.now, entries_[i], *ahead, page_of(pages[i]));
   }
   bool more = false;
-  for (std::size_t i = 0; i < seats_.size(); ++i) {
-    Seat& seat = seats_[i];
+  for (std::size_t i = 0; i < entries_.size(); ++i) {
+    QueueEntry& entry = entries_[i];
     const GetResult& page = page_of(pages[i]);
     const auto debris = std::ranges::find_if(page.kvs, [&](const KeyValue& kv) {
-      return kv.key != seat.key && is_debris(seat.prefix, kv.key, kv.lease);
+      return kv.key != entry.key && is_debris(entry.prefix, kv.key, kv.lease);
     });
     if (debris != page.kvs.end() && !CONCLAVE_PLANTED(pass_over_debris)) {
       return send_read(moment.now, debris->key);
     }
-    if (config_.shared && !page.kvs.empty()) seat.horizon = page.kvs.back().create_revision;
+    if (config_.shared && !page.kvs.empty()) entry.horizon = page.kvs.back().create_revision;
     more = more || page.more;
   }
   if (more && !(config_.shared && CONCLAVE_PLANTED(reader_reads_one_page))) {
-    seats_.enlarge_pages();
+    entries_.enlarge_pages();
     return send_read(moment.now);
   }
   if (!moment.session_valid() && !CONCLAVE_PLANTED(ignore_expiry)) {
@@ -222,15 +222,15 @@ void TurnMachine::grant(Instant now) {
   actions_.emplace_back(Granted{{create_revision_}});
 }
 
-void TurnMachine::wait_behind(Instant now, Seat& seat, const KeyValue& ahead,
+void TurnMachine::wait_behind(Instant now, QueueEntry& entry, const KeyValue& ahead,
                               const GetResult& page) {
   if (config_.only_if_free) {
     remove_own_keys();
-    return end({Errc::would_block, seat.name + " is taken"});
+    return end({Errc::would_block, entry.name + " is taken"});
   }
   if (config_.shared) {
-    seat.horizon = ahead.create_revision;
-    awaited_prefix_ = seat.prefix;
+    entry.horizon = ahead.create_revision;
+    awaited_prefix_ = entry.prefix;
   }
   const bool moved = std::exchange(predecessor_, ahead.key) != ahead.key;
   if (settled_) {
@@ -238,22 +238,22 @@ void TurnMachine::wait_behind(Instant now, Seat& seat, const KeyValue& ahead,
   } else if (page.more && page.count > kLongQueue) {
     settle(now);
   } else if (!following_) {
-    follow(seat, page);
+    follow(entry, page);
   }
-  const auto in_the_way = [&](const KeyValue& kv) { return seats_.is_ahead(seat, kv); };
+  const auto in_the_way = [&](const KeyValue& kv) { return entries_.is_ahead(entry, kv); };
   const bool far = std::ranges::count_if(page.kvs, in_the_way) > 1;
   if (moved || settled_) actions_.emplace_back(Waiting{ahead.key, far});
 }
 
-void TurnMachine::follow(const Seat& seat, const GetResult& page) {
+void TurnMachine::follow(const QueueEntry& entry, const GetResult& page) {
   // Only a reader is freed by a put: the downgrade.
   Watch watch{.key = predecessor_, .no_put = !config_.shared};
   const bool complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
   // A reader's page leaves out the readers between it and the writer.
   const auto keys = config_.shared ? static_cast<std::size_t>(page.count) : page.kvs.size();
-  if (complete && keys <= kFirstInLine + (config_.shared ? 1 : 0) && seats_.size() == 1) {
-    watch.key = seat.prefix;
-    watch.range_end = prefix_end(seat.prefix);
+  if (complete && keys <= kFirstInLine + (config_.shared ? 1 : 0) && entries_.size() == 1) {
+    watch.key = entry.prefix;
+    watch.range_end = prefix_end(entry.prefix);
     older_ = GetResult();
     older_->kvs = page.kvs;
   }
@@ -283,10 +283,10 @@ void TurnMachine::on_followed(Moment moment, const WatchNotice& notice) {
 
 // `events` are whole revisions: a hand-over deletes the holder's key and ours in the same one.
 void TurnMachine::judge(Moment moment, GetResult older, const std::vector<Event>& events) {
-  Seat& seat = seats_.front();
+  QueueEntry& entry = entries_.front();
   for (const Event& event : events) {
-    if (event.kv.key == seat.key && ends_contender(event)) {
-      return taken_away(moment, seat, !is_deletion(event));
+    if (event.kv.key == entry.key && ends_contender(event)) {
+      return taken_away(moment, entry, !is_deletion(event));
     }
     const auto known = std::ranges::find(older.kvs, event.kv.key, &KeyValue::key);
     if (known == older.kvs.end()) continue;
@@ -301,7 +301,7 @@ void TurnMachine::judge(Moment moment, GetResult older, const std::vector<Event>
   }
   const OpResult page = older;
   older_ = std::move(older);
-  decide(moment, Seats::Reads(&page, 1));
+  decide(moment, QueueEntries::Reads(&page, 1));
   granted_unread_ = phase_ == Phase::holding;
 }
 
@@ -324,21 +324,21 @@ void TurnMachine::watch_predecessor() {
 void TurnMachine::watch_own(std::int64_t after) {
   read_revision_ = after;
   if (!settled_) return;
-  for (Seat& seat : seats_) {
-    if (seat.gone || std::exchange(seat.watched, true)) continue;
-    actions_.emplace_back(StartWatch{seat.watch, watch_of_key(seat.key, after)});
+  for (QueueEntry& entry : entries_) {
+    if (entry.gone || std::exchange(entry.watched, true)) continue;
+    actions_.emplace_back(StartWatch{entry.watch, watch_of_key(entry.key, after)});
   }
 }
 
 void TurnMachine::stop_own_watches() {
-  for (const Seat& seat : seats_) actions_.emplace_back(StopWatch{seat.watch});
+  for (const QueueEntry& entry : entries_) actions_.emplace_back(StopWatch{entry.watch});
 }
 
 void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& notice) {
   if (phase_ != Phase::waiting && phase_ != Phase::holding) return;
   if (watch == kFollowed) return on_followed(moment, notice);
-  const auto seat = std::ranges::find(seats_, watch, &Seat::watch);
-  const bool own = seat != seats_.end();
+  const auto entry = std::ranges::find(entries_, watch, &QueueEntry::watch);
+  const bool own = entry != entries_.end();
   if (own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return;
   switch (notice.kind) {
     case WatchNotice::Kind::created:
@@ -347,7 +347,7 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
     case WatchNotice::Kind::events: {
       const bool erased = std::ranges::any_of(notice.events, is_deletion);
       const bool gone = std::ranges::any_of(notice.events, ends_contender);
-      if (own && gone) return taken_away(moment, *seat, !erased);
+      if (own && gone) return taken_away(moment, *entry, !erased);
       const bool downgraded = !own && config_.shared && !notice.events.empty() &&
                               is_reader(awaited_prefix_, notice.events.back().kv) &&
                               !CONCLAVE_PLANTED(reader_misses_downgrade);
@@ -359,7 +359,7 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
       break;
   }
   // The predecessor is gone, or the watch has ended and we may have missed something: read again.
-  if (own) seat->watched = false;
+  if (own) entry->watched = false;
   actions_.emplace_back(StopWatch{watch});
   if (notice.kind == WatchNotice::Kind::failed) {
     if (!pending_) retry(moment.now, notice.error);
@@ -369,22 +369,22 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   send_read(moment.now);
 }
 
-void TurnMachine::taken_away(Moment moment, Seat& seat, bool overwritten) {
-  if (std::exchange(seat.gone, true)) return;
+void TurnMachine::taken_away(Moment moment, QueueEntry& entry, bool overwritten) {
+  if (std::exchange(entry.gone, true)) return;
   spoilt_ = true;
   if (overwritten || uncertain_) {
-    actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
+    actions_.emplace_back(RemoveKey{entry.key, create_revision_, uncertain_});
   }
   Error gone{
       Errc::not_held,
-      (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") + seat.key};
+      (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") + entry.key};
   // When a lease expires, the store deletes its keys. If this process was paused, the machine may
   // see the deletion before the session notices the expiry.
   const bool has_expired = !moment.session_valid();
   if (phase_ == Phase::holding) {
     if (has_expired) gone = {Errc::session_lost, "no renewal was acknowledged in time"};
-    if (std::ranges::all_of(seats_, &Seat::gone)) phase_ = Phase::ended;
-    actions_.emplace_back(StopWatch{seat.watch});
+    if (std::ranges::all_of(entries_, &QueueEntry::gone)) phase_ = Phase::ended;
+    actions_.emplace_back(StopWatch{entry.watch});
     if (!std::exchange(lost_, true)) actions_.emplace_back(ClaimLost{gone});
     if (CONCLAVE_PLANTED(set_drops_all_on_loss)) release();
     return;
@@ -433,7 +433,7 @@ void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
   } else if (answer->succeeded) {
     create_revision_ = answer->revision;
   } else {
-    create_revision_ = seats_.found_revision(*answer);
+    create_revision_ = entries_.found_revision(*answer);
   }
   if (create_revision_ != 0 || uncertain_) remove_own_keys();
 }
@@ -446,8 +446,8 @@ void TurnMachine::release() {
 }
 
 void TurnMachine::remove_keys() {
-  for (const Seat& seat : seats_) {
-    if (!seat.gone) actions_.emplace_back(RemoveKey{seat.key, create_revision_, uncertain_});
+  for (const QueueEntry& entry : entries_) {
+    if (!entry.gone) actions_.emplace_back(RemoveKey{entry.key, create_revision_, uncertain_});
     if (CONCLAVE_PLANTED(set_leaves_keys)) return;
   }
 }

@@ -8,7 +8,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/session/turn/claim_machine.h"
-#include "conclave/session/turn/seats.h"
+#include "conclave/session/turn/queue_entries.h"
 #include "conclave/session/turn/turn_config.h"
 #include "conclave/store/store.h"
 #include "conclave/store/types.h"
@@ -59,7 +59,7 @@ class TurnMachine final : public ClaimMachine {
   Instant timer() const override;
 
   Phase phase() const override { return phase_; }
-  const std::string& key() const override { return seats_.front().key; }
+  const std::string& key() const override { return entries_.front().key; }
   bool ended_cleanly() const override;
 
  private:
@@ -75,17 +75,17 @@ class TurnMachine final : public ClaimMachine {
   void on_read(Moment moment, const Result<TxnResult>& answer);
   void settle_abandoned(const Result<TxnResult>& answer);
   bool remove_earlier_keys(const TxnResult& answer);
-  void decide(Moment moment, Seats::Reads pages);
+  void decide(Moment moment, QueueEntries::Reads pages);
   void grant(Instant now);
-  void taken_away(Moment moment, Seat& seat, bool overwritten);
+  void taken_away(Moment moment, QueueEntry& entry, bool overwritten);
   void remove_keys();
   void remove_own_keys();
   // Ends a wait that was cancelled or has timed out.
   void give_up(const Error& error);
   void end(Error error);
 
-  void wait_behind(Instant now, Seat& seat, const KeyValue& ahead, const GetResult& page);
-  void follow(const Seat& seat, const GetResult& page);
+  void wait_behind(Instant now, QueueEntry& entry, const KeyValue& ahead, const GetResult& page);
+  void follow(const QueueEntry& entry, const GetResult& page);
   void stop_following();
   void on_followed(Moment moment, const WatchNotice& notice);
   void judge(Moment moment, GetResult older, const std::vector<Event>& events);
@@ -96,7 +96,7 @@ class TurnMachine final : public ClaimMachine {
   void stop_own_watches();
 
   TurnConfig config_;
-  Seats seats_;
+  QueueEntries entries_;
   std::string awaited_prefix_;  // of the predecessor's queue; only a reader needs it
   Phase phase_ = Phase::idle;
   bool plain_entry_;        // enter even if there may be others
