@@ -1,15 +1,79 @@
 #include "conclave/registry/directory.h"
 
 #include <algorithm>
+#include <mutex>
 #include <thread>
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/timeout.h"
 #include "conclave/machine/own_thread.h"
-#include "conclave/registry/following/copy_keeper.h"
 #include "conclave/registry/following/directory_core.h"
+#include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/wall_clock.h"
+
+namespace conclave::registry {
+
+// Writes a directory's copy to disk from a background thread: after each change, at the pace of
+// CopyPace, and otherwise every minute to refresh the copy's timestamp. Destroying it writes
+// the last state, too.
+class CopyKeeper {
+ public:
+  CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path)
+      : core_(std::move(core)),
+        path_(std::move(path)),
+        thread_([this](const std::stop_token& stop) { keep(stop); }) {}
+
+  std::optional<Error> problem() const {
+    const std::lock_guard lock(mutex_);
+    return problem_;
+  }
+
+ private:
+  static constexpr Duration kIntervalMax = std::chrono::minutes(1);
+
+  void keep(const std::stop_token& stop);
+  void write(const DirectoryCore::State& state);
+
+  std::shared_ptr<DirectoryCore> core_;
+  std::filesystem::path path_;
+  mutable std::mutex mutex_;
+  std::optional<Error> problem_;  // under mutex_
+  std::jthread thread_;           // last, since it uses the others until it is joined
+};
+
+void CopyKeeper::keep(const std::stop_token& stop) {
+  std::shared_ptr<const DirectoryView> written;
+  CopyPace pace;
+  while (!stop.stop_requested()) {
+    static_cast<void>(core_->next(written, stop, core_->executor().now() + kIntervalMax));
+    const DirectoryCore::State state = core_->state();
+    write(state);
+    written = state.view;
+    sleep_for(state.live ? pace.pause_after_write(core_->executor().now()) : CopyPace::kPrompt,
+              stop);
+  }
+  if (const DirectoryCore::State state = core_->state(); state.view != written) write(state);
+}
+
+void CopyKeeper::write(const DirectoryCore::State& state) {
+  if (!state.live) return;
+  Result<DirectoryCopy> copy = session::await<Result<DirectoryCopy>>(
+      core_->executor(), [core = core_](auto set) { set(core->copy()); });
+  if (!copy) return;
+  const Duration age = core_->executor().now() - state.heard_at;
+  copy->written_ms =
+      session::wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(age).count();
+  const Result<void> written = write_copy(path_, *copy);
+  const std::lock_guard lock(mutex_);
+  problem_.reset();
+  if (!written) problem_ = written.error();
+}
+
+}  // namespace conclave::registry
 
 namespace conclave {
 namespace {
@@ -19,6 +83,19 @@ using registry::DirectoryCopy;
 using registry::DirectoryCore;
 
 constexpr Duration kWaitWithCopy = std::chrono::seconds(1);
+
+// Errors: io: `path` is a directory or a device, or no file can be made beside it.
+Result<void> check_copy_path(const std::filesystem::path& path) {
+  const Result<FilePlace> place = find_place(path);
+  if (place && !place->in_place) return check_replaceable(place->path);
+  return Error{Errc::io, "cannot write a copy of the directory to " + path.string()};
+}
+
+// The time since the copy was up to date, by the wall clock; never below 0.
+Duration age_of(const DirectoryCopy& copy) {
+  return std::chrono::milliseconds(
+      std::max<std::int64_t>(0, session::wall_clock_ms() - copy.written_ms));
+}
 
 Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
   const auto wrong = [](const char* what) { return Error{Errc::invalid_argument, what}; };
@@ -34,7 +111,7 @@ Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
   if (options.keep_for.count() < 0) return wrong("keep_for must not be below 0");
   if (options.publish_interval.count() < 0) return wrong("publish_interval must not be below 0");
   if (!options.copy.empty()) {
-    if (Result<void> good = registry::check_copy_path(options.copy); !good) return good.error();
+    if (Result<void> good = check_copy_path(options.copy); !good) return good.error();
   }
   DirectoryConfig config;
   config.service = options.service;
@@ -47,9 +124,7 @@ Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
 // The copy on disk. Errors: refused: the file is not a copy; any other: the copy cannot be used.
 Result<DirectoryCopy> copy_for(const DirectoryOptions& options) {
   Result<DirectoryCopy> copy = registry::read_copy(options.copy);
-  const std::string prefix = options.service.empty() ? registry::registry_prefix()
-                                                     : registry::service_prefix(options.service);
-  if (!copy || copy->prefix == prefix) return copy;
+  if (!copy || copy->prefix == registry::followed_prefix(options.service)) return copy;
   return Error{Errc::corrupt, options.copy.string() + " is a copy of other services"};
 }
 
@@ -71,7 +146,7 @@ Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::s
     if (!found) no_copy = "; " + found.error().message;
   }
   const bool has_copy = copy.has_value();
-  const Duration age = has_copy ? registry::age_of(*copy) : Duration(0);
+  const Duration age = has_copy ? age_of(*copy) : Duration(0);
   const Instant begun = store.executor().now();
   Duration patience = Timeout(options.open_timeout).length();
   if (has_copy) patience = std::min(patience, kWaitWithCopy);
@@ -132,6 +207,22 @@ Result<std::shared_ptr<const DirectoryView>> Directory::next(
     std::optional<Instant> deadline) const {
   return machine::explain_early_timeout(core_->executor(), deadline,
                                         core_->next(seen, stop, deadline));
+}
+
+void Directory::async_next(std::shared_ptr<const DirectoryView> seen, AsyncOptions options,
+                           Handler<std::shared_ptr<const DirectoryView>> done) const {
+  if (!core_->executor().runs_here()) return done(forked_child_error());
+  machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
+  // The core keeps the wait, so a plain pointer to it is enough.
+  wait.attempt = [core = core_.get(), seen = std::move(seen), done] {
+    std::shared_ptr<const DirectoryView> newest = core->view();
+    if (newest == seen) return false;
+    done(std::move(newest));
+    return true;
+  };
+  wait.fail = std::move(done);
+  core_->executor().post(
+      [core = core_, wait = std::move(wait)]() mutable { core->add_wait(std::move(wait)); });
 }
 
 DirectoryStatus Directory::status() const {

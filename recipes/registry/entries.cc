@@ -156,6 +156,18 @@ Result<InstanceOverride> decode_override(const KeyValue& kv) {
   return decided;
 }
 
+Instance overridden(Instance instance, const std::optional<InstanceOverride>& decided) {
+  if (decided && decided->status) instance.status = *decided->status;
+  if (decided && decided->weight) instance.weight = *decided->weight;
+  return instance;
+}
+
+bool gets_requests(const Instance& instance, const std::optional<InstanceOverride>& decided) {
+  const Instance shown =
+      overridden({.status = instance.status, .weight = instance.weight}, decided);
+  return shown.status == InstanceStatus::up && shown.weight > 0;
+}
+
 HostMark host_mark_of(const KeyValue& kv) {
   const std::optional<Fields> fields = fields_of(kv.value);
   return fields ? HostMark{fields->text("host"), fields->text("before"), fields->text("owner")}

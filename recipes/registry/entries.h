@@ -59,6 +59,10 @@ std::string encode(const InstanceOverride& decided);
 // Errors: refused; the message names the key and what is wrong with its value.
 Result<Instance> decode_instance(const EntryName& name, const KeyValue& kv);
 Result<InstanceOverride> decode_override(const KeyValue& kv);
+// The instance with the operator's decision applied.
+Instance overridden(Instance instance, const std::optional<InstanceOverride>& decided);
+bool gets_requests(const Instance& instance, const std::optional<InstanceOverride>& decided);
+
 // The fields of an override that was made for all instances of a machine.
 struct HostMark {
   std::string host{};    // empty: it is the instance's own

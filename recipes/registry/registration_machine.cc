@@ -8,9 +8,6 @@
 namespace conclave::registry {
 namespace {
 
-// The machine reloads if the follower has not confirmed a transaction's response within this time.
-constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
-
 machine::FollowOptions both_keys_of(const Instance& instance) {
   auto options = machine::FollowOptions::of_prefix(instance_prefix(instance.service, instance.id));
   options.retries_refusals = true;
@@ -21,16 +18,11 @@ machine::FollowOptions both_keys_of(const Instance& instance) {
 }  // namespace
 
 RegistrationMachine::RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms)
-    : key_(instance_key(instance.service, instance.id)),
+    : FollowingMachine(both_keys_of(instance)),
+      key_(instance_key(instance.service, instance.id)),
       wanted_(std::move(instance)),
-      forms_(std::move(forms)),
-      follower_(both_keys_of(wanted_)) {
+      forms_(std::move(forms)) {
   me_.nonce = nonce;
-}
-
-void RegistrationMachine::start(Instant now) {
-  follower_.start(now);
-  take_updates(now);
 }
 
 void RegistrationMachine::on_lease(Instant now, LeaseId lease, std::optional<Error> problem) {
@@ -59,41 +51,22 @@ void RegistrationMachine::withdraw(Instant now) {
 void RegistrationMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   if (cluster_id == 0) return;
   // Revisions of different clusters are not comparable, so reread the key from the new cluster.
-  const std::uint64_t before = std::exchange(cluster_id_, cluster_id);
-  if (before != 0 && before != cluster_id) own_in_doubt_ = true;
-  follower_.on_cluster(now, cluster_id);
-  take_updates(now);
-}
-
-void RegistrationMachine::on_get(Instant now, std::uint64_t request,
-                                 const Result<GetResult>& answer) {
-  follower_.on_get(now, request, answer);
-  take_updates(now);
-}
-
-void RegistrationMachine::on_watch(Instant now, const WatchNotice& notice) {
-  follower_.on_watch(now, notice);
+  if (follower_.on_cluster(now, cluster_id)) own_in_doubt_ = true;
   take_updates(now);
 }
 
 void RegistrationMachine::on_timer(Instant now) {
   if (now >= retry_at_) retry_at_ = Instant::max();
-  if (now >= reload_at_) {
-    reload_at_ = Instant::max();
-    follower_.reload(now);
-  }
-  follower_.on_timer(now);
-  take_updates(now);
+  FollowingMachine::on_timer(now);
 }
 
 void RegistrationMachine::take_updates(Instant now) {
-  machine::follow(follower_, actions_, [&](auto& change) { take(now, change); });
+  FollowingMachine::take_updates(now);
   act(now);
 }
 
 void RegistrationMachine::take(Instant, const machine::Loaded& loaded) {
   loaded_ = true;
-  reload_at_ = Instant::max();
   // A revision below `began` means that the store was restored from a backup.
   if (me_.began == 0 || loaded.revision < me_.began) me_.began = loaded.revision;
   const KeyValue* own = nullptr;
@@ -111,7 +84,7 @@ void RegistrationMachine::take(Instant, const machine::Advanced& advanced) {
     if (event.kv.key != key_) {
       learn_override(kv);
     } else if (advanced.revision >= own_revision_) {
-      reload_at_ = Instant::max();
+      follower_.confirm_write();
       learn_own(kv, advanced.revision);
     }
   }
@@ -139,7 +112,8 @@ void RegistrationMachine::act(Instant now) {
     if (std::optional<Txn> txn = leaving_ ? withdrawal() : announcement()) {
       asking_ = true;
       asked_at_ = own_revision_;
-      actions_.emplace_back(SendTxn{++request_, std::move(*txn), now + machine::kRequestTimeout});
+      actions_.emplace_back(
+          machine::SendTxn{++request_, std::move(*txn), now + machine::kRequestTimeout});
     }
   }
   report();
@@ -147,10 +121,10 @@ void RegistrationMachine::act(Instant now) {
 
 std::optional<Txn> RegistrationMachine::announcement() {
   // A full store takes no new status. Deleting the key is the only way to stop the requests.
-  if (is_full_ && !gets_requests(wanted_) && !CONCLAVE_PLANTED(stay_up_when_full)) {
+  if (is_full_ && !gets_requests(wanted_, decided_) && !CONCLAVE_PLANTED(stay_up_when_full)) {
     if (own_in_doubt_) return look();
     const std::optional<Instance> stored = stored_instance();
-    if (stored && gets_requests(*stored)) return erase();
+    if (stored && gets_requests(*stored, decided_)) return erase();
   }
   if (lease_ == 0) return std::nullopt;
   if (own_in_doubt_) return look();
@@ -257,20 +231,9 @@ std::optional<Instance> RegistrationMachine::stored_instance() const {
   return std::move(*instance);
 }
 
-Instance RegistrationMachine::overridden(Instance instance) const {
-  if (decided_ && decided_->status) instance.status = *decided_->status;
-  if (decided_ && decided_->weight) instance.weight = *decided_->weight;
-  return instance;
-}
-
-bool RegistrationMachine::gets_requests(const Instance& instance) const {
-  const Instance shown = overridden(instance);
-  return shown.status == InstanceStatus::up && shown.weight > 0;
-}
-
 std::vector<OtherForm> RegistrationMachine::forms_to_show() const {
-  if (!gets_requests(wanted_)) return {};
-  return other_forms(overridden(wanted_), forms_);
+  if (!gets_requests(wanted_, decided_)) return {};
+  return other_forms(overridden(wanted_, decided_), forms_);
 }
 
 void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
@@ -310,7 +273,7 @@ void RegistrationMachine::learn_answer(Instant now, const TxnResult& answer) {
   }
   // The follower may have told something newer meanwhile.
   if (own_revision_ != asked_at_ && answer.revision < own_revision_) return;
-  if (answer.revision != own_revision_) reload_at_ = now + kConfirmationTimeout;
+  if (answer.revision != own_revision_) follower_.expect_write(now);
   if (answer.succeeded) {
     if (next_own_ && next_own_->mod_revision == 0) next_own_->mod_revision = answer.revision;
     learn_own(next_own_ ? &*next_own_ : nullptr, answer.revision);
@@ -346,10 +309,6 @@ void RegistrationMachine::report() {
   if (standing == reported_) return;
   reported_ = standing;
   actions_.emplace_back(std::move(standing));
-}
-
-std::vector<RegistrationAction> RegistrationMachine::take_actions() {
-  return std::exchange(actions_, {});
 }
 
 }  // namespace conclave::registry

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -18,11 +17,6 @@
 
 namespace conclave::registry {
 
-using machine::SendGet;
-using machine::SendTxn;
-using machine::StartWatch;
-using machine::StopWatch;
-
 // A registration's status, which the machine reports whenever it changes.
 struct RegistrationStatus {
   RegistrationState state = RegistrationState::pending;
@@ -33,8 +27,6 @@ struct RegistrationStatus {
 
   friend bool operator==(const RegistrationStatus&, const RegistrationStatus&) = default;
 };
-using RegistrationAction =
-    std::variant<SendGet, SendTxn, StartWatch, StopWatch, RegistrationStatus>;
 
 // Keeps one instance registered. The machine follows the instance's two keys, and sends one
 // transaction at a time until the stored state matches the desired one. This one loop handles a new
@@ -43,12 +35,12 @@ using RegistrationAction =
 // Each write compares the key's mod revision, so a delayed write succeeds only if the key is
 // unchanged or absent again. It could therefore recreate a withdrawn instance. So if a write got no
 // response, the machine watches the key after the withdrawal until the lease ends.
-class RegistrationMachine {
+class RegistrationMachine final
+    : public machine::FollowingMachine<machine::SendTxn, RegistrationStatus> {
  public:
   // `nonce` is never the same for two machines.
   RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms);
 
-  void start(Instant now);
   // Sets the lease of the current session. 0 means no session, and `problem` may say why.
   void on_lease(Instant now, LeaseId lease, std::optional<Error> problem = {});
   // `instance` has the same service and id as before. `change` grows with each call, from 1.
@@ -57,23 +49,20 @@ class RegistrationMachine {
 
   // To be called before each answer and notice; see machine/prefix_follower.h.
   void on_cluster(Instant now, std::uint64_t cluster_id);
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
-  void on_watch(Instant now, const WatchNotice& notice);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_timer(Instant now);
 
-  std::vector<RegistrationAction> take_actions();
-  Instant timer() const { return std::min({follower_.timer(), retry_at_, reload_at_}); }
+  Instant timer() const { return std::min(follower_.timer(), retry_at_); }
 
   const Announcer& announcer() const { return me_; }
   // Withdrawn for good: the key is gone, and nothing can bring it back.
   bool done() const { return done_; }
 
  private:
-  void take_updates(Instant now);
-  void take(Instant now, const machine::Loaded& loaded);
-  void take(Instant now, const machine::Advanced& advanced);
-  void take(Instant now, const machine::FollowFailed& failed);
+  void take_updates(Instant now) override;
+  void take(Instant now, const machine::Loaded& loaded) override;
+  void take(Instant now, const machine::Advanced& advanced) override;
+  void take(Instant now, const machine::FollowFailed& failed) override;
   void learn_override(const KeyValue* kv);
   void learn_own(const KeyValue* kv, std::int64_t revision);
 
@@ -88,8 +77,6 @@ class RegistrationMachine {
   void erase_other_forms(Txn& txn);
   void learn_answer(Instant now, const TxnResult& answer);
   std::optional<Instance> stored_instance() const;  // nullopt unless this process has written it
-  Instance overridden(Instance instance) const;
-  bool gets_requests(const Instance& instance) const;
   std::vector<OtherForm> forms_to_show() const;
   void report();
   RegistrationState state() const;
@@ -103,20 +90,15 @@ class RegistrationMachine {
   OtherForms forms_;
   Announcer me_;
   LeaseId lease_ = 0;
-  std::uint64_t cluster_id_ = 0;  // of the cluster that answered last; 0: not known
-  bool is_full_ = false;          // the store has refused the last write or lease for lack of space
+  bool is_full_ = false;  // the store has refused the last write or lease for lack of space
   bool leaving_ = false;
   bool gone_ = false;  // the store has carried the withdrawal out
   bool done_ = false;
 
-  machine::PrefixFollower follower_;
   bool loaded_ = false;
   std::optional<KeyValue> own_;  // the instance's key, as of own_revision_
   std::int64_t own_revision_ = 0;
   bool own_in_doubt_ = false;  // own_ may be wrong, so reread the key
-  // Set while own_ is known only from the answer to a transaction. If the store goes back to a
-  // backup before the follower has seen that revision, the follower notices nothing.
-  Instant reload_at_ = Instant::max();
   std::optional<InstanceOverride> decided_;
 
   // The transaction under way.
@@ -137,7 +119,6 @@ class RegistrationMachine {
   Backoff backoff_ = machine::kRetryBackoff;
   std::optional<Error> problem_;
   RegistrationStatus reported_;
-  std::vector<RegistrationAction> actions_;
 };
 
 }  // namespace conclave::registry

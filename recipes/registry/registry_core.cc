@@ -8,6 +8,8 @@
 namespace conclave::registry {
 namespace {
 
+using machine::if_alive;
+
 constexpr Duration kSpread = std::chrono::seconds(2);
 
 }  // namespace
@@ -29,9 +31,7 @@ void RegistryCore::start() {
 void RegistryCore::open_session() {
   if (closed_) return;
   session_ = std::make_shared<session::SessionCore>(store_, config_, random_.next());
-  session_->open([weak = weak_from_this()](const Result<void>& opened) {
-    if (const auto self = weak.lock()) self->on_opened(opened);
-  });
+  session_->open(if_alive(*this, [this](const Result<void>& opened) { on_opened(opened); }));
 }
 
 void RegistryCore::on_opened(const Result<void>& opened) {
@@ -57,9 +57,7 @@ void RegistryCore::on_opened(const Result<void>& opened) {
 void RegistryCore::run_within(Duration within, void (RegistryCore::*task)()) {
   const auto pause = Duration(
       static_cast<Duration::rep>(random_.below(static_cast<std::uint64_t>(within.count()) + 1)));
-  executor().run_at(executor().now() + pause, [weak = weak_from_this(), task] {
-    if (const auto self = weak.lock()) ((*self).*task)();
-  });
+  executor().run_at(executor().now() + pause, if_alive(*this, [this, task] { (this->*task)(); }));
 }
 
 void RegistryCore::tell_present_lease() {
@@ -94,9 +92,8 @@ std::shared_ptr<RegistrationCore> RegistryCore::make_registration(Instance insta
 void RegistryCore::announce(const std::shared_ptr<RegistrationCore>& registration) {
   if (closed_) return registration->end();
   registrations_.emplace(++announced_, registration);
-  registration->start(lease_, [weak = weak_from_this(), number = announced_] {
-    if (const auto self = weak.lock()) self->registrations_.erase(number);
-  });
+  registration->start(
+      lease_, if_alive(*this, [this, number = announced_] { registrations_.erase(number); }));
 }
 
 void RegistryCore::close(Done done) {

@@ -1,11 +1,11 @@
 #include "conclave/shards/shards_machine.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 #include "conclave/shards/planted_bugs.h"
@@ -19,11 +19,12 @@ constexpr std::string_view kShards = "shard/";
 constexpr std::size_t kChangesMax = 40;
 // The machine retries a transaction that had no effect if the follower is unchanged for this long.
 constexpr Duration kPatience = std::chrono::milliseconds(500);
-// It reads the keys again if the follower does not show a transaction's effect for this long: the
-// store may have gone back to a backup before the watch saw that revision.
-constexpr Duration kConfirmationTimeout = std::chrono::seconds(10);
 // A member that has gone is expected back for so many join delays: two to restart, one to count.
 constexpr int kAbsenceInJoinDelays = 3;
+
+std::string prefix_of_group(const std::string& group) {
+  return "+shards/" + session::encode_part(group) + "/";
+}
 
 machine::FollowOptions whole(const std::string& prefix) {
   auto options = machine::FollowOptions::of_prefix(prefix);
@@ -31,23 +32,23 @@ machine::FollowOptions whole(const std::string& prefix) {
   return options;
 }
 
+// One change within a transaction, which is made or not whatever becomes of the others.
+Txn change_if(Compare condition, Op operation) {
+  return {.compares = {std::move(condition)}, .success = {std::move(operation)}};
+}
+
 }  // namespace
 
 ShardsMachine::ShardsMachine(ShardsConfig config)
-    : config_(std::move(config)),
-      prefix_("+shards/" + session::encode_part(config_.group) + "/"),
+    : FollowingMachine(whole(prefix_of_group(config.group))),
+      config_(std::move(config)),
+      prefix_(prefix_of_group(config_.group)),
       id_(session::hex16(static_cast<std::uint64_t>(config_.lease)) + "-" + hex(config_.nonce)),
       member_key_(prefix_ + std::string(kMembers) + id_),
-      follower_(whole(prefix_)),
       share_(id_, config_.shards, kAbsenceInJoinDelays * config_.join_delay) {}
 
 std::string ShardsMachine::shard_key(std::int64_t shard) const {
   return prefix_ + std::string(kShards) + std::to_string(shard);
-}
-
-void ShardsMachine::start(Instant now) {
-  follower_.start(now);
-  take_updates(now);
 }
 
 void ShardsMachine::give_back(Instant now, const OwnedShard& shard) {
@@ -65,28 +66,13 @@ void ShardsMachine::leave(Instant now) {
   act(now);
 }
 
-void ShardsMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-  follower_.on_get(now, request, answer);
-  take_updates(now);
-}
-
-void ShardsMachine::on_watch(Instant now, const WatchNotice& notice) {
-  follower_.on_watch(now, notice);
-  take_updates(now);
-}
-
 void ShardsMachine::on_timer(Instant now) {
-  if (now >= reload_at_) {
-    reload_at_ = Instant::max();
-    follower_.reload(now);
-  }
   share_.on_timer(now);
-  follower_.on_timer(now);
-  take_updates(now);
+  FollowingMachine::on_timer(now);
 }
 
 void ShardsMachine::take_updates(Instant now) {
-  machine::follow(follower_, actions_, [&](auto& change) { take(now, change); });
+  FollowingMachine::take_updates(now);
   if (!out_) decide(now);
   act(now);
 }
@@ -102,7 +88,6 @@ void ShardsMachine::take(Instant, const machine::Loaded& loaded) {
   // After a restore the revision of the last transaction means nothing. Without one, acting before
   // the follower shows its effect costs a transaction whose conditions do not hold.
   done_at_ = 0;
-  reload_at_ = Instant::max();
   revision_ = loaded.revision;
 }
 
@@ -111,7 +96,7 @@ void ShardsMachine::take(Instant, const machine::Advanced& advanced) {
     learn(event.kv.key, event.type == Event::Type::put ? &event.kv : nullptr);
   }
   revision_ = advanced.revision;
-  if (revision_ >= done_at_) reload_at_ = Instant::max();
+  if (revision_ >= done_at_) follower_.confirm_write();
 }
 
 void ShardsMachine::take(Instant, const machine::FollowFailed& failed) {
@@ -130,14 +115,12 @@ void ShardsMachine::learn(const std::string& key, const KeyValue* kv) {
   }
   if (!name.starts_with(kShards)) return;
   const std::string_view digits = name.substr(kShards.size());
-  std::int64_t shard = -1;
-  std::from_chars(digits.data(), digits.data() + digits.size(), shard);
+  const auto shard = leading_integer<std::int64_t>(digits);
   if (std::to_string(shard) != digits) return;
   shards_changed_.insert(shard);
   owners_.erase(shard);
   if (kv == nullptr) return;
-  const auto fields = session::Fields::decode(kv->value);
-  owners_[shard] = {fields ? fields->text("member") : "", kv->create_revision,
+  owners_[shard] = {session::Fields::of(kv->value).text("member"), kv->create_revision,
                     kv->lease == 0 ? kv->mod_revision : 0};
 }
 
@@ -235,7 +218,8 @@ void ShardsMachine::act(Instant now) {
   }
   if (txn.success.empty()) return;
   asking_ = true;
-  actions_.emplace_back(SendTxn{++request_, std::move(txn), now + machine::kRequestTimeout});
+  actions_.emplace_back(
+      machine::SendTxn{++request_, std::move(txn), now + machine::kRequestTimeout});
 }
 
 void ShardsMachine::enter(Instant now, Txn& txn) {
@@ -278,10 +262,8 @@ void ShardsMachine::give(Txn& txn) const {
     if (txn.success.size() == kChangesMax) return;
     const bool early = CONCLAVE_PLANTED(hand_over_early) && !share_.keeps(shard);
     if (!mine.given_back && !early) continue;
-    Txn change;
-    change.compares.push_back(created_at(shard_key(shard), mine.create_revision));
-    change.success.emplace_back(Delete{.key = shard_key(shard)});
-    txn.success.emplace_back(std::move(change));
+    const std::string key = shard_key(shard);
+    txn.success.emplace_back(change_if(created_at(key, mine.create_revision), Delete{key}));
   }
 }
 
@@ -317,19 +299,15 @@ void ShardsMachine::probe_for_room(Txn& txn) {
   probing_ = std::ranges::any_of(
       mine_, [this](const auto& one) { return !one.second.asked_for && !share_.keeps(one.first); });
   if (!probing_) return;
-  Txn change;
-  change.compares.push_back(modified_at(member_key_, -1));
-  change.success.emplace_back(Put{.key = member_key_, .lease = config_.lease});
-  txn.success.emplace_back(std::move(change));
+  txn.success.emplace_back(
+      change_if(modified_at(member_key_, -1), Put{.key = member_key_, .lease = config_.lease}));
 }
 
 void ShardsMachine::depart(Txn& txn) {
   const Member* own = me();
   if (own != nullptr) {
-    Txn change;
-    change.compares.push_back(created_at(member_key_, own->create_revision));
-    change.success.emplace_back(Delete{.key = member_key_});
-    txn.success.emplace_back(std::move(change));
+    txn.success.emplace_back(
+        change_if(created_at(member_key_, own->create_revision), Delete{member_key_}));
   }
   give(txn);
   if (!txn.success.empty()) return;
@@ -352,7 +330,7 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
     // If no condition held, the follower was behind the store: decide again after its next change.
     done_at_ = changed ? answer->revision : revision_ + 1;
     wait_until_ = changed ? Instant::max() : now + kPatience;
-    if (changed && revision_ < done_at_) reload_at_ = now + kConfirmationTimeout;
+    if (changed && revision_ < done_at_) follower_.expect_write(now);
   } else {
     done_at_ = std::numeric_limits<std::int64_t>::max();
     wait_until_ = now + backoff_.next();
@@ -362,16 +340,12 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
 
 Instant ShardsMachine::timer() const {
   if (out_) return Instant::max();
-  const Instant next = std::min({follower_.timer(), share_.timer(), reload_at_});
+  const Instant next = std::min(follower_.timer(), share_.timer());
   if (asking_) return next;
   if (revision_ < done_at_) return std::min(next, wait_until_);
   const Member* own = me();
   const bool joining = own != nullptr && !own->ready && !leaving_;
   return joining ? std::min(next, ready_at_) : next;
-}
-
-std::vector<ShardsAction> ShardsMachine::take_actions() {
-  return std::exchange(actions_, {});
 }
 
 }  // namespace conclave::shards

@@ -5,7 +5,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -16,11 +15,6 @@
 #include "conclave/store/store.h"
 
 namespace conclave::shards {
-
-using machine::SendGet;
-using machine::SendTxn;
-using machine::StartWatch;
-using machine::StopWatch;
 
 struct ShardsConfig {
   std::string group{};
@@ -40,7 +34,6 @@ struct Owned {
 struct OutOfGroup {
   std::optional<Error> refused{};
 };
-using ShardsAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Owned, OutOfGroup>;
 
 // The machine of one member of a group. The group's keys, all on leases of their sessions:
 //
@@ -54,22 +47,18 @@ using ShardsAction = std::variant<SendGet, SendTxn, StartWatch, StopWatch, Owned
 //
 // The work for a change follows what has changed and this member's own share: the assignment is
 // computed only when the members that count have changed.
-class ShardsMachine {
+class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, Owned, OutOfGroup> {
  public:
   explicit ShardsMachine(ShardsConfig config);
 
-  void start(Instant now);
   // The user has stopped working on the shard.
   void give_back(Instant now, const OwnedShard& shard);
   // The user has stopped working on all shards.
   void leave(Instant now);
 
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
-  void on_watch(Instant now, const WatchNotice& notice);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_timer(Instant now);
 
-  std::vector<ShardsAction> take_actions();
   Instant timer() const;
 
   const std::string& member_key() const { return member_key_; }
@@ -96,10 +85,10 @@ class ShardsMachine {
     bool asked_for = false;  // the user is told that another member should have it
   };
 
-  void take_updates(Instant now);
-  void take(Instant now, const machine::Loaded& loaded);
-  void take(Instant now, const machine::Advanced& advanced);
-  void take(Instant now, const machine::FollowFailed& failed);
+  void take_updates(Instant now) override;
+  void take(Instant now, const machine::Loaded& loaded) override;
+  void take(Instant now, const machine::Advanced& advanced) override;
+  void take(Instant now, const machine::FollowFailed& failed) override;
   void learn(const std::string& key, const KeyValue* kv);
   void learn_member(const std::string& id, const KeyValue* kv);
   void decide(Instant now);
@@ -119,7 +108,6 @@ class ShardsMachine {
   const std::string prefix_;
   const std::string id_;
   const std::string member_key_;
-  machine::PrefixFollower follower_;
   bool loaded_ = false;
   bool leaving_ = false;
   bool out_ = false;
@@ -143,9 +131,7 @@ class ShardsMachine {
   // before it acts again.
   std::int64_t done_at_ = 0;
   Instant wait_until_ = Instant::min();
-  Instant reload_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
-  std::vector<ShardsAction> actions_;
 };
 
 }  // namespace conclave::shards

@@ -329,7 +329,7 @@ TEST(RegistrySimulation, AnAnnouncementThatARestoreUndoesIsRepeated) {
   registry::RegistrationMachine machine({.service = "a", .id = "b", .address = "b:80"}, 1, {});
   const auto answer_without_watch = [&] {
     for (auto all = machine.take_actions(); !all.empty(); all = machine.take_actions()) {
-      for (const registry::RegistrationAction& action : all) {
+      for (const auto& action : all) {
         if (const auto* read = std::get_if<machine::SendGet>(&action)) {
           machine.on_get(now, read->request, store.get(read->get));
         } else if (const auto* write = std::get_if<machine::SendTxn>(&action)) {

@@ -17,31 +17,9 @@ void append_text(std::string& out, std::string_view text) {
   out += text;
 }
 
-// Reads the parts in turn; once one is missing, all later ones are empty.
-class CopyReader {
- public:
-  explicit CopyReader(std::string_view bytes) : bytes_(bytes) {}
-
-  template <class T>
-  void number(T& into) {
-    const auto value = bytes_.le<T>();
-    good_ = good_ && value;
-    if (good_) into = *value;
-  }
-  void text(std::string& into) {
-    std::uint32_t size = 0;
-    number(size);
-    const auto value = bytes_.take(size);
-    good_ = good_ && value;
-    if (good_) into = *value;
-  }
-  bool good() const { return good_; }
-  bool at_end() const { return good_ && bytes_.rest().empty(); }
-
- private:
-  ByteReader bytes_;
-  bool good_ = true;
-};
+std::string take_text(ByteReader& reader) {
+  return std::string(reader.take(reader.le<std::uint32_t>().value_or(0)).value_or(""));
+}
 
 }  // namespace
 
@@ -70,24 +48,23 @@ std::optional<DirectoryCopy> decode_copy(std::string_view text) {
   if (ByteReader(text.substr(summed.size())).le<std::uint32_t>() != crc32c(summed)) {
     return std::nullopt;
   }
-  CopyReader reader(summed.substr(kForm.size()));
-  DirectoryCopy copy;
-  std::uint64_t count = 0;
-  reader.text(copy.prefix);
-  reader.number(copy.cluster_id);
-  reader.number(copy.revision);
-  reader.number(copy.written_ms);
-  reader.number(count);
-  for (; count > 0 && reader.good(); --count) {
-    KeyValue& kv = copy.kvs.emplace_back();
-    reader.text(kv.key);
-    reader.text(kv.value);
-    reader.number(kv.create_revision);
-    reader.number(kv.mod_revision);
-    reader.number(kv.version);
-    reader.number(kv.lease);
+  // Once a read has failed, all later ones fail too.
+  ByteReader reader(summed.substr(kForm.size()));
+  const auto number = [&reader] { return reader.le<std::int64_t>().value_or(0); };
+  const auto is_intact = [&reader] { return reader.take(0).has_value(); };
+  DirectoryCopy copy{.prefix = take_text(reader),
+                     .cluster_id = static_cast<std::uint64_t>(number()),
+                     .revision = number(),
+                     .written_ms = number()};
+  for (auto count = static_cast<std::uint64_t>(number()); count > 0 && is_intact(); --count) {
+    copy.kvs.push_back({.key = take_text(reader),
+                        .value = take_text(reader),
+                        .create_revision = number(),
+                        .mod_revision = number(),
+                        .version = number(),
+                        .lease = number()});
   }
-  if (!reader.at_end()) return std::nullopt;
+  if (!is_intact() || !reader.rest().empty()) return std::nullopt;
   return copy;
 }
 

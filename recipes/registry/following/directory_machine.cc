@@ -19,9 +19,9 @@ constexpr std::int64_t kSampledBytesPerSecond = 100;
 // small share of the time, however large they are.
 constexpr Duration kPausePerCost = std::chrono::microseconds(1);
 
-machine::FollowOptions range_of(const std::string& prefix,
+machine::FollowOptions range_of(const std::string& service,
                                 const std::optional<DirectoryCopy>& copy) {
-  auto options = machine::FollowOptions::of_prefix(prefix);
+  auto options = machine::FollowOptions::of_prefix(followed_prefix(service));
   options.retries_refusals = true;
   options.sampled_bytes_per_s = kSampledBytesPerSecond;
   options.page_size = kPageSize;
@@ -36,13 +36,12 @@ machine::FollowOptions range_of(const std::string& prefix,
 
 DirectoryMachine::DirectoryMachine(DirectoryConfig config, std::optional<DirectoryCopy> copy,
                                    bool recent)
-    : config_(std::move(config)),
-      prefix_(config_.service.empty() ? registry_prefix() : service_prefix(config_.service)),
+    : FollowingMachine(range_of(config.service, copy)),
+      config_(std::move(config)),
       state_(config_.keep, config_.selector),
       begun_with_copy_(copy.has_value()),
       copy_recent_(recent),
-      state_cluster_id_(copy ? copy->cluster_id : 0),
-      follower_(range_of(prefix_, copy)) {
+      state_cluster_id_(copy ? copy->cluster_id : 0) {
   if (!copy) return;
   state_.load(Instant::min(), copy->revision, copy->kvs);
   follower_.assume(copy->kvs);
@@ -51,23 +50,12 @@ DirectoryMachine::DirectoryMachine(DirectoryConfig config, std::optional<Directo
 void DirectoryMachine::start(Instant now) {
   started_at_ = now;
   if (begun_with_copy_) publish(now);
-  follower_.start(now);
-  take_updates(now);
+  FollowingMachine::start(now);
 }
 
 void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   if (cluster_id != 0) cluster_id_ = cluster_id;
   follower_.on_cluster(now, cluster_id);
-  take_updates(now);
-}
-
-void DirectoryMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-  follower_.on_get(now, request, answer);
-  take_updates(now);
-}
-
-void DirectoryMachine::on_watch(Instant now, const WatchNotice& notice) {
-  follower_.on_watch(now, notice);
   take_updates(now);
 }
 
@@ -88,7 +76,7 @@ void DirectoryMachine::take_updates(Instant now) {
   if (before != Instant::min() && heard_at_ > before + kOutage) {
     state_.keep_missing_until(heard_at_ + kGracePeriod);
   }
-  machine::follow(follower_, actions_, [&](auto& change) { take(now, change); });
+  FollowingMachine::take_updates(now);
   publish(now);
 }
 
@@ -130,24 +118,15 @@ void DirectoryMachine::publish(Instant now) {
   actions_.emplace_back(Published{state_.view()});
 }
 
-void DirectoryMachine::on_timer(Instant now) {
-  follower_.on_timer(now);
-  take_updates(now);
-}
-
 Instant DirectoryMachine::timer() const {
   return std::min({follower_.timer(), publish_at_, state_.next_expiry()});
 }
 
 DirectoryCopy DirectoryMachine::copy() const {
-  return {.prefix = prefix_,
+  return {.prefix = followed_prefix(config_.service),
           .cluster_id = state_cluster_id_,
           .revision = state_.revision(),
           .kvs = state_.sorted_keys()};
-}
-
-std::vector<DirectoryAction> DirectoryMachine::take_actions() {
-  return std::exchange(actions_, {});
 }
 
 }  // namespace conclave::registry

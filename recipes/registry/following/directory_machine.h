@@ -5,8 +5,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <variant>
-#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
@@ -17,10 +15,6 @@
 
 namespace conclave::registry {
 
-using machine::SendGet;
-using machine::StartWatch;
-using machine::StopWatch;
-
 struct DirectoryConfig {
   std::string service{};  // empty: all
   Duration publish_interval{};
@@ -28,15 +22,19 @@ struct DirectoryConfig {
   InstanceSelector selector{};
 };
 
+// The keys that a directory of `service` follows.
+inline std::string followed_prefix(const std::string& service) {
+  return service.empty() ? registry_prefix() : service_prefix(service);
+}
+
 // A new view for everybody.
 struct Published {
   std::shared_ptr<const DirectoryView> view;
 };
-using DirectoryAction = std::variant<SendGet, StartWatch, StopWatch, Published>;
 
 // The machine of a directory: follows the range of its services and publishes a view of it, at once
 // after a quiet time, and then not more often than every publish_interval.
-class DirectoryMachine {
+class DirectoryMachine final : public machine::FollowingMachine<Published> {
  public:
   // The machine serves `copy` until the store responds. If `recent` is set, instances that are in
   // the copy but not in the store count as missing (directory_state.h).
@@ -47,11 +45,6 @@ class DirectoryMachine {
   // To be called before each answer and notice, with the id of the cluster that gave it; 0: not
   // known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
-  void on_watch(Instant now, const WatchNotice& notice);
-  void on_timer(Instant now);
-
-  std::vector<DirectoryAction> take_actions();
   Instant timer() const;
 
   // False: all that is known is from the copy.
@@ -64,21 +57,19 @@ class DirectoryMachine {
   DirectoryCopy copy() const;
 
  private:
-  void take_updates(Instant now);
-  void take(Instant now, const machine::Loaded& loaded);
-  void take(Instant now, const machine::Advanced& advanced);
-  void take(Instant, const machine::FollowFailed&) {}  // problem() has it
+  void take_updates(Instant now) override;
+  void take(Instant now, const machine::Loaded& loaded) override;
+  void take(Instant now, const machine::Advanced& advanced) override;
+  void take(Instant, const machine::FollowFailed&) override {}  // problem() has it
   bool distrusts(Instant now, const machine::Loaded& loaded) const;
   void publish(Instant now);
 
   DirectoryConfig config_;
-  std::string prefix_;
   DirectoryState state_;
   bool begun_with_copy_ = false;
   bool copy_recent_ = false;
   std::uint64_t cluster_id_ = 0;        // the cluster that responded last
   std::uint64_t state_cluster_id_ = 0;  // the cluster that state_ came from
-  machine::PrefixFollower follower_;
   bool live_ = false;
   Instant started_at_{};
 
@@ -87,7 +78,6 @@ class DirectoryMachine {
 
   Instant published_at_ = Instant::min();
   Instant publish_at_ = Instant::max();
-  std::vector<DirectoryAction> actions_;
 };
 
 }  // namespace conclave::registry

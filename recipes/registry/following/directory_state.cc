@@ -7,22 +7,6 @@
 #include "conclave/registry/planted_bugs.h"
 
 namespace conclave::registry {
-namespace {
-
-KnownInstance overridden(KnownInstance known) {
-  if (!known.decided) return known;
-  known.instance.status = known.decided->status.value_or(known.instance.status);
-  known.instance.weight = known.decided->weight.value_or(known.instance.weight);
-  return known;
-}
-
-}  // namespace
-
-bool DirectoryState::Entry::gets_requests() const {
-  if (!announced) return false;
-  const Instance standing{.status = announced->status, .weight = announced->weight};
-  return overridden({standing, decided}).gets_requests();
-}
 
 InstancePointer DirectoryState::Service::known(const std::string& id) const {
   static const Entry none;
@@ -30,12 +14,12 @@ InstancePointer DirectoryState::Service::known(const std::string& id) const {
   const Entry& entry = found == entries.end() ? none : found->second;
   if (missing.is_kept(id)) {
     const MissingInstances::Missing& gone = *missing.find(id);
-    return std::make_shared<const KnownInstance>(
-        overridden({gone.instance, entry.decided, gone.revision, /*missing=*/true}));
+    return std::make_shared<const KnownInstance>(KnownInstance{
+        overridden(gone.instance, entry.decided), entry.decided, gone.revision, /*missing=*/true});
   }
   if (!entry.announced) return nullptr;
   return std::make_shared<const KnownInstance>(
-      overridden({*entry.announced, entry.decided, entry.revision}));
+      KnownInstance{overridden(*entry.announced, entry.decided), entry.decided, entry.revision});
 }
 
 void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs) {

@@ -69,7 +69,7 @@ class DirectoryState {
     std::optional<InstanceOverride> decided{};
     std::int64_t revision = 0;
 
-    bool gets_requests() const;
+    bool gets_requests() const { return announced && registry::gets_requests(*announced, decided); }
   };
   // All by instance id. The work for a change depends on what changed, so nothing iterates over
   // `entries`.

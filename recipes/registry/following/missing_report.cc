@@ -85,9 +85,8 @@ Result<void> MissingKey::write(const MissingByService& missing, const std::stop_
   const LeaseId lease = session_->lease();
   const std::string key =
       std::string(kMissingRoot) + "bridge-" + hex(static_cast<std::uint64_t>(lease));
-  Txn txn;
-  txn.success.emplace_back(Put{.key = key, .value = value, .lease = lease});
-  const Result<TxnResult> done = session::commit(store_, std::move(txn), kMissingRequestTimeout);
+  const Result<TxnResult> done =
+      session::commit(store_, {.success = {Put{key, value, lease}}}, kMissingRequestTimeout);
   if (!done) return done.error();
   written_ = std::move(value);
   return {};
@@ -101,7 +100,7 @@ MissingByService read_missing(Store& store) {
   MissingByService missing;
   if (!keys) return missing;
   for (const KeyValue& kv : keys->kvs) {
-    const session::Fields fields = session::Fields::decode(kv.value).value_or(session::Fields());
+    const session::Fields fields = session::Fields::of(kv.value);
     for (const auto& [number, key] : fields.below("key.")) {
       const std::optional<EntryName> name = parse_key(key);
       if (name) missing[name->service][name->id] = fields.text("address." + number);

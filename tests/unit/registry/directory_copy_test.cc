@@ -6,8 +6,6 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/registry/following/copy_pace.h"
-
 #include "tests/support/fresh_directory.h"
 
 namespace conclave::registry {

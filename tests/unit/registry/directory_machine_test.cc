@@ -32,9 +32,9 @@ std::shared_ptr<const DirectoryView> serve(DirectoryMachine& machine, Instant no
                                            const std::vector<KeyValue>& kvs) {
   std::shared_ptr<const DirectoryView> view;
   for (auto actions = machine.take_actions(); !actions.empty(); actions = machine.take_actions()) {
-    for (const DirectoryAction& action : actions) {
+    for (const DirectoryMachine::Action& action : actions) {
       if (const auto* published = std::get_if<Published>(&action)) view = published->view;
-      const auto* send = std::get_if<SendGet>(&action);
+      const auto* send = std::get_if<machine::SendGet>(&action);
       if (send == nullptr) continue;
       machine.on_cluster(now, cluster_id);
       machine.on_get(now, send->request,
@@ -75,13 +75,13 @@ TEST(DirectoryMachine, ALargeRangeIsCountedLessOften) {
   for (int i = 0; i < 5; ++i) {
     const Instant now = machine.timer();
     machine.on_timer(now);
-    const SendGet probe = std::get<SendGet>(machine.take_actions().at(0));
+    const auto probe = std::get<machine::SendGet>(machine.take_actions().at(0));
     const bool counts = !probe.get.range_end.empty();
     counted += counts ? "x" : "-";
     machine.on_get(now, probe.request,
                    GetResult{.revision = 900, .kvs = {}, .count = counts ? 20'000 : 0});
-    for (const DirectoryAction& action : machine.take_actions()) {
-      const auto& sample = std::get<SendGet>(action);
+    for (const DirectoryMachine::Action& action : machine.take_actions()) {
+      const auto& sample = std::get<machine::SendGet>(action);
       std::vector<KeyValue> kvs = keys;
       std::erase_if(kvs, [&](const KeyValue& kv) {
         return kv.key < sample.get.key || kv.key >= sample.get.range_end;
