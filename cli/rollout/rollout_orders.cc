@@ -92,7 +92,7 @@ void warn_of_change(const rollout::PlanChange::Committed& change, const RolloutP
     for (const std::string& canary : after.canaries) warn_unless_listed(after, canary);
   }
   if (named.windows.empty() && named.blackouts.empty()) return;
-  std::ranges::for_each(rollout::Windows::doubts(after.windows, after.blackouts), warn_operator);
+  std::ranges::for_each(rollout::Windows::warnings(after.windows, after.blackouts), warn_operator);
 }
 
 void warn_of_few_instances(const RolloutState& state) {

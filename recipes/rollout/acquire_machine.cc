@@ -3,29 +3,28 @@
 #include <algorithm>
 
 #include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/change.h"
-#include "conclave/rollout/host_list.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/windows.h"
+#include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::rollout {
 namespace {
 
-// The wall clock may be set while the host waits for a time.
-constexpr std::int64_t kClockCheckEveryMs = 5000;
+using machine::Clocks;
+
+// A store that was wiped or restored need not end a watch, so every host reads now and then.
+constexpr Duration kHeadPollInterval = std::chrono::seconds(10);
+constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
+constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
+// The slots of the watches before it are for the plan and for what the host waits behind.
+constexpr std::size_t kFirstServiceSlot = 2;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 constexpr std::size_t kLongestRecheckFailure = 1024;
-
-// Older tickets sort later, so the key ahead is the next one. A host that is not in the queue looks
-// only at those who would be ahead of it.
-Get place_request(const std::string& queue, const std::string& rank, const std::string& key) {
-  return {.key = key.empty() ? queue + rank : key,
-          .range_end = prefix_end(queue),
-          .limit = 2,
-          .keys_only = true};
-}
 
 }  // namespace
 
@@ -41,32 +40,31 @@ AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest reques
       waits_(waits),
       random_(seed),
       token_(session::hex16(random_.next())),
-      own_zone_(request_.zone),
-      zone_queue_(keys_.zone_queue(own_zone_)) {}
+      own_zone_(request_.zone) {}
 
-void AcquireMachine::start(machine::Clocks clocks) {
+void AcquireMachine::start(Clocks clocks) {
   since_ms_ = clocks.wall_ms;
   read(clocks);
 }
 
-void AcquireMachine::send(machine::Clocks clocks, Request sent, Txn txn) {
+void AcquireMachine::send(Clocks clocks, Request sent, Txn txn) {
   pending_ = sent;
-  read_at_ = clock_check_at_ = Instant::max();
+  read_at_ = Instant::max();
+  alarm_.cancel();
   actions_.emplace_back(
       machine::SendTxn{++request_id_, std::move(txn), clocks.now + machine::kRequestTimeout});
 }
 
-void AcquireMachine::read(machine::Clocks clocks) {
+void AcquireMachine::read(Clocks clocks) {
   stale_ = false;
   Txn txn = Snapshot::request(keys_, request_.id);
-  Capacity::request(services_read_ = services_to_read_, txn);
-  if (!zone_queue_.empty()) txn.success.emplace_back(place_request(zone_queue_, rank_, zone_key_));
-  txn.success.emplace_back(place_request(keys_.gate, rank_, gate_key_));
+  services_.request(txn);
+  if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
+  txn.success.emplace_back(gate_.request(rank_));
   send(clocks, Request::read, std::move(txn));
 }
 
-void AcquireMachine::on_txn(machine::Clocks clocks, std::uint64_t request,
-                            const Result<TxnResult>& answer) {
+void AcquireMachine::on_txn(Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer) {
   if (ended_ || request != request_id_) return;
   const Request sent = std::exchange(pending_, Request::none);
   if (sent == Request::note) return read(clocks);
@@ -89,56 +87,27 @@ void AcquireMachine::on_txn(machine::Clocks clocks, std::uint64_t request,
   read(clocks);
 }
 
-void AcquireMachine::on_read(machine::Clocks clocks, const TxnResult& answer) {
+void AcquireMachine::on_read(Clocks clocks, const TxnResult& answer) {
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
-  notice_restore(*snapshot);
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
     grace_until_ = clocks.now + semaphore::kReinstatementGrace;
   }
-  const auto place = [&answer](std::size_t from_end, const std::string& key) {
-    Place found;
-    const OpResult& result = answer.results.at(answer.results.size() - from_end);
-    for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
-      found.taken = found.taken || kv.key == key;
-      if (kv.key != key && found.ahead.empty()) found.ahead = kv.key;
-    }
-    return found;
-  };
-  Reading reading{*std::move(snapshot), place(1, gate_key_),
-                  zone_queue_.empty() ? Place{} : place(2, zone_key_)};
-  const std::optional<StoredPlan>& plan = reading.snapshot.plan;
-  if (plan && !services_read_.empty() && services_read_ == plan->terms.keep_up) {
-    reading.capacity.emplace(services_read_, reading.snapshot.holders, answer);
-    services_known_ = services_read_;
-    own_instance_ = reading.capacity->instance_on(request_.drain_host);
-    own_instance_revision_ = answer.revision;
-  }
+  const std::size_t last = answer.results.size() - 1;
+  Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
+  if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
+  reading.capacity = services_.take(reading.snapshot, answer, request_.drain_host);
   decide(clocks, reading);
 }
 
-// A restore may raise the store's revision, but not the revisions of its keys.
-void AcquireMachine::notice_restore(const Snapshot& snapshot) {
-  if (!snapshot.plan) return;
-  const Seen now{snapshot.revision, std::max(snapshot.order_revision(), snapshot.tally_revision),
-                 snapshot.plan->approval()};
-  const Seen before = std::exchange(seen_, now);
-  if ((now.revision < before.revision || now.latest_change < before.latest_change) &&
-      !CONCLAVE_PLANTED(going_back_ignored)) {
-    lost_approval_ = std::max(before.approval, lost_approval_.value_or(0));
-  }
-  if (!snapshot.restored.empty() || now.approval > lost_approval_) lost_approval_.reset();
-}
-
-void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
+void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
-  if (lost_approval_ && snapshot.plan) {
-    change.pause_after_restore(*lost_approval_,
-                               "the store has gone back, as " + request_.id +
-                                   " has seen, and may have forgotten a stop or a pause");
+  if (const std::optional<std::int64_t> lost = restores_.lost_approval(snapshot)) {
+    change.pause_after_restore(*lost, "the store has gone back, as " + request_.id +
+                                          " has seen, and may have forgotten a stop or a pause");
     return send(clocks, Request::update, change.txn());
   }
   done_.reset();
@@ -190,7 +159,7 @@ void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
     report_waiting(clocks, reading);
     return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
   }
-  wake_ms_ = windows->at(clocks.wall_ms).until_ms;
+  reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
   // The queue is left, so that a host with a wrong clock or another time zone holds nobody up.
   if ((reading.find(RolloutReason::window_closed) != nullptr &&
        !CONCLAVE_PLANTED(closed_window_blocks)) ||
@@ -202,8 +171,7 @@ void AcquireMachine::decide(machine::Clocks clocks, Reading& reading) {
 }
 
 // Ends with the refusal, unless the host is done and has a recheck to wait for or to report.
-void AcquireMachine::refuse(machine::Clocks clocks, const Reading& reading,
-                            RolloutRefusal refusal) {
+void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
       !is_same_machine(snapshot.record.machine, request_.machine)) {
@@ -222,38 +190,25 @@ void AcquireMachine::refuse(machine::Clocks clocks, const Reading& reading,
   }
   done_ = std::move(refusal);
   drop_lease(clocks);
-  wake_ms_ = 0;
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
 // The plan decides in which zone and at which rank the host queues, and which services it needs.
 // Returns false if the latest read was made without that knowledge.
-bool AcquireMachine::learn_place(machine::Clocks clocks, const Reading& reading) {
+bool AcquireMachine::learn_place(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  const bool needs_services = is_next || services_known_ != services;
-  if (needs_services) services_to_read_ = services;
-  if (!needs_services && !stale_) services_to_read_.clear();
-  if (needs_services && !services.empty() && !reading.capacity) return false;
+  if (services_.needs(services, is_next, stale_) && !reading.capacity) return false;
 
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
-  // Canaries and hosts that try again go first, since those behind them may be waiting for them. So
-  // does a host that is exempt from keep_up, whose repair may make room for all others. The digits
-  // of a ticket sort after "-" and before the letters.
-  const bool canary = std::ranges::count(canaries_due(snapshot), request_.id) > 0 &&
-                      !CONCLAVE_PLANTED(canary_queues_last);
-  std::string rank = canary ? "2" : (snapshot.record.begun ? "1" : "0");
-  if (!services.empty() && own_instance_.empty()) {
-    rank = canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
-  } else if (!services.empty() && lets_others_pass_) {
-    rank = canary ? "2-" : "0-";
-  }
+  std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
+                                !services.empty() && lets_others_pass_);
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
-  zone_queue_ = keys_.zone_queue(zone);
+  zone_.queue = keys_.zone_queue(zone);
   request_.zone = std::move(zone);
   rank_ = std::move(rank);
   return false;
@@ -261,7 +216,7 @@ bool AcquireMachine::learn_place(machine::Clocks clocks, const Reading& reading)
 
 // Lets a status show a host that is in no queue: one that waits for a window, and a listed one that
 // has asked. Returns false if there is nothing to write.
-bool AcquireMachine::leave_note(machine::Clocks clocks, const Reading& reading) {
+bool AcquireMachine::leave_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
   const std::int64_t until_ms = closed == nullptr ? 0 : closed->until_ms;
@@ -272,19 +227,152 @@ bool AcquireMachine::leave_note(machine::Clocks clocks, const Reading& reading) 
   if (!noted_) return false;
   Change change(keys_, snapshot, clocks.wall_ms);
   change.put(Keys::of(keys_.notes, request_.id),
-             Waiter{request_.id, request_.zone, since_ms_, until_ms}.encode());
+             session::encode_record(Waiter{request_.id, request_.zone, since_ms_, until_ms}));
   send(clocks, Request::note, change.txn());
   return true;
 }
 
-void AcquireMachine::admit(machine::Clocks clocks, const Reading& reading) {
+void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  if (lease_ == 0) {
+    if (!refusal_ && !reading.obstacles.empty()) report_waiting(clocks, reading);
+    pending_ = Request::lease;
+    actions_.emplace_back(machine::SendGrant{static_cast<LeaseId>(random_.next() >> 1) | 1,
+                                             request_.ttl, clocks.now + machine::kRequestTimeout});
+    return;
+  }
+  if (!zone_.queue.empty() && !reading.zone.taken) return enter(clocks, snapshot, zone_);
+  const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
+  if (!reading.gate.taken) {
+    if (!reading.zone.ahead.empty()) return wait(clocks, reading, reading.zone.ahead, false);
+    if (zone_full) return wait(clocks, reading, keys_.holders, true);
+    return enter(clocks, snapshot, gate_);
+  }
+  if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
+  if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
+  // No permit will end and make room, but the service may do without a host further back.
+  if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
+      !std::exchange(lets_others_pass_, true)) {
+    return read(clocks);
+  }
+  if (!reading.obstacles.empty() || clocks.now < grace_until_) {
+    return wait(clocks, reading, keys_.shared, true);
+  }
+  admit(clocks, reading);
+}
+
+void AcquireMachine::enter(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
+  if (ticket.key.empty()) {
+    ticket.key = ticket.queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
+  }
+  const Waiter waiter{request_.id, request_.zone, since_ms_, 0, request_.drain_host};
+  send(clocks, Request::update,
+       {.success = {Put{ticket.key, session::encode_record(waiter), lease_}}});
+}
+
+void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
+  RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
+  if (clocks.now < grace_until_) {
+    refusal.text = "after an outage, hosts at work have " +
+                   std::to_string(semaphore::kReinstatementGrace.count()) +
+                   " s to put their permits back";
+  }
+  if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
+  if (done_)
+    refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
+  if (refusal_ == refusal) return;
+  refusal_ = refusal;
+  actions_.emplace_back(Fact(Waiting{std::move(refusal)}));
+}
+
+// `is_first`: nobody is ahead, so this host has to notice the ends of soaks and deadlines.
+void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::string& watched,
+                          bool is_first) {
+  end_outage();
+  report_waiting(clocks, reading);
+  watch(0, keys_.plan, reading.snapshot.revision);
+  watch(1, watched, reading.snapshot.revision);
+  watch_instances(reading);
+  if (stale_) return read(clocks);
+  std::int64_t wake_ms = reading.window_changes_ms;
+  const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
+    if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
+  };
+  zone_permits_.clear();
+  if (is_first) {
+    for (const RolloutRefusal& obstacle : reading.obstacles) wake_by(obstacle.until_ms);
+    for (const Holder& holder : reading.snapshot.holders) {
+      wake_by(holder.deadline_ms);
+      if (holder.zone == request_.zone) zone_permits_.push_back(Keys::of(keys_.holders, holder.id));
+    }
+  }
+  const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
+                                      random_.below(kQueuePollIntervalSeconds));
+  read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
+  if (done_) read_at_ = clocks.now + kRecheckPollInterval;
+  if (is_first || done_) read_at_ = std::min(read_at_, timers_.next_end());
+  if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
+  alarm_.set(clocks, wake_ms);
+}
+
+void AcquireMachine::watch_instances(const Reading& reading) {
+  const std::vector<RolloutPlan::KeepUp>& services = reading.snapshot.plan.value().terms.keep_up;
+  std::size_t slot = kFirstServiceSlot;
+  if (reading.find(RolloutReason::keep_up) != nullptr && reading.gate.taken &&
+      reading.gate.ahead.empty()) {
+    for (const RolloutPlan::KeepUp& term : services) {
+      watch(slot++, registry::service_prefix(term.service), reading.snapshot.revision);
+    }
+  } else if (!services.empty() && lease_ != 0) {
+    watch(slot++, services_.own_instance(), services_.revision());
+  }
+  for (; watched_.contains(slot); ++slot) watch(slot, "", 0);
+}
+
+// A key that ends with a slash is a prefix.
+void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_t revision) {
+  if (std::exchange(watched_[slot], key) == key) return;
+  const auto id = static_cast<machine::WatchId>(slot);
+  if (key.empty()) {
+    actions_.emplace_back(machine::StopWatch{id});
+    return;
+  }
+  actions_.emplace_back(machine::StartWatch{id,
+                                            {.key = key,
+                                             .range_end = key.ends_with('/') ? prefix_end(key) : "",
+                                             .start_revision = revision + 1,
+                                             .no_put = slot == 1 && key != keys_.shared,
+                                             .seen_revision = revision}});
+}
+
+void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
+  if (ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
+  std::string& watched = watched_.at(static_cast<std::size_t>(id));
+  if (static_cast<std::size_t>(id) >= kFirstServiceSlot) services_.on_instance_changed();
+  if (notice.kind != Kind::events) {
+    watched.clear();
+    if (pending_ == Request::none) read_at_ = clocks.now + std::chrono::seconds(1);
+    return;
+  }
+  if (pending_ != Request::none) {
+    stale_ = true;
+    return;
+  }
+  const auto frees_zone = [this](const Event& event) {
+    return std::ranges::count(zone_permits_, event.kv.key) > 0;
+  };
+  if (watched != keys_.holders || std::ranges::any_of(notice.events, frees_zone)) read(clocks);
+}
+
+void AcquireMachine::admit(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
   // An earlier admission may have taken effect unheard, and been taken away since.
   token_ = session::hex16(random_.next());
   admitted_ = {change.admit(request_, token_), snapshot.plan.value()};
   admission_tally_revision_ = snapshot.tally_revision;
-  for (const std::string& key : {gate_key_, zone_key_}) {
+  for (const std::string& key : {gate_.key, zone_.key}) {
     if (!key.empty()) change.erase(key);
   }
   Txn txn = change.txn();
@@ -292,7 +380,7 @@ void AcquireMachine::admit(machine::Clocks clocks, const Reading& reading) {
   send(clocks, Request::admission, std::move(txn));
 }
 
-void AcquireMachine::on_grant(machine::Clocks clocks, const Result<Grant>& answer) {
+void AcquireMachine::on_grant(Clocks clocks, const Result<Grant>& answer) {
   if (ended_) return;
   pending_ = Request::none;
   if (!answer) return on_error(clocks, answer.error());
@@ -301,7 +389,7 @@ void AcquireMachine::on_grant(machine::Clocks clocks, const Result<Grant>& answe
   read(clocks);
 }
 
-void AcquireMachine::on_renew(machine::Clocks clocks, const Result<Renewal>& answer) {
+void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   const bool current = std::exchange(renewing_, 0) == lease_;
   if (ended_ || lease_ == 0) return;
   renew_at_ = clocks.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
@@ -313,20 +401,20 @@ void AcquireMachine::on_renew(machine::Clocks clocks, const Result<Renewal>& ans
   if (pending_ == Request::none) read(clocks);
 }
 
-void AcquireMachine::drop_lease(machine::Clocks clocks) {
-  gate_key_.clear();
-  zone_key_.clear();
+void AcquireMachine::drop_lease(Clocks clocks) {
+  gate_.key.clear();
+  zone_.key.clear();
   renew_at_ = Instant::max();
   if (lease_ == 0) return;
   ++revoking_;
   actions_.emplace_back(machine::SendRevoke{std::exchange(lease_, 0), clocks.now + kRevokeTimeout});
 }
 
-void AcquireMachine::on_revoke(machine::Clocks /*clocks*/, const Result<void>& /*answer*/) {
+void AcquireMachine::on_revoke(Clocks /*clocks*/, const Result<void>& /*answer*/) {
   if (--revoking_ == 0 && deferred_end_) actions_.emplace_back(Fact(*deferred_end_));
 }
 
-void AcquireMachine::on_error(machine::Clocks clocks, const Error& error) {
+void AcquireMachine::on_error(Clocks clocks, const Error& error) {
   if (!machine::is_transient(error.code) && !machine::is_store_full(error) &&
       error.code != Errc::not_found) {
     return end(clocks, error);
@@ -343,10 +431,10 @@ void AcquireMachine::end_outage() {
 }
 
 Instant AcquireMachine::timer() const {
-  return ended_ ? Instant::max() : std::min({read_at_, renew_at_, clock_check_at_, give_up_at_});
+  return ended_ ? Instant::max() : std::min({read_at_, renew_at_, alarm_.timer(), give_up_at_});
 }
 
-void AcquireMachine::on_timer(machine::Clocks clocks) {
+void AcquireMachine::on_timer(Clocks clocks) {
   if (ended_) return;
   if (clocks.now >= give_up_at_) return end(clocks, answer_without_permit());
   if (clocks.now >= renew_at_) {
@@ -356,21 +444,12 @@ void AcquireMachine::on_timer(machine::Clocks clocks) {
       actions_.emplace_back(machine::SendRenew{lease_, clocks.now + machine::kRequestTimeout});
     }
   }
-  bool due = clocks.now >= read_at_;
-  if (clocks.now >= clock_check_at_) {
-    const std::int64_t left_ms = std::min(wake_ms_ - clocks.wall_ms, kClockCheckEveryMs);
-    // A clock that was set back may now be in an earlier window.
-    const std::chrono::milliseconds by_wall(clocks.wall_ms - wait_began_.wall_ms +
-                                            kClockCheckEveryMs);
-    due = due || left_ms <= 0 || by_wall < clocks.now - wait_began_.now;
-    clock_check_at_ = due ? Instant::max() : clocks.now + std::chrono::milliseconds(left_ms);
-  }
-  if (!due) return;
+  if (!alarm_.rings(clocks) && clocks.now < read_at_) return;
   read_at_ = Instant::max();
   if (pending_ == Request::none) read(clocks);
 }
 
-void AcquireMachine::give_up(machine::Clocks clocks, bool cancelled) {
+void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
   if (ended_ || give_up_at_ != Instant::max()) return;
   cancelled_ = cancelled;
   if (pending_ != Request::admission && !in_doubt_) return end(clocks, answer_without_permit());
@@ -392,7 +471,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
 }
 
 // A host without a permit waits for the end of its lease, so that it leaves no key in a queue.
-void AcquireMachine::end(machine::Clocks clocks, Result<RolloutAdmission> answer) {
+void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   ended_ = true;
   if (answer) answer->done_as_other_machine = done_as_other_machine_;
   const bool has_left = answer && answer->permit && !answer->permit->resumed;

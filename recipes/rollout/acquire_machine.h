@@ -14,7 +14,7 @@
 #include "conclave/machine/store_timer.h"
 #include "conclave/rollout/capacity.h"
 #include "conclave/rollout/entries.h"
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/waiting.h"
 
 namespace conclave::rollout {
 
@@ -29,9 +29,6 @@ namespace conclave::rollout {
 //   first at the gate                 all that admission depends on
 //   held, or the window is closed     nothing: it is in no queue, and has no lease
 //   done, and owes a recheck          the soak's timer; it is in no queue either
-//
-// Under keep_up only the next host reads the services every time. The others read them once, and
-// then watch one instance of their own: a host with none up is exempt, and moves ahead.
 //
 // The queues only give order, and keep hosts from racing. The admission's own compares keep the
 // promises, so the machine need not know whether its lease is still valid.
@@ -65,18 +62,14 @@ class AcquireMachine {
 
  private:
   enum class Request : std::uint8_t { none, read, lease, update, note, admission };
-  // This host in one queue.
-  struct Place {
-    bool taken = false;
-    std::string ahead{};  // the key before ours, or the last one if we are not in the queue
-  };
   // All that one read returns, and the obstacles that follow from it.
   struct Reading {
     Snapshot snapshot;
-    Place gate;
-    Place zone;
+    QueueTicket::Place gate;
+    QueueTicket::Place zone{};
     std::vector<RolloutRefusal> obstacles{};
     std::optional<Capacity> capacity{};  // if the read had the plan's services
+    std::int64_t window_changes_ms = 0;  // when the window opens or closes; 0: not soon
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -85,13 +78,11 @@ class AcquireMachine {
   void send(machine::Clocks clocks, Request sent, Txn txn);
   void on_read(machine::Clocks clocks, const TxnResult& answer);
   void decide(machine::Clocks clocks, Reading& reading);
-  void notice_restore(const Snapshot& snapshot);
   void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
   bool learn_place(machine::Clocks clocks, const Reading& reading);
   bool leave_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
-  void enter(machine::Clocks clocks, const Snapshot& snapshot, const std::string& queue,
-             std::string& key);
+  void enter(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
   void admit(machine::Clocks clocks, const Reading& reading);
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
@@ -109,8 +100,7 @@ class AcquireMachine {
   bool waits_;
   Random random_;
   std::string token_;
-  std::string own_zone_;      // the list of hosts may replace it in `request_`
-  std::string zone_queue_{};  // empty: the host has no zone
+  std::string own_zone_;  // the list of hosts may replace it in `request_`
   std::int64_t since_ms_ = 0;
 
   Request pending_ = Request::none;
@@ -123,45 +113,31 @@ class AcquireMachine {
   bool done_as_other_machine_ = false;  // see RolloutAdmission
   bool in_doubt_ = false;               // an unanswered admission may still take effect
   std::optional<RolloutRefusal> refusal_{};
-  std::optional<RolloutRefusal>
-      done_{};  // the answer, if the host gives up waiting for its recheck
+  // The answer, if the host gives up waiting for its recheck.
+  std::optional<RolloutRefusal> done_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
   // Since the latest read the store was unreachable or has lost our lease, and perhaps permits.
   bool had_outage_ = false;
   Instant grace_until_ = Instant::min();  // see kReinstatementGrace
 
-  // What the latest read has shown, by which the next one tells whether the store has gone back.
-  struct Seen {
-    std::int64_t revision = 0;
-    std::int64_t latest_change = 0;  // of the plan, the tally or the failures
-    std::int64_t approval = 0;
-  } seen_{};
-  // The store has gone back from a plan with this approval, and does not show the pause yet.
-  std::optional<std::int64_t> lost_approval_{};
+  RestoreDetector restores_{};
   machine::TimerWatch timers_{};
-
-  std::vector<RolloutPlan::KeepUp> services_to_read_{};
-  std::vector<RolloutPlan::KeepUp> services_read_{};   // by the latest read
-  std::vector<RolloutPlan::KeepUp> services_known_{};  // those that `own_instance_` is from
-  std::string own_instance_{};
-  std::int64_t own_instance_revision_ = 0;
+  CapacityReader services_{};
   bool lets_others_pass_ = false;  // keep_up has kept it out although no host was at work
 
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;
   int revoking_ = 0;
-  std::string rank_ = "0";  // what the tickets begin with: higher ones go first
-  std::string gate_key_{};
-  std::string zone_key_{};
+  std::string rank_ = "0";  // see queue_rank()
+  QueueTicket gate_{keys_.gate};
+  QueueTicket zone_{keys_.zone_queue(own_zone_)};
   std::map<std::size_t, std::string> watched_{};  // by slot
   std::vector<std::string> zone_permits_{};       // the keys that fill the host's zone
 
   Instant read_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
-  Instant clock_check_at_ = Instant::max();
-  std::int64_t wake_ms_ = 0;  // by the wall clock
-  machine::Clocks wait_began_{};
+  WallClockAlarm alarm_{};
   Instant give_up_at_ = Instant::max();
   bool cancelled_ = false;
   bool ended_ = false;

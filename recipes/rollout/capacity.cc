@@ -60,20 +60,18 @@ void Capacity::take(const std::vector<KeyValue>& kvs) {
     }
     const auto service = std::ranges::find_if(
         services_, [&name](const Service& one) { return one.term.service == name->service; });
-    Result<Instance> instance = registry::decode_instance(*name, *kv);
+    const Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (service == services_.end() || !instance) continue;
     const std::string machine = machine_of(*instance);
     known_machines_.insert(machine);
     UpInstance up{name->id, kv->mod_revision};
+    std::optional<InstanceOverride> decided;
     if (const auto next = kv + 1;
         next != kvs.end() && next->key == registry::override_key(name->service, name->id)) {
       up.override_revision = next->mod_revision;
-      if (const Result<InstanceOverride> decided = registry::decode_override(*next)) {
-        instance->status = decided->status.value_or(instance->status);
-        instance->weight = decided->weight.value_or(instance->weight);
-      }
+      if (auto read = registry::decode_override(*next)) decided = *std::move(read);
     }
-    if (instance->status != InstanceStatus::up || instance->weight == 0) continue;
+    if (!registry::gets_requests(*instance, decided)) continue;
     service->machines[machine].instances.push_back(std::move(up));
     ++service->up;
     ++service->staying;
@@ -155,6 +153,26 @@ void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compar
       }
     }
   }
+}
+
+std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const TxnResult& answer,
+                                             const std::string& drain_host) {
+  if (!snapshot.plan || requested_.empty() || requested_ != snapshot.plan->terms.keep_up) {
+    return std::nullopt;
+  }
+  Capacity capacity(requested_, snapshot.holders, answer);
+  known_ = requested_;
+  own_instance_ = capacity.instance_on(drain_host);
+  revision_ = answer.revision;
+  return capacity;
+}
+
+bool CapacityReader::needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next,
+                           bool is_stale) {
+  const bool is_needed = is_next || known_ != services;
+  if (is_needed) wanted_ = services;
+  if (!is_needed && !is_stale) wanted_.clear();
+  return is_needed && !services.empty();
 }
 
 }  // namespace conclave::rollout

@@ -65,4 +65,30 @@ class Capacity {
   std::string unknown_holder_;  // has a permit without a drain host, so it may be any machine
 };
 
+// Decides when a waiting host reads the services. Only the next host reads them every time. The
+// others read them once, and then watch one instance of their own: a host with none up is exempt.
+class CapacityReader {
+ public:
+  // Adds the reads of the services to `txn`, if they are needed.
+  void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
+  // nullopt: `answer` does not have the services of the snapshot's plan.
+  std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
+                               const std::string& drain_host);
+  // Whether the host needs the plan's `services` to decide. The next request then reads them.
+  // `is_stale`: a watch has fired since the last request.
+  bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
+  void on_instance_changed() { wanted_ = known_; }
+
+  // Capacity::instance_on() of the last read of the services, and the revision of that read.
+  const std::string& own_instance() const { return own_instance_; }
+  std::int64_t revision() const { return revision_; }
+
+ private:
+  std::vector<RolloutPlan::KeepUp> wanted_{};
+  std::vector<RolloutPlan::KeepUp> requested_{};
+  std::vector<RolloutPlan::KeepUp> known_{};  // those that `own_instance_` is from
+  std::string own_instance_{};
+  std::int64_t revision_ = 0;
+};
+
 }  // namespace conclave::rollout

@@ -92,7 +92,7 @@ void Change::pass_canary(const std::string& id) {
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
   if (holder.serial > snapshot_.latest_serial) {
-    put(Keys::of(keys_.marks, holder.id), "serial=" + std::to_string(holder.serial) + "\n");
+    put(Keys::of(keys_.serials, holder.id), "serial=" + std::to_string(holder.serial) + "\n");
   }
   if (!is_current(holder)) return;
   holder.fresh = !snapshot_.record.begun;
@@ -317,7 +317,7 @@ Txn Change::txn() {
   if (admits_) txn_.compares.push_back(modified_at(keys_.restored, snapshot_.restored_revision));
   if (owes_recheck_ == true) put(Keys::of(keys_.rechecks, snapshot_.id), "");
   if (owes_recheck_ == false) erase(Keys::of(keys_.rechecks, snapshot_.id));
-  if (news_) put(keys_.news, encode_news(*news_));
+  if (event_) put(keys_.news, encode_news(*event_));
   return std::move(txn_);
 }
 

@@ -50,7 +50,7 @@ class Change {
   void write(const std::string& id, const Record& record);
   void write(const StoredPlan& plan) { put(keys_.plan, plan.encode()); }
   void pass_canary(const std::string& id);
-  void announce(RolloutEvent event) { news_ = std::move(event); }
+  void announce(RolloutEvent event) { event_ = std::move(event); }
   void put(std::string key, std::string value);
   void erase(std::string key, std::string range_end = "");
   Failures& failures() { return failures_; }
@@ -75,7 +75,7 @@ class Change {
   bool rewrites_tally_ = false;
   bool admits_ = false;
   std::optional<bool> owes_recheck_{};  // for the snapshot's host; nullopt: unchanged
-  std::optional<RolloutEvent> news_{};
+  std::optional<RolloutEvent> event_{};
   Txn txn_{};
 };
 

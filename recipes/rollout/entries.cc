@@ -1,11 +1,12 @@
 #include "conclave/rollout/entries.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/session/fields.h"
@@ -13,6 +14,9 @@
 
 namespace conclave::rollout {
 
+using session::decode_record;
+using session::encode_record;
+using session::FieldCodec;
 using session::Fields;
 
 namespace {
@@ -21,26 +25,12 @@ namespace {
 // readers keep all of its rules: 2 adds keep_up, recheck and the list of hosts.
 constexpr std::int64_t kFirstPlanFormat = 1;
 constexpr std::int64_t kPlanFormat = 2;
-
-std::string as_lines(const std::vector<std::string>& items) {
-  std::string text;
-  for (const std::string& item : items) text.append(item).append("\n");
-  return text;
-}
-
-std::vector<std::string> lines_in(std::string_view text) {
-  std::vector<std::string> items;
-  for (std::size_t end = text.find('\n'); end != std::string_view::npos; end = text.find('\n')) {
-    items.emplace_back(text.substr(0, end));
-    text.remove_prefix(end + 1);
-  }
-  return items;
-}
+// etcd takes 128 operations in a transaction by default.
+constexpr std::uint32_t kListParts = 64;
 
 // Whether this is the checksum of an /etc/machine-id that is absent, empty or not yet filled in.
 bool is_blank_machine_id(std::string_view checksum) {
-  std::uint32_t crc = 0;
-  std::from_chars(checksum.data(), checksum.data() + checksum.size(), crc, 16);
+  const auto crc = leading_integer<std::uint32_t>(checksum, 16);
   return crc == crc32c("") || crc == crc32c("\n") || crc == crc32c("uninitialized\n");
 }
 
@@ -63,44 +53,16 @@ std::string_view installation_of(std::string_view machine) {
   return is_blank_machine_id(checksum) ? identity : checksum;
 }
 
-void set_unless_empty(Fields& fields, const char* name, const std::string& text) {
-  if (!text.empty()) fields.set(name, text);
+Fields of_round(std::int64_t round) {
+  Fields fields;
+  fields.set("round", round);
+  return fields;
 }
 
 }  // namespace
 
-Fields fields_in(std::string_view value) {
-  return Fields::decode(value).value_or(Fields());
-}
-
-std::int64_t number_in(const Fields& fields, std::string_view name) {
-  return std::clamp<std::int64_t>(fields.number(name).value_or(0), 0, std::int64_t{1} << 48);
-}
-
 Keys::Keys(std::string_view rollout)
-    : name(rollout),
-      root(std::string(kAllRollouts) + session::encode_part(rollout) + "/"),
-      shared(root + "s/"),
-      plan(shared + "plan"),
-      tally(shared + "tally"),
-      failures(shared + "failures"),
-      ended(shared + "ended"),
-      news(shared + "news"),
-      holders(shared + "h/"),
-      receipts(root + "e/"),
-      records(root + "r/"),
-      holds(root + "x/"),
-      notes(root + "n/"),
-      zones(root + "z/"),
-      gate(root + "g/"),
-      restored(shared + "restored"),
-      timers(shared + "t/"),
-      deadline_timers(timers + "h/"),
-      soak_timer(timers + "soak"),
-      rechecks(root + "k/"),
-      marks(root + "m/"),
-      list(root + "y/"),
-      deleted(root + "deleted") {}
+    : name(rollout), root(std::string(kAllRollouts) + session::encode_part(rollout) + "/") {}
 
 std::string Keys::of(const std::string& prefix, std::string_view id) {
   return prefix + session::encode_part(id);
@@ -122,44 +84,48 @@ std::vector<std::pair<std::string, std::string>> Keys::host_ranges() const {
   return {{root + "e", shared + "p"}, {shared + "q", root + "x"}, {zones, prefix_end(zones)}};
 }
 
+// encode() and decode() convert the remaining members to and from text.
+void StoredPlan::describe(FieldCodec& codec) {
+  codec.always("round", round);
+  codec.always("version", terms.version);
+  codec.always("fleet", terms.fleet);
+  codec.always("soak_ms", terms.soak);
+  codec.always("failure_budget", terms.failure_budget);
+  codec.always("deadline_ms", terms.deadline);
+  codec.if_set("canaries", terms.canaries);
+  codec.if_set("windows", terms.windows);
+  codec.if_set("blackouts", terms.blackouts);
+  codec.if_set("release_overdue", terms.release_overdue);
+  codec.if_set("recheck", terms.recheck);
+  codec.if_set("paused", paused, pause_reason);
+  codec.if_set("aborted", aborted, abort_reason);
+  codec.if_set("has_list", has_list);
+  codec.if_set("inherited", inherited);
+  codec.if_set("local_zone", local_zone);
+  codec.if_set("resumed_ms", resumed_ms);
+}
+
 std::string StoredPlan::encode() const {
   Fields fields;
   const bool is_plain = terms.keep_up.empty() && !terms.recheck && !has_list;
   fields.set("format", is_plain ? kFirstPlanFormat : kPlanFormat);
-  fields.set("round", round);
-  fields.set("version", terms.version);
-  fields.set("fleet", terms.fleet);
   fields.set("limit", terms.limit.text());
   if (terms.zone_limit) fields.set("zone_limit", terms.zone_limit->text());
-  std::string waves;
-  for (const Share& wave : terms.waves) waves.append(wave.text()).append("\n");
-  set_unless_empty(fields, "waves", waves);
-  set_unless_empty(fields, "canaries", as_lines(terms.canaries));
-  set_unless_empty(fields, "windows", as_lines(terms.windows));
-  set_unless_empty(fields, "blackouts", as_lines(terms.blackouts));
-  fields.set("soak_ms", terms.soak.count());
-  fields.set("failure_budget", terms.failure_budget);
-  fields.set("deadline_ms", terms.deadline.count());
-  if (terms.release_overdue) fields.set("release_overdue", 1);
-  if (paused) fields.set("paused", pause_reason);
-  if (aborted) fields.set("aborted", abort_reason);
-  std::string kept;
+  std::vector<std::string> lines(terms.waves.size());
+  std::ranges::transform(terms.waves, lines.begin(), &Share::text);
+  fields.set_lines("waves", lines);
+  lines.clear();
   for (const auto& [service, instances] : terms.keep_up) {
-    kept.append(std::to_string(instances)).append(" ").append(service).append("\n");
+    lines.push_back(std::to_string(instances) + " " + service);
   }
-  set_unless_empty(fields, "keep_up", kept);
-  if (terms.recheck) fields.set("recheck", 1);
-  if (has_list) fields.set("has_list", 1);
-  if (inherited) fields.set("inherited", 1);
-  set_unless_empty(fields, "local_zone", local_zone);
+  fields.set_lines("keep_up", lines);
   if (cluster) fields.set("cluster", hex(*cluster));
-  if (resumed_ms != 0) fields.set("resumed_ms", resumed_ms);
-  return fields.encode();
+  return encode_record(*this, std::move(fields));
 }
 
 std::optional<StoredPlan> StoredPlan::decode(std::string_view value) {
-  const Fields fields = fields_in(value);
-  const std::int64_t format = number_in(fields, "format");
+  const Fields fields = Fields::of(value);
+  const std::int64_t format = fields.bounded_number("format");
   if (format < kFirstPlanFormat || format > kPlanFormat) return std::nullopt;
   bool readable = true;
   const auto share = [&readable](std::string_view text) {
@@ -168,33 +134,15 @@ std::optional<StoredPlan> StoredPlan::decode(std::string_view value) {
         readable && parsed && parsed->value > 0 && (!parsed->percent || parsed->value <= 100);
     return parsed ? *parsed : Share{};
   };
-  StoredPlan plan{.round = number_in(fields, "round"),
-                  .paused = fields.has("paused"),
-                  .pause_reason = fields.text("paused"),
-                  .aborted = fields.has("aborted"),
-                  .abort_reason = fields.text("aborted"),
-                  .has_list = fields.has("has_list"),
-                  .inherited = fields.has("inherited"),
-                  .local_zone = fields.text("local_zone"),
-                  .resumed_ms = number_in(fields, "resumed_ms")};
+  auto plan = decode_record<StoredPlan>(fields);
   if (const std::string text = fields.text("cluster"); !text.empty()) {
-    std::from_chars(text.data(), text.data() + text.size(), plan.cluster.emplace(), 16);
+    plan.cluster = leading_integer<std::uint64_t>(text, 16);
   }
   RolloutPlan& terms = plan.terms;
-  terms.version = fields.text("version");
-  terms.fleet = number_in(fields, "fleet");
   terms.limit = share(fields.text("limit"));
   if (fields.has("zone_limit")) terms.zone_limit = share(fields.text("zone_limit"));
-  for (const std::string& wave : lines_in(fields.text("waves"))) terms.waves.push_back(share(wave));
-  terms.canaries = lines_in(fields.text("canaries"));
-  terms.windows = lines_in(fields.text("windows"));
-  terms.blackouts = lines_in(fields.text("blackouts"));
-  terms.soak = std::chrono::milliseconds(number_in(fields, "soak_ms"));
-  terms.failure_budget = number_in(fields, "failure_budget");
-  terms.deadline = std::chrono::milliseconds(number_in(fields, "deadline_ms"));
-  terms.release_overdue = fields.has("release_overdue");
-  terms.recheck = fields.has("recheck");
-  for (const std::string& line : lines_in(fields.text("keep_up"))) {
+  for (const std::string& wave : fields.lines("waves")) terms.waves.push_back(share(wave));
+  for (const std::string& line : fields.lines("keep_up")) {
     const std::size_t blank = line.find(' ');
     if (blank == std::string::npos) return std::nullopt;
     terms.keep_up.push_back({line.substr(blank + 1), share(line.substr(0, blank)).value});
@@ -203,36 +151,72 @@ std::optional<StoredPlan> StoredPlan::decode(std::string_view value) {
   return plan;
 }
 
+std::string list_part_of(const std::string& prefix, std::string_view id) {
+  return prefix + std::to_string(crc32c(id) % kListParts);
+}
+
+std::map<std::string, std::string> list_parts(const std::string& prefix,
+                                              const std::vector<RolloutPlan::Host>& hosts) {
+  std::map<std::string, std::string> parts;
+  if (hosts.empty()) return parts;
+  for (std::uint32_t part = 0; part < kListParts; ++part) parts[prefix + std::to_string(part)];
+  for (const auto& [id, zone] : hosts) {
+    parts[list_part_of(prefix, id)].append(id).append("\t").append(zone).append("\n");
+  }
+  return parts;
+}
+
+std::optional<std::string> listed_zone(std::string_view parts, std::string_view id) {
+  while (!parts.empty()) {
+    const std::string_view line = take_until(parts, '\n');
+    if (line.starts_with(id) && line.find('\t') == id.size()) {
+      return std::string(line.substr(id.size() + 1));
+    }
+  }
+  return std::nullopt;
+}
+
+std::vector<RolloutPlan::Host> listed_hosts(std::string_view parts) {
+  std::vector<RolloutPlan::Host> hosts;
+  while (!parts.empty()) {
+    const std::string_view line = take_until(parts, '\n');
+    const std::size_t tab = line.find('\t');
+    if (tab == std::string_view::npos) continue;
+    hosts.push_back({std::string(line.substr(0, tab)), std::string(line.substr(tab + 1))});
+  }
+  std::ranges::sort(hosts, {}, &RolloutPlan::Host::id);
+  return hosts;
+}
+
+void Tally::describe(FieldCodec& codec) {
+  codec.always("begun", begun);
+  codec.always("first", first);
+  codec.if_set("past_first", past_first);
+  codec.if_set("canaries_passed", canaries_passed);
+}
+
 std::string Tally::encode(std::int64_t round) const {
-  Fields fields;
-  fields.set("round", round);
-  fields.set("begun", begun);
-  fields.set("first", first);
-  if (past_first) fields.set("past_first", 1);
-  set_unless_empty(fields, "canaries_passed", as_lines(canaries_passed));
-  return fields.encode();
+  return encode_record(*this, of_round(round));
 }
 
 Tally Tally::decode(std::string_view value, std::int64_t round) {
-  const Fields fields = fields_in(value);
-  if (number_in(fields, "round") != round) return {};
-  return {number_in(fields, "begun"), number_in(fields, "first"), fields.has("past_first"),
-          lines_in(fields.text("canaries_passed"))};
+  const Fields fields = Fields::of(value);
+  return fields.bounded_number("round") == round ? decode_record<Tally>(fields) : Tally();
+}
+
+void Failures::describe(FieldCodec& codec) {
+  codec.always("count", count);
+  codec.if_set("stop", stop);
 }
 
 std::string Failures::encode(std::int64_t round) const {
-  Fields fields;
-  fields.set("round", round);
-  fields.set("count", count);
-  set_unless_empty(fields, "stop", stop);
-  return fields.encode();
+  return encode_record(*this, of_round(round));
 }
 
 Failures Failures::decode(std::string_view value, std::int64_t round) {
-  const Fields fields = fields_in(value);
+  const Fields fields = Fields::of(value);
   if (!fields.has("round")) return {.stop = "the count of failures cannot be read"};
-  if (number_in(fields, "round") != round) return {};
-  return {number_in(fields, "count"), fields.text("stop")};
+  return fields.bounded_number("round") == round ? decode_record<Failures>(fields) : Failures();
 }
 
 bool Holder::is_late(std::int64_t now_ms) const {
@@ -240,87 +224,62 @@ bool Holder::is_late(std::int64_t now_ms) const {
   return deadline_ms != 0 && deadline_ms <= now_ms;
 }
 
+void Holder::describe(FieldCodec& codec) {
+  codec.always("token", token);
+  codec.always("round", round);
+  codec.always("attempt", attempt);
+  codec.always("since_ms", since_ms);
+  codec.if_set("zone", zone);
+  codec.if_set("version", version);
+  codec.if_set("machine", machine);
+  codec.if_set("failure", failure);
+  codec.if_set("deadline_ms", deadline_ms);
+  codec.if_set("fresh", fresh);
+  codec.if_set("first_wave", first_wave);
+  codec.if_set("overdue", overdue);
+  codec.if_set("approval", approval);
+  codec.if_set("serial", serial);
+  codec.if_set("drain_host", drain_host);
+  codec.if_set("address", address);
+  codec.if_set("timer", timer);
+  codec.if_set("timer_ms", timer_ms);
+}
+
 std::string Holder::encode() const {
-  Fields fields;
-  set_unless_empty(fields, "zone", zone);
-  set_unless_empty(fields, "version", version);
-  set_unless_empty(fields, "machine", machine);
-  set_unless_empty(fields, "failure", failure);
-  fields.set("token", token);
-  fields.set("round", round);
-  fields.set("attempt", attempt);
-  fields.set("since_ms", since_ms);
-  if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
-  if (fresh) fields.set("fresh", 1);
-  if (first_wave) fields.set("first_wave", 1);
-  if (overdue) fields.set("overdue", 1);
-  if (approval != 0) fields.set("approval", approval);
-  if (serial != 0) fields.set("serial", serial);
-  set_unless_empty(fields, "drain_host", drain_host);
-  set_unless_empty(fields, "address", address);
-  set_unless_empty(fields, "timer", timer);
-  if (timer_ms != 0) fields.set("timer_ms", timer_ms);
-  return fields.encode();
+  return encode_record(*this);
 }
 
 Holder Holder::decode(std::string id, std::string_view value, std::int64_t mod_revision) {
-  const Fields fields = fields_in(value);
-  return {.id = std::move(id),
-          .zone = fields.text("zone"),
-          .version = fields.text("version"),
-          .machine = fields.text("machine"),
-          .token = fields.text("token"),
-          .round = number_in(fields, "round"),
-          .attempt = number_in(fields, "attempt"),
-          .since_ms = number_in(fields, "since_ms"),
-          .deadline_ms = number_in(fields, "deadline_ms"),
-          .fresh = fields.has("fresh"),
-          .first_wave = fields.has("first_wave"),
-          .overdue = fields.has("overdue"),
-          .failure = fields.text("failure"),
-          .mod_revision = mod_revision,
-          .approval = number_in(fields, "approval"),
-          .serial = number_in(fields, "serial"),
-          .drain_host = fields.text("drain_host"),
-          .address = fields.text("address"),
-          .timer = fields.text("timer"),
-          .timer_ms = number_in(fields, "timer_ms")};
+  return decode_record(Fields::of(value),
+                       Holder{.id = std::move(id), .mod_revision = mod_revision});
+}
+
+void Record::describe(FieldCodec& codec) {
+  codec.always("attempts", attempts);
+  codec.always("ended_ms", ended_ms);
+  codec.always("took_ms", took_ms);
+  codec.if_set("begun", begun);
+  codec.if_set("zone", zone);
+  codec.if_set("machine", machine);
+  codec.if_set("reason", reason);
+  codec.if_set("address", address);
+  codec.if_set("former_machines", former_machines);
 }
 
 std::string Record::encode(std::int64_t round) const {
-  Fields fields;
-  fields.set("round", round);
+  Fields fields = of_round(round);
   fields.set("state", std::string(name_of(state)));
-  if (begun) fields.set("begun", 1);
-  fields.set("attempts", attempts);
-  set_unless_empty(fields, "zone", zone);
-  set_unless_empty(fields, "machine", machine);
-  set_unless_empty(fields, "reason", reason);
-  fields.set("ended_ms", ended_ms);
-  fields.set("took_ms", took_ms);
-  set_unless_empty(fields, "address", address);
-  set_unless_empty(fields, "former_machines", as_lines(former_machines));
-  return fields.encode();
+  return encode_record(*this, std::move(fields));
 }
 
 Record Record::decode(std::string_view value, std::int64_t round) {
   using State = RolloutHost::State;
-  const Fields fields = fields_in(value);
+  const Fields fields = Fields::of(value);
   if (!fields.has("round")) return {.state = State::failed, .reason = "its record cannot be read"};
-  if (number_in(fields, "round") != round) return {};
-  Record record{.state = State::failed,
-                .begun = fields.has("begun"),
-                .attempts = number_in(fields, "attempts"),
-                .zone = fields.text("zone"),
-                .machine = fields.text("machine"),
-                .reason = fields.text("reason"),
-                .ended_ms = number_in(fields, "ended_ms"),
-                .took_ms = number_in(fields, "took_ms"),
-                .address = fields.text("address"),
-                .former_machines = lines_in(fields.text("former_machines"))};
-  const std::string name = fields.text("state");
+  if (fields.bounded_number("round") != round) return {};
+  Record record = decode_record(fields, Record{.state = State::failed});
   for (const State state : {State::due, State::skipped, State::done}) {
-    if (name == name_of(state)) record.state = state;
+    if (fields.text("state") == name_of(state)) record.state = state;
   }
   return record;
 }
@@ -329,33 +288,26 @@ bool is_same_machine(std::string_view one, std::string_view other) {
   return installation_of(one) == installation_of(other);
 }
 
-std::string Waiter::encode() const {
-  Fields fields;
-  fields.set("id", id);
-  set_unless_empty(fields, "zone", zone);
-  fields.set("since_ms", since_ms);
-  if (until_ms != 0) fields.set("until_ms", until_ms);
-  set_unless_empty(fields, "drain_host", drain_host);
-  return fields.encode();
+void Waiter::describe(FieldCodec& codec) {
+  codec.always("id", id);
+  codec.always("since_ms", since_ms);
+  codec.if_set("zone", zone);
+  codec.if_set("until_ms", until_ms);
+  codec.if_set("drain_host", drain_host);
 }
 
-Waiter Waiter::decode(std::string_view value) {
-  const Fields fields = fields_in(value);
-  return {fields.text("id"), fields.text("zone"), number_in(fields, "since_ms"),
-          number_in(fields, "until_ms"), fields.text("drain_host")};
-}
-
-std::string encode_news(const RolloutEvent& event) {
+std::string encode_news(RolloutEvent event) {
   Fields fields;
-  fields.set("kind", event.kind);
-  set_unless_empty(fields, "host", event.host);
-  set_unless_empty(fields, "version", event.version);
-  set_unless_empty(fields, "reason", event.reason);
+  FieldCodec codec(fields, FieldCodec::Direction::write);
+  codec.always("kind", event.kind);
+  codec.if_set("host", event.host);
+  codec.if_set("version", event.version);
+  codec.if_set("reason", event.reason);
   return fields.encode();
 }
 
 RolloutEvent decode_news(std::string_view value) {
-  const Fields fields = fields_in(value);
+  const Fields fields = Fields::of(value);
   return {fields.text("kind"), fields.text("host"), fields.text("version"), fields.text("reason")};
 }
 
@@ -368,7 +320,7 @@ RolloutPermit SavedPermit::permit(bool resumed) const {
 }
 
 Result<SavedPermit> SavedPermit::decode(std::string_view saved) {
-  const Fields fields = fields_in(saved);
+  const Fields fields = Fields::of(saved);
   Holder holder = Holder::decode(fields.text("id"), fields.text("holder"), 0);
   std::optional<StoredPlan> plan = StoredPlan::decode(fields.text("plan"));
   if (!plan || holder.id.empty() || holder.token.empty()) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,42 +18,41 @@
 
 namespace conclave::rollout {
 
-// The keys of a rollout, below "+rollout/<name>/", and their values (session/fields.h).
-//
-//   s/plan              the plan, the pause, the abort; every action of an operator rewrites it
-//   s/tally             how many have begun; every admission rewrites it
-//   s/failures          their number, and the stop
-//   s/ended             when the latest host has ended, for the soak
-//   s/news              the latest event that the other keys do not tell
-//   s/restored          a pause by a host that has seen the store go back
-//   s/h/<id>            a permit
-//   s/t/h/<id>, s/t/soak  the timers of a permit's deadline and of the soak (machine/store_timer.h)
-//   e/<id>+<token>      the receipt for a pinned permit, which only its holder deletes
-//   r/<id>              a host's result
-//   k/<id>              a host that is done, and still owes its recheck
-//   m/<id>              the serial of the host's latest pinned admission, which outlasts the round
-//   n/<id>              a note that the host has asked, and for which window it waits
-//   z/<zone>/<t>, g/<t> the queues of the zones and the gate, as in a semaphore (with leases)
-//   x/<id>              a hold
-//   y/<number>          a part of the list of hosts (host_list.h)
-//   deleted             the round of the last plan that was deleted, which a wiped store lacks
-//
-// Only operators write s/plan, x/, y/ and deleted. A new key for hosts must lie in host_ranges().
-//
-// Each version that is started is a *round*. Values of another round count as absent, but permits.
 inline constexpr std::string_view kAllRollouts = "+rollout/";
 
-// A value of another form has no fields.
-session::Fields fields_in(std::string_view value);
-// 0 if it is absent. It is bounded, so that sums of stored numbers cannot overflow.
-std::int64_t number_in(const session::Fields& fields, std::string_view name);
-
+// The keys of a rollout, below "+rollout/<name>/". Their values are session::Fields. Only operators
+// write `plan`, `holds`, `list` and `deleted`. A new key for hosts must lie in host_ranges().
+//
+// Each version that is started is a *round*. Values of another round count as absent, but permits.
 struct Keys {
   explicit Keys(std::string_view rollout);
 
-  std::string name, root, shared, plan, tally, failures, ended, news, holders;
-  std::string receipts, records, holds, notes, zones, gate;
-  std::string restored, timers, deadline_timers, soak_timer, rechecks, marks, list, deleted;
+  std::string name;
+  std::string root;
+  std::string shared = root + "s/";
+  // The plan, the pause, the abort; every action of an operator rewrites it.
+  std::string plan = shared + "plan";
+  std::string tally = shared + "tally";         // how many have begun; every admission rewrites it
+  std::string failures = shared + "failures";   // their number, and the stop
+  std::string ended = shared + "ended";         // when the latest host has ended, for the soak
+  std::string news = shared + "news";           // the latest event that the other keys do not tell
+  std::string restored = shared + "restored";   // a pause by a host that has seen a restore
+  std::string holders = shared + "h/";          // <id>: a permit
+  std::string timers = shared + "t/";           // see machine/store_timer.h
+  std::string deadline_timers = timers + "h/";  // <id>: of a permit
+  std::string soak_timer = timers + "soak";
+  // <id>+<token>: the receipt for a pinned permit, which only its holder deletes.
+  std::string receipts = root + "e/";
+  std::string records = root + "r/";   // <id>: a host's result
+  std::string rechecks = root + "k/";  // <id>: a host that is done, and still owes its recheck
+  std::string serials = root + "m/";   // <id>: of the latest pinned admission; outlasts the round
+  std::string notes = root + "n/";     // <id>: the host has asked, and for which window it waits
+  std::string zones = root + "z/";     // <zone>/<ticket>: the zones' queues, as in a semaphore
+  std::string gate = root + "g/";      // <ticket>: the queue that follows them; both have leases
+  std::string holds = root + "x/";     // <id>: a hold
+  std::string list = root + "y/";      // <number>: a part of the list of hosts
+  // The round of the last plan that was deleted, which a wiped store lacks.
+  std::string deleted = root + "deleted";
 
   // The key of `id` below one of the prefixes above, and the way back.
   static std::string of(const std::string& prefix, std::string_view id);
@@ -83,9 +83,29 @@ struct StoredPlan {
   // knows shows that an operator has decided since.
   std::int64_t approval() const { return std::max(round, resumed_ms); }
 
+  void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<StoredPlan> decode(std::string_view value);
 };
+
+// The list of a plan's hosts.
+//
+// A hash of the id spreads the hosts over a fixed number of keys. So one transaction can replace
+// the whole list together with the plan, and a host reads only the part that may have its own id. A
+// part has the line "ID<tab>ZONE" for each of its hosts.
+
+// The key of the part that has `id`, if it is listed. `prefix` is Keys::list.
+std::string list_part_of(const std::string& prefix, std::string_view id);
+// The keys and values of all parts, also of the empty ones. There are none without hosts.
+std::map<std::string, std::string> list_parts(const std::string& prefix,
+                                              const std::vector<RolloutPlan::Host>& hosts);
+
+// `parts` are the values of some parts, one after the other.
+//
+// The zone of a host, which may be empty; nullopt: the host is not listed.
+std::optional<std::string> listed_zone(std::string_view parts, std::string_view id);
+// Sorted by id.
+std::vector<RolloutPlan::Host> listed_hosts(std::string_view parts);
 
 // A success changes nothing here, so that hosts which end do not disturb an admission.
 struct Tally {
@@ -94,6 +114,7 @@ struct Tally {
   bool past_first = false;  // the second wave has opened
   std::vector<std::string> canaries_passed{};
 
+  void describe(session::FieldCodec& codec);
   std::string encode(std::int64_t round) const;
   static Tally decode(std::string_view value, std::int64_t round);
   friend bool operator==(const Tally&, const Tally&) = default;
@@ -103,6 +124,7 @@ struct Failures {
   std::int64_t count = 0;
   std::string stop{};  // why the rollout has stopped; empty: it has not
 
+  void describe(session::FieldCodec& codec);
   std::string encode(std::int64_t round) const;
   static Failures decode(std::string_view value, std::int64_t round);
   friend bool operator==(const Failures&, const Failures&) = default;
@@ -134,6 +156,7 @@ struct Holder {
   bool is_counted() const { return overdue || !failure.empty(); }
   // `now_ms` counts only for a permit without a timer, which release 0.2.0 has written.
   bool is_late(std::int64_t now_ms) const;
+  void describe(session::FieldCodec& codec);
   std::string encode() const;
   // A value that cannot be read still takes a permit.
   static Holder decode(std::string id, std::string_view value, std::int64_t mod_revision);
@@ -153,6 +176,7 @@ struct Record {
   // with one id would take each other for new installations, and upgrade in turns for ever.
   std::vector<std::string> former_machines{};
 
+  void describe(session::FieldCodec& codec);
   std::string encode(std::int64_t round) const;
   // A value that cannot be read is a failure.
   static Record decode(std::string_view value, std::int64_t round);
@@ -169,11 +193,10 @@ struct Waiter {
   std::int64_t until_ms = 0;  // of a note: when the window opens
   std::string drain_host{};
 
-  std::string encode() const;
-  static Waiter decode(std::string_view value);
+  void describe(session::FieldCodec& codec);
 };
 
-std::string encode_news(const RolloutEvent& event);
+std::string encode_news(RolloutEvent event);
 RolloutEvent decode_news(std::string_view value);
 
 // What RolloutPermit::saved has: enough to put the permit back into a store that has lost it.
@@ -232,6 +255,19 @@ struct Snapshot {
   // For a process that reads only once.
   static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer,
                                std::uint64_t cluster = 0);
+};
+
+// Tells from successive snapshots whether the store has gone back.
+class RestoreDetector {
+ public:
+  // If it has, and does not show the pause yet, returns the approval of the plan before that.
+  std::optional<std::int64_t> lost_approval(const Snapshot& snapshot);
+
+ private:
+  std::int64_t revision_ = 0;
+  std::int64_t latest_change_ = 0;  // of the plan, the tally or the failures
+  std::int64_t approval_ = 0;
+  std::optional<std::int64_t> lost_approval_{};
 };
 
 Error no_such_rollout(const Keys& keys);

@@ -1,31 +1,11 @@
 #include "conclave/rollout/obstacles.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
-#include "conclave/rollout/host_list.h"
 #include "conclave/rollout/planted_bugs.h"
 
-namespace conclave {
-
-std::string_view name_of(RolloutReason reason) {
-  static constexpr std::array<std::string_view, 22> kNames{
-      "no_plan",       "not_standing",   "other_machine", "done",       "skipped",
-      "failed",        "aborted",        "stopped",       "paused",     "held",
-      "window_closed", "canaries_first", "wave_at_work",  "soaking",    "waves_over",
-      "full",          "zone_full",      "queued",        "rechecking", "keep_up",
-      "not_listed",    "no_drain_host"};
-  return kNames.at(static_cast<std::size_t>(reason));
-}
-
-std::string_view name_of(RolloutHost::State state) {
-  static constexpr std::array<std::string_view, 7> kNames{"running", "overdue", "failed", "waiting",
-                                                          "due",     "skipped", "done"};
-  return kNames.at(static_cast<std::size_t>(state));
-}
-
-namespace rollout {
+namespace conclave::rollout {
 namespace {
 
 using Reason = RolloutReason;
@@ -257,5 +237,4 @@ const Holder* unsettled_holder(const Snapshot& snapshot, std::int64_t now_ms) {
   return found == snapshot.holders.end() ? nullptr : &*found;
 }
 
-}  // namespace rollout
-}  // namespace conclave
+}  // namespace conclave::rollout

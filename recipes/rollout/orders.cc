@@ -6,7 +6,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/rollout/change.h"
-#include "conclave/rollout/host_list.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/session/key_part.h"

@@ -1,6 +1,6 @@
 #include "conclave/rollout/plan_change.h"
 
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/time_zones.h"
 
 namespace conclave::rollout {
 
@@ -62,12 +62,11 @@ Result<PlanChange::Committed> PlanChange::commit(const Rollout& rollout,
     const Result<RolloutPlan> plan = plan_after(kind, *stored);
     if (!plan) return plan.error();
     const bool inherited = starts && inherits_from(*stored);
-    const Result<void> done =
-        rollout.order({.kind = kind,
-                       .plan = *plan,
-                       .if_revision = stored->revision,
-                       .inherited = inherited,
-                       .local_zone = names_times ? Windows::local_zone_name() : ""});
+    const Result<void> done = rollout.order({.kind = kind,
+                                             .plan = *plan,
+                                             .if_revision = stored->revision,
+                                             .inherited = inherited,
+                                             .local_zone = names_times ? local_zone_name() : ""});
     if (done) return Committed{stored->plan, *plan, inherited};
     Error error = done.error();
     if (inherited && error.code == Errc::invalid_argument) {

@@ -1,16 +1,22 @@
 #include "conclave/rollout/rollout.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <set>
+#include <variant>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/machine/blocking_follower.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
 #include "conclave/rollout/rollout_keeper.h"
+#include "conclave/rollout/status.h"
+#include "conclave/rollout/time_zones.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
 
@@ -20,15 +26,24 @@ namespace {
 constexpr std::chrono::seconds kTryTimeout(5);
 constexpr int kMostConflicts = 100;
 
+using rollout::AcquireMachine;
+using rollout::Holder;
+using rollout::Keys;
+using rollout::Snapshot;
 using KeeperGoal = rollout::RolloutKeeper::Goal;
+
+Result<void> check_name(const std::string& name) {
+  return session::check_part("the rollout's name", name);
+}
 
 void pass_note(const RolloutWait& wait, const std::string& note) {
   if (wait.on_note && !note.empty()) wait.on_note(note);
 }
 
-Result<RolloutAdmission> ask(Store& store, const std::string& name, const RolloutRequest& request,
-                             bool waits, const RolloutWait& wait) {
-  Result<void> good = session::check_part("the rollout's name", name);
+Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
+                                        const RolloutRequest& request, bool waits,
+                                        const RolloutWait& wait) {
+  Result<void> good = check_name(name);
   if (good) good = session::check_part("the id", request.id);
   if (good && !request.zone.empty()) good = session::check_part("the zone", request.zone);
   if (good && !request.machine.empty()) good = session::check_part("the machine", request.machine);
@@ -40,16 +55,14 @@ Result<RolloutAdmission> ask(Store& store, const std::string& name, const Rollou
   if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
     return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
   }
-  const std::uint64_t seed = random_seed();
-  using rollout::AcquireMachine;
-  return machine::run_operation(store, std::make_shared<AcquireMachine>(name, request, waits, seed),
-                                wait.stop, wait.deadline,
-                                [&wait](const AcquireMachine::Fact& fact) {
-                                  const auto* waiting = std::get_if<AcquireMachine::Waiting>(&fact);
-                                  if (waiting != nullptr && wait.on_refusal)
-                                    wait.on_refusal(waiting->refusal);
-                                  pass_note(wait, rollout::note_of(fact));
-                                });
+  const auto on_fact = [&wait](const AcquireMachine::Fact& fact) {
+    const auto* waiting = std::get_if<AcquireMachine::Waiting>(&fact);
+    if (waiting != nullptr && wait.on_refusal) wait.on_refusal(waiting->refusal);
+    pass_note(wait, rollout::note_of(fact));
+  };
+  return machine::run_operation(
+      store, std::make_shared<AcquireMachine>(name, request, waits, random_seed()), wait.stop,
+      wait.deadline, on_fact);
 }
 
 Result<void> run_keeper(Store& store, const std::string& name, const RolloutPermit& permit,
@@ -68,28 +81,30 @@ struct Edit {
   bool is_last = true;  // otherwise another is made after it
 };
 
-Edit settling(const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-              const rollout::Holder& holder, std::int64_t now_ms) {
+Edit settling(const Keys& keys, const Snapshot& snapshot, const Holder& holder,
+              std::int64_t now_ms) {
   rollout::Change change(keys, snapshot, now_ms);
   change.settle_overdue(holder);
   return {change.txn(), false};
 }
 
-// Reads what `order` needs, and commits what `make(keys, snapshot, now_ms)` makes of it, until
-// nothing has come between. `counted` gets the revision of each edit but the last.
-Result<void> edit(Store& store, const std::string& name, const RolloutOrder& order,
-                  const std::function<Result<Edit>(const rollout::Keys&, const rollout::Snapshot&,
-                                                   std::int64_t)>& make,
+// Reads what `order` needs.
+Result<Snapshot> read_snapshot(Store& store, const Keys& keys, const RolloutOrder& order) {
+  if (Result<void> good = check_name(keys.name); !good) return good.error();
+  const Result<TxnResult> read = session::commit(store, rollout::order_request(keys, order));
+  if (!read) return read.error();
+  return Snapshot::read(keys, order.host, *read, store.cluster_id());
+}
+
+// Commits what `make(snapshot, now_ms)` makes of that snapshot, until nothing has come between.
+// `counted` gets the revision of each edit but the last.
+Result<void> edit(Store& store, const Keys& keys, const RolloutOrder& order,
+                  const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
-  if (Result<void> good = session::check_part("the rollout's name", name); !good) return good;
-  const rollout::Keys keys(name);
   for (int conflicts = 0; conflicts < kMostConflicts;) {
-    const Result<TxnResult> read = session::commit(store, rollout::order_request(keys, order));
-    if (!read) return read.error();
-    const Result<rollout::Snapshot> snapshot =
-        rollout::Snapshot::read(keys, order.host, *read, store.cluster_id());
+    const Result<Snapshot> snapshot = read_snapshot(store, keys, order);
     if (!snapshot) return snapshot.error();
-    Result<Edit> made = make(keys, *snapshot, store.executor().wall_clock_ms());
+    Result<Edit> made = make(*snapshot, store.executor().wall_clock_ms());
     if (!made) return made.error();
     if (made->txn.success.empty()) return {};
     const Result<TxnResult> written = session::commit(store, std::move(made->txn));
@@ -98,62 +113,134 @@ Result<void> edit(Store& store, const std::string& name, const RolloutOrder& ord
     if (written->succeeded && counted != nullptr) *counted = written->revision;
     if (!written->succeeded) ++conflicts;
   }
-  return Error{Errc::unavailable, name + " changes too often; nothing was done, try again"};
+  return Error{Errc::unavailable, keys.name + " changes too often; nothing was done, try again"};
 }
 
-RolloutOrder with_local_zone(RolloutOrder order, const rollout::Snapshot& snapshot) {
+RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   const bool keeps_zone = order.kind != RolloutOrder::Kind::start && snapshot.plan &&
                           snapshot.plan->terms.windows == order.plan.windows &&
                           snapshot.plan->terms.blackouts == order.plan.blackouts;
   if (order.kind <= RolloutOrder::Kind::set && order.local_zone.empty() && !keeps_zone) {
-    order.local_zone = rollout::Windows::local_zone_name();
+    order.local_zone = rollout::local_zone_name();
   }
   return order;
 }
 
 // Overdue hosts are counted first, so that the order applies to what a status has shown. In a full
 // store, a deletion does without its one put.
-Result<void> carry_out(Store& store, const std::string& name, const RolloutOrder& order,
+Result<void> carry_out(Store& store, const Keys& keys, const RolloutOrder& order,
                        bool is_store_full) {
   std::int64_t counted = 0;
-  Result<void> done = edit(
-      store, name, order,
-      [&](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-          std::int64_t now_ms) -> Result<Edit> {
-        const std::int64_t revision = snapshot.order_revision();
-        if (snapshot.plan && order.if_revision != 0 && revision != order.if_revision &&
-            (revision > counted || snapshot.plan_revision > order.if_revision)) {
-          return Error{Errc::mismatch, name + " has changed meanwhile: look at it again"};
-        }
-        const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
-        if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
-          return settling(keys, snapshot, *overdue, now_ms);
-        }
-        Result<Txn> txn =
-            rollout::order_txn(keys, snapshot, with_local_zone(order, snapshot), now_ms);
-        if (!txn) return txn.error();
-        if (is_store_full) txn->success.pop_back();
-        return Edit{*std::move(txn)};
-      },
-      &counted);
+  const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {
+    const std::int64_t revision = snapshot.order_revision();
+    if (snapshot.plan && order.if_revision != 0 && revision != order.if_revision &&
+        (revision > counted || snapshot.plan_revision > order.if_revision)) {
+      return Error{Errc::mismatch, keys.name + " has changed meanwhile: look at it again"};
+    }
+    const Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
+    if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
+      return settling(keys, snapshot, *overdue, now_ms);
+    }
+    Result<Txn> txn = rollout::order_txn(keys, snapshot, with_local_zone(order, snapshot), now_ms);
+    if (!txn) return txn.error();
+    if (is_store_full) txn->success.pop_back();
+    return Edit{*std::move(txn)};
+  };
+  Result<void> done = edit(store, keys, order, make, &counted);
   const bool is_forced =
       order.kind == RolloutOrder::Kind::erase && order.force && order.if_revision == 0;
   if (done || done.error().code != Errc::corrupt || !is_forced) return done;
-  Txn txn = rollout::forced_erase_txn(rollout::Keys(name), store.executor().wall_clock_ms());
+  Txn txn = rollout::forced_erase_txn(keys, store.executor().wall_clock_ms());
   if (is_store_full) txn.success.pop_back();
   const Result<TxnResult> erased = session::commit(store, std::move(txn));
   return erased ? Result<void>() : erased.error();
 }
 
+// Turns the changes of a rollout's shared keys into events. Pure.
+class EventReader {
+ public:
+  explicit EventReader(const Keys& keys) : keys_(keys) {}
+
+  std::vector<RolloutEvent> take(const machine::Loaded& loaded) {
+    holders_.clear();
+    timers_.clear();
+    plan_ = {};
+    failures_.clear();
+    for (const KeyValue& kv : loaded.kvs) remember(kv);
+    if (!loaded.gap) return {};
+    return {{"gap", "", plan_.terms.version, "the store has compacted or lost events",
+             loaded.revision}};
+  }
+
+  // A permit that goes without news has succeeded: that needs no put, which a full store refuses.
+  std::vector<RolloutEvent> take(const machine::Advanced& advanced) {
+    const std::string stop_before = stop();
+    std::vector<RolloutEvent> events;
+    std::optional<RolloutEvent> news;
+    for (const Event& event : advanced.events) {
+      const KeyValue& kv = event.kv;
+      if (event.type == Event::Type::put) {
+        remember(kv);
+        if (kv.key == keys_.news) news = rollout::decode_news(kv.value);
+        if (kv.key.starts_with(keys_.holders) && kv.version == 1) {
+          events.push_back({"start", holders_[kv.key].id, holders_[kv.key].version});
+        }
+      } else if (kv.key == keys_.plan) {
+        news = {"delete", "", plan_.terms.version};
+      } else if (kv.key == keys_.failures) {
+        failures_.clear();
+      } else if (kv.key.starts_with(keys_.timers)) {
+        timers_.erase(kv.key);
+      } else if (const auto gone = holders_.extract(kv.key)) {
+        events.push_back({"success", gone.mapped().id, gone.mapped().version});
+      }
+    }
+    if (news) events = {*std::move(news)};
+    if (!stop().empty() && stop_before.empty()) {
+      events.push_back({"stop", "", plan_.terms.version, stop()});
+    }
+    for (RolloutEvent& event : events) event.revision = advanced.revision;
+    return events;
+  }
+
+  bool has_unsettled_holder(std::int64_t now_ms) const {
+    return std::ranges::any_of(holders_, [&](const auto& entry) {
+      Holder holder = entry.second;
+      holder.timer_running = timers_.contains(holder.timer);
+      return holder.is_late(now_ms) && (plan_.terms.release_overdue || !holder.is_counted());
+    });
+  }
+
+ private:
+  std::string stop() const {
+    return failures_.empty() ? "" : rollout::Failures::decode(failures_, plan_.round).stop;
+  }
+  void remember(const KeyValue& kv) {
+    if (kv.key == keys_.plan) plan_ = rollout::StoredPlan::decode(kv.value).value_or(plan_);
+    if (kv.key == keys_.failures) failures_ = kv.value;
+    if (kv.key.starts_with(keys_.timers)) timers_.insert(kv.key);
+    if (!kv.key.starts_with(keys_.holders)) return;
+    holders_[kv.key] =
+        Holder::decode(Keys::id_in(keys_.holders, kv.key), kv.value, kv.mod_revision);
+  }
+
+  const Keys& keys_;
+  rollout::StoredPlan plan_{};
+  std::string failures_{};
+  std::map<std::string, Holder> holders_{};
+  std::set<std::string> timers_{};
+};
+
 }  // namespace
 
 Result<RolloutAdmission> Rollout::try_acquire(const RolloutRequest& request) const {
-  return ask(*store_, name_, request, false, {.deadline = store_->executor().now() + kTryTimeout});
+  return request_permit(*store_, name_, request, false,
+                        {.deadline = store_->executor().now() + kTryTimeout});
 }
 
 Result<RolloutAdmission> Rollout::acquire(const RolloutRequest& request,
                                           const RolloutWait& wait) const {
-  return ask(*store_, name_, request, true, wait);
+  return request_permit(*store_, name_, request, true, wait);
 }
 
 Result<void> Rollout::confirm(const RolloutPermit& permit, const RolloutWait& wait) const {
@@ -171,63 +258,107 @@ Result<void> Rollout::finish(const RolloutPermit& permit, const RolloutResult& r
 
 Result<bool> Rollout::release(const std::string& id) const {
   if (Result<void> good = session::check_part("the id", id); !good) return good.error();
+  const Keys keys(name_);
   bool freed = false;
-  const Result<void> done =
-      edit(*store_, name_, {.kind = RolloutOrder::Kind::release, .host = id},
-           [&freed](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-                    std::int64_t now_ms) -> Result<Edit> {
-             if (!snapshot.plan) return rollout::no_such_rollout(keys);
-             const rollout::Holder* own = snapshot.own();
-             freed = own != nullptr && own->machine.empty();
-             if (!freed) return Edit{};
-             if (own->is_late(now_ms) && !own->is_counted())
-               return settling(keys, snapshot, *own, now_ms);
-             rollout::Change change(keys, snapshot, now_ms);
-             change.finish(*own, {});
-             return Edit{change.txn()};
-           });
+  const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {
+    if (!snapshot.plan) return rollout::no_such_rollout(keys);
+    const Holder* own = snapshot.own();
+    freed = own != nullptr && own->machine.empty();
+    if (!freed) return Edit{};
+    if (own->is_late(now_ms) && !own->is_counted()) return settling(keys, snapshot, *own, now_ms);
+    rollout::Change change(keys, snapshot, now_ms);
+    change.finish(*own, {});
+    return Edit{change.txn()};
+  };
+  const auto done = edit(*store_, keys, {.kind = RolloutOrder::Kind::release, .host = id}, make);
   if (!done) return done.error();
   return freed;
 }
 
-Result<RolloutTerms> Rollout::terms() const {
-  RolloutTerms terms;
-  const Result<void> read = edit(
-      *store_, name_, {.kind = RolloutOrder::Kind::start},
-      [&terms](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-               std::int64_t now_ms) -> Result<Edit> {
-        if (!snapshot.plan) return rollout::no_such_rollout(keys);
-        terms = {.plan = rollout::terms_of(snapshot),
-                 .revision = snapshot.order_revision(),
-                 .stopped = !rollout::failures_with_overdue(keys, snapshot, now_ms).stop.empty(),
-                 .inherited = snapshot.plan->inherited,
-                 .local_zone = snapshot.plan->local_zone};
-        return Edit{};
-      });
+Result<RolloutState> Rollout::status() const {
+  if (auto good = check_name(name_); !good) return good.error();
+  const Keys keys(name_);
+  const Result<TxnResult> read =
+      session::commit(*store_, {.success = {Get{keys.root, prefix_end(keys.root)}}});
   if (!read) return read.error();
-  return terms;
+  Result<Snapshot> snapshot = Snapshot::read(keys, "", *read, store_->cluster_id());
+  if (!snapshot) return snapshot.error();
+  if (!snapshot->plan) return rollout::no_such_rollout(keys);
+  Txn reads;
+  rollout::Capacity::request(snapshot->plan->terms.keep_up, reads);
+  Result<TxnResult> services = TxnResult{};
+  if (!reads.success.empty()) services = session::commit(*store_, std::move(reads));
+  if (!services && services.error().code != Errc::permission_denied) return services.error();
+  return rollout::state_in(keys, *std::move(snapshot),
+                           std::get<GetResult>(read->results.front()).kvs, services,
+                           store_->executor().wall_clock_ms());
+}
+
+Result<RolloutTerms> Rollout::terms() const {
+  const Keys keys(name_);
+  const auto snapshot = read_snapshot(*store_, keys, {.kind = RolloutOrder::Kind::start});
+  if (!snapshot) return snapshot.error();
+  if (!snapshot->plan) return rollout::no_such_rollout(keys);
+  const std::int64_t now_ms = store_->executor().wall_clock_ms();
+  return RolloutTerms{.plan = rollout::terms_of(*snapshot),
+                      .revision = snapshot->order_revision(),
+                      .stopped = !failures_with_overdue(keys, *snapshot, now_ms).stop.empty(),
+                      .inherited = snapshot->plan->inherited,
+                      .local_zone = snapshot->plan->local_zone};
 }
 
 Result<void> Rollout::order(const RolloutOrder& order) const {
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;
   }
-  Result<void> done = carry_out(*store_, name_, order, /*is_store_full=*/false);
+  Result<void> done = carry_out(*store_, Keys(name_), order, /*is_store_full=*/false);
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;
   }
   // etcd may have carried out the request that it has refused.
-  done = carry_out(*store_, name_, order, /*is_store_full=*/true);
+  done = carry_out(*store_, Keys(name_), order, /*is_store_full=*/true);
   return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }
 
 Result<void> Rollout::count_overdue() const {
-  return edit(*store_, name_, {},
-              [](const rollout::Keys& keys, const rollout::Snapshot& snapshot,
-                 std::int64_t now_ms) -> Result<Edit> {
-                const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
-                return overdue == nullptr ? Edit{} : settling(keys, snapshot, *overdue, now_ms);
-              });
+  const Keys keys(name_);
+  return edit(*store_, keys, {}, [&keys](const Snapshot& snapshot, std::int64_t now_ms) {
+    const Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
+    return overdue == nullptr ? Edit{} : settling(keys, snapshot, *overdue, now_ms);
+  });
+}
+
+Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_event,
+                            const RolloutWait& wait) const {
+  if (auto good = check_name(name_); !good) return good;
+  const Keys keys(name_);
+  const Result<GetResult> plan = session::read(*store_, {.key = keys.plan, .keys_only = true});
+  if (!plan) return plan.error();
+  if (plan->kvs.empty()) return rollout::no_such_rollout(keys);
+  Executor& executor = store_->executor();
+  auto options = machine::FollowOptions::of_prefix(keys.shared);
+  options.after = plan->revision;
+  machine::BlockingFollower follower(*store_, std::move(options));
+  if (wait.on_note) wait.on_note("watching " + name_);
+  EventReader reader(keys);
+  const Instant end = wait.deadline.value_or(Instant::max());
+  for (Instant count_at{}; !wait.stop.stop_requested() && executor.now() < end;) {
+    if (executor.now() >= count_at) {
+      if (reader.has_unsettled_holder(executor.wall_clock_ms())) static_cast<void>(count_overdue());
+      count_at = executor.now() + std::chrono::seconds(1);
+    }
+    const auto update = follower.next(wait.stop, std::min(end, count_at));
+    if (!update) continue;
+    if (const auto* loaded = std::get_if<machine::Loaded>(&*update)) {
+      std::ranges::for_each(reader.take(*loaded), std::cref(on_event));
+    } else if (const auto* advanced = std::get_if<machine::Advanced>(&*update)) {
+      std::ranges::for_each(reader.take(*advanced), std::cref(on_event));
+    } else if (const auto& problem = std::get<machine::Reachability>(*update).problem;
+               problem && !machine::is_transient(problem->code)) {
+      return *problem;
+    }
+  }
+  return {};
 }
 
 Result<std::vector<std::string>> Rollout::names(Store& store) {
@@ -246,7 +377,7 @@ Result<std::vector<std::string>> Rollout::names(Store& store) {
     }
     // A rollout that was deleted may have left some keys, which sort before the plan.
     const std::string root = key.substr(0, slash + 1);
-    const rollout::Keys keys(rollout::Keys::id_in(all, key.substr(0, slash)));
+    const Keys keys(Keys::id_in(all, key.substr(0, slash)));
     const bool ours = keys.root == root;
     if (ours && key == keys.plan) names.push_back(keys.name);
     from = ours && key < keys.plan ? keys.plan : prefix_end(root);

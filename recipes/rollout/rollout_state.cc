@@ -7,15 +7,12 @@
 #include <tuple>
 #include <utility>
 
-#include "conclave/base/bytes.h"
 #include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/status.h"
-#include "conclave/session/key_part.h"
-#include "conclave/session/store_calls.h"
 
 namespace conclave {
 namespace rollout {
@@ -27,7 +24,7 @@ using ShownState = RolloutHost::State;
 constexpr int kMostWindowsAhead = 2000;
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
-struct Census {
+struct HostTable {
   std::map<std::string, RolloutHost> hosts;
   std::int64_t took_ms = 0;                        // the sum, of the hosts that are done
   std::map<std::string, std::string> drain_hosts;  // of those in a queue or at work, by id
@@ -49,27 +46,27 @@ struct Census {
   }
 };
 
-void take_records(Census& census, const Keys& keys, const Snapshot& snapshot,
+void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
                   const std::vector<KeyValue>& kvs) {
   for (const KeyValue& kv : kvs) {
     if (!kv.key.starts_with(keys.records)) continue;
     Record record = Record::decode(kv.value, snapshot.round());
-    RolloutHost& host = census.of(Keys::id_in(keys.records, kv.key));
+    RolloutHost& host = table.of(Keys::id_in(keys.records, kv.key));
     host.state = record.state;
-    if (record.begun && record.state == ShownState::due) census.begun.insert(host.id);
+    if (record.begun && record.state == ShownState::due) table.begun.insert(host.id);
     if (!record.zone.empty()) host.zone = std::move(record.zone);
     host.note = std::move(record.reason);
     host.since_ms = record.ended_ms;
     host.address = std::move(record.address);
     if (snapshot.rechecks.contains(host.id)) host.note = "its recheck is still to come";
-    if (record.state == ShownState::done) census.took_ms += record.took_ms;
+    if (record.state == ShownState::done) table.took_ms += record.took_ms;
   }
 }
 
 // A note has no lease, so its host counts as waiting only until the window for which it was
 // written, and as due afterwards. If that goes by local time, or by a zone that this computer
 // lacks, only the host knows when it opens.
-void take_waiters(Census& census, const Keys& keys, const std::vector<KeyValue>& kvs,
+void take_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
                   const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
   const Windows::Span span = windows ? windows->at(now_ms) : Windows::Span{};
@@ -79,27 +76,27 @@ void take_waiters(Census& census, const Keys& keys, const std::vector<KeyValue>&
   };
   for (const KeyValue& kv : kvs) {
     if (kv.key.starts_with(keys.holds)) {
-      census.hold(Keys::id_in(keys.holds, kv.key), kv.value);
+      table.hold(Keys::id_in(keys.holds, kv.key), kv.value);
     }
     const bool note = kv.key.starts_with(keys.notes);
     if (!note && !kv.key.starts_with(keys.gate) && !kv.key.starts_with(keys.zones)) continue;
-    Waiter waiter = Waiter::decode(kv.value);
+    auto waiter = session::decode_record<Waiter>(session::Fields::of(kv.value));
     const bool waits = !note || is_awaited(waiter.until_ms);
     if (waiter.id.empty() || (!waits && plan.terms.is_standing())) continue;
-    RolloutHost& host = census.of(waiter.id);
+    RolloutHost& host = table.of(waiter.id);
     if (host.state != ShownState::due) continue;
     host.zone = std::move(waiter.zone);
     if (!waits) continue;
-    if (!note) census.drain_hosts[waiter.id] = std::move(waiter.drain_host);
+    if (!note) table.drain_hosts[waiter.id] = std::move(waiter.drain_host);
     host.state = ShownState::waiting;
     host.since_ms = waiter.since_ms;
     if (!host.held) host.note = note ? "for the window" : "";
   }
 }
 
-void take_holders(Census& census, const Snapshot& snapshot, std::int64_t now_ms) {
+void take_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   for (const Holder& holder : snapshot.holders) {
-    RolloutHost& host = census.of(holder.id);
+    RolloutHost& host = table.of(holder.id);
     host.state =
         holder.overdue || holder.is_late(now_ms) ? ShownState::overdue : ShownState::running;
     if (!holder.failure.empty()) host.state = ShownState::failed;
@@ -110,7 +107,7 @@ void take_holders(Census& census, const Snapshot& snapshot, std::int64_t now_ms)
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
     host.address = holder.address;
-    census.drain_hosts[holder.id] = holder.drain_host;
+    table.drain_hosts[holder.id] = holder.drain_host;
   }
 }
 
@@ -213,17 +210,17 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
 }
 
 // `services` is the answer to Capacity::request(). An operator's role may lack the right to it.
-void explain_capacity(RolloutState& state, const Snapshot& snapshot, Census& census,
+void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
                       const Result<TxnResult>& services) {
   if (!services || state.plan.keep_up.empty()) return;
   const Capacity capacity(state.plan.keep_up, snapshot.holders, *services);
   state.instances_up = capacity.instances_up();
   std::optional<RolloutRefusal> lack = capacity.obstacle_for_all();
-  for (const auto& [id, machine] : census.drain_hosts) {
-    RolloutHost& host = census.of(id);
+  for (const auto& [id, machine] : table.drain_hosts) {
+    RolloutHost& host = table.of(id);
     if (!host.holds_permit) {
       std::optional<RolloutRefusal> own = capacity.obstacle(machine);
-      if (!own) census.spared.insert(id);
+      if (!own) table.spared.insert(id);
       if (!lack) lack = std::move(own);
     }
     // A wrong --drain-host would otherwise switch keep-up off without a sign.
@@ -236,7 +233,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, Census& cen
 }
 
 // Fills in the hosts that none of the obstacles concerns.
-void find_admissible(RolloutState& state, const Snapshot& snapshot, const Census& census) {
+void find_admissible(RolloutState& state, const Snapshot& snapshot, const HostTable& table) {
   if (state.obstacles.empty()) return;
   const std::vector<std::string> canaries = canaries_due(snapshot);
   const auto passes = [&](const std::string& id, RolloutReason reason) {
@@ -247,9 +244,9 @@ void find_admissible(RolloutState& state, const Snapshot& snapshot, const Census
       case RolloutReason::soaking:
       case RolloutReason::waves_over:
       case RolloutReason::rechecking:
-        return snapshot.tally.past_first && census.begun.contains(id);
+        return snapshot.tally.past_first && table.begun.contains(id);
       case RolloutReason::keep_up:
-        return census.spared.contains(id);
+        return table.spared.contains(id);
       default:
         return false;
     }
@@ -263,7 +260,7 @@ void find_admissible(RolloutState& state, const Snapshot& snapshot, const Census
     if (may_ask && !host.held && host.note != kWaitsForZone) consider(host.id);
   }
   for (const std::string& canary : canaries) {
-    if (!census.hosts.contains(canary)) consider(canary);
+    if (!table.hosts.contains(canary)) consider(canary);
   }
 }
 
@@ -285,19 +282,19 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
     state.wave = static_cast<int>(present_wave(sizes, snapshot.tally)) + 1;
   }
-  Census census;
+  HostTable table;
   // A standing plan keeps no record of who has asked.
   if (!plan.terms.is_standing()) {
     for (const auto& [id, zone] : state.plan.hosts)
-      census.hosts[id] = {.id = id, .zone = zone, .never_asked = true};
+      table.hosts[id] = {.id = id, .zone = zone, .never_asked = true};
   }
-  take_records(census, keys, snapshot, kvs);
-  take_waiters(census, keys, kvs, windows, now_ms, plan);
-  take_holders(census, snapshot, now_ms);
-  explain_capacity(state, snapshot, census, services);
+  take_records(table, keys, snapshot, kvs);
+  take_waiters(table, keys, kvs, windows, now_ms, plan);
+  take_holders(table, snapshot, now_ms);
+  explain_capacity(state, snapshot, table, services);
   if (plan.aborted) state.obstacles = {final_refusal(keys, snapshot, {}).value()};
-  state.hosts.reserve(census.hosts.size());
-  for (auto& [id, host] : census.hosts) {
+  state.hosts.reserve(table.hosts.size());
+  for (auto& [id, host] : table.hosts) {
     state.running += host.state <= ShownState::overdue ? 1 : 0;
     state.failed += host.state == ShownState::failed ? 1 : 0;
     state.waiting += host.state == ShownState::waiting ? 1 : 0;
@@ -310,11 +307,11 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
            std::tie(other.state, other.since_ms, other.id);
   });
   explain_full_zones(state, snapshot);
-  find_admissible(state, snapshot, census);
+  find_admissible(state, snapshot, table);
   state.outcome = outcome_in(state, snapshot);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
       state.plan.fleet > 0 && windows) {
-    const std::int64_t took_ms = std::max<std::int64_t>(census.took_ms / state.done, 1);
+    const std::int64_t took_ms = std::max<std::int64_t>(table.took_ms / state.done, 1);
     state.estimated_end_ms = estimate_end(state, snapshot, *windows, took_ms, now_ms);
   }
   return state;
@@ -328,26 +325,20 @@ std::string_view name_of(RolloutState::Outcome outcome) {
   return kNames.at(static_cast<std::size_t>(outcome));
 }
 
-Result<RolloutState> Rollout::status() const {
-  if (auto good = session::check_part("the rollout's name", name_); !good) return good.error();
-  const rollout::Keys keys(name_);
-  Txn txn;
-  txn.success.emplace_back(Get{.key = keys.root, .range_end = prefix_end(keys.root)});
-  const Result<TxnResult> read = session::commit(*store_, std::move(txn));
-  if (!read) return read.error();
-  Result<rollout::Snapshot> snapshot =
-      rollout::Snapshot::read(keys, "", *read, store_->cluster_id());
-  if (!snapshot) return snapshot.error();
-  if (!snapshot->plan) return rollout::no_such_rollout(keys);
-  Txn reads;
-  rollout::Capacity::request(snapshot->plan->terms.keep_up, reads);
-  const Result<TxnResult> services = reads.success.empty()
-                                         ? Result<TxnResult>(TxnResult{})
-                                         : session::commit(*store_, std::move(reads));
-  if (!services && services.error().code != Errc::permission_denied) return services.error();
-  return rollout::state_in(keys, *std::move(snapshot),
-                           std::get<GetResult>(read->results.front()).kvs, services,
-                           store_->executor().wall_clock_ms());
+std::string_view name_of(RolloutReason reason) {
+  static constexpr std::array<std::string_view, 22> kNames{
+      "no_plan",       "not_standing",   "other_machine", "done",       "skipped",
+      "failed",        "aborted",        "stopped",       "paused",     "held",
+      "window_closed", "canaries_first", "wave_at_work",  "soaking",    "waves_over",
+      "full",          "zone_full",      "queued",        "rechecking", "keep_up",
+      "not_listed",    "no_drain_host"};
+  return kNames.at(static_cast<std::size_t>(reason));
+}
+
+std::string_view name_of(RolloutHost::State state) {
+  static constexpr std::array<std::string_view, 7> kNames{"running", "overdue", "failed", "waiting",
+                                                          "due",     "skipped", "done"};
+  return kNames.at(static_cast<std::size_t>(state));
 }
 
 }  // namespace conclave

@@ -5,11 +5,12 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/rollout/entries.h"
-#include "conclave/rollout/host_list.h"
 #include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 namespace {
+
+using session::Fields;
 
 // The plan must have been taken.
 void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
@@ -25,15 +26,15 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
     snapshot.failures_revision = kv.mod_revision;
     snapshot.failures_value = kv.value;
   } else if (kv.key == keys.ended) {
-    const session::Fields fields = fields_in(kv.value);
-    snapshot.ended_ms = number_in(fields, "ended_ms");
-    snapshot.soak_timer_ms = number_in(fields, "timer_ms");
+    const Fields fields = Fields::of(kv.value);
+    snapshot.ended_ms = fields.bounded_number("ended_ms");
+    snapshot.soak_timer_ms = fields.bounded_number("timer_ms");
     snapshot.ended_revision = kv.mod_revision;
   } else if (kv.key == keys.restored) {
-    snapshot.restored = fields_in(kv.value).text("reason");
+    snapshot.restored = Fields::of(kv.value).text("reason");
     snapshot.restored_revision = kv.mod_revision;
   } else if (kv.key == keys.deleted) {
-    snapshot.deleted_round = number_in(fields_in(kv.value), "round");
+    snapshot.deleted_round = Fields::of(kv.value).bounded_number("round");
   } else if (kv.key.starts_with(keys.rechecks)) {
     snapshot.rechecks.insert(Keys::id_in(keys.rechecks, kv.key));
   } else if (kv.key.starts_with(keys.list)) {
@@ -43,12 +44,12 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   } else if (kv.key.starts_with(keys.records)) {
     snapshot.record = Record::decode(kv.value, snapshot.round());
     snapshot.record_revision = kv.mod_revision;
-  } else if (kv.key.starts_with(keys.marks)) {
-    snapshot.latest_serial = number_in(fields_in(kv.value), "serial");
+  } else if (kv.key.starts_with(keys.serials)) {
+    snapshot.latest_serial = Fields::of(kv.value).bounded_number("serial");
   } else if (kv.key.starts_with(keys.holds)) {
     snapshot.hold = kv.value;
   } else if (kv.key.starts_with(keys.notes)) {
-    snapshot.noted_until_ms = Waiter::decode(kv.value).until_ms;
+    snapshot.noted_until_ms = session::decode_record<Waiter>(Fields::of(kv.value)).until_ms;
     snapshot.noted = true;
   } else if (kv.key.starts_with(keys.receipts)) {
     snapshot.receipt = true;
@@ -93,7 +94,7 @@ Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string
   }
   if (id.empty()) return txn;
   read(Keys::of(keys.records, id));
-  read(Keys::of(keys.marks, id));
+  read(Keys::of(keys.serials, id));
   if (!token.empty()) return txn;
   read(Keys::of(keys.holds, id));
   read(Keys::of(keys.notes, id));
@@ -138,6 +139,21 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
   snapshot.soak_timer_running = timers.is_running(keys.soak_timer);
   snapshot.restored = why_restored(snapshot);
   return snapshot;
+}
+
+// A restore may raise the store's revision, but not the revisions of its keys.
+std::optional<std::int64_t> RestoreDetector::lost_approval(const Snapshot& snapshot) {
+  if (!snapshot.plan) return std::nullopt;
+  const std::int64_t latest_change = std::max(snapshot.order_revision(), snapshot.tally_revision);
+  if ((snapshot.revision < revision_ || latest_change < latest_change_) &&
+      !CONCLAVE_PLANTED(going_back_ignored)) {
+    lost_approval_ = std::max(approval_, lost_approval_.value_or(0));
+  }
+  revision_ = snapshot.revision;
+  latest_change_ = latest_change;
+  approval_ = snapshot.plan->approval();
+  if (!snapshot.restored.empty() || approval_ > lost_approval_) lost_approval_.reset();
+  return lost_approval_;
 }
 
 }  // namespace conclave::rollout

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "conclave/rollout/entries.h"
 #include "conclave/rollout/rollout.h"
-#include "conclave/rollout/windows.h"
 #include "conclave/session/summary.h"
 
 namespace conclave {
@@ -29,101 +27,12 @@ struct RolloutRecord {
   }
 
   // Fills in the windows. Returns when one opens or closes next; 0: not soon.
-  std::int64_t find_windows(std::int64_t now_ms) {
-    const auto windows = rollout::Windows::parse(state.plan.windows, state.plan.blackouts);
-    if (!windows) return 0;
-    const rollout::Windows::Span span = windows->at(now_ms);
-    if (span.until_ms == 0) return 0;
-    if (span.open) window_closes = windows->text(span.until_ms);
-    next_window_ms = span.open ? windows->at(span.until_ms).until_ms : span.until_ms;
-    if (next_window_ms != 0) next_window = windows->text(next_window_ms);
-    return span.until_ms;
-  }
+  std::int64_t find_windows(std::int64_t now_ms);
 };
 
-// Adds what holds up a rollout that has not succeeded yet.
-inline void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout) {
-  using State = RolloutHost::State;
-  using summary::first_and_more;
-  const RolloutState& state = rollout.state;
-  if (!state.obstacles.empty()) {
-    const std::string& why = state.obstacles.front().text;
-    out.line.emplace_back("; " + why.substr(0, why.find(": ")));
-  }
-  for (const RolloutRefusal& obstacle : state.obstacles) {
-    if (obstacle.reason == RolloutReason::stopped) out.problem("stopped", obstacle.text);
-    if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);
-    if (obstacle.reason == RolloutReason::aborted) out.notice("aborted", obstacle.text);
-    if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0) {
-      out.problem("waves_over", obstacle.text);
-    }
-  }
-  const auto late = std::ranges::find(state.hosts, State::overdue, &RolloutHost::state);
-  if (late != state.hosts.end()) {
-    out.problem("overdue", first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue"),
-                late->deadline_ms);
-  }
-  const auto failed = std::ranges::find(state.hosts, State::failed, &RolloutHost::state);
-  if (failed != state.hosts.end()) {
-    out.problem("failed", first_and_more(failed->id, state.failed, "has failed", "have failed"),
-                failed->since_ms);
-  }
-  const auto uncovered = std::ranges::find(state.hosts, true, &RolloutHost::uncovered);
-  if (uncovered != state.hosts.end()) {
-    out.problem("uncovered",
-                first_and_more(uncovered->id,
-                               std::ranges::count(state.hosts, true, &RolloutHost::uncovered), "is",
-                               "are") +
-                    " exempt from --keep-up, because --drain-host matches no instance",
-                uncovered->since_ms);
-  }
-  const auto silent = std::ranges::find(state.hosts, true, &RolloutHost::never_asked);
-  if (silent != state.hosts.end()) {
-    out.notice("never_asked", first_and_more(silent->id, rollout.never_asked(), "has never asked",
-                                             "have never asked"));
-  }
-}
-
-inline summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
-  using summary::Count;
-  using Outcome = RolloutState::Outcome;
-  const RolloutState& state = rollout.state;
-  const RolloutPlan& plan = state.plan;
-  const std::string done = ": " + std::to_string(state.done) +
-                           (plan.fleet > 0 ? " of " + std::to_string(plan.fleet) : "") + " done";
-  summary::Summary out{
-      .line = {summary::Name{plan.version}, plan.is_standing() ? "standing" : done,
-               Count{state.running, "running"}, Count{state.waiting, "waiting"},
-               Count{state.failed, "failed"}, Count{state.skipped, "skipped"}},
-      .fields = {{"version", plan.version},
-                 {"outcome", std::string(name_of(state.outcome))},
-                 {"paused", state.paused},
-                 {"fleet", plan.fleet},
-                 {"done", state.done},
-                 {"running", state.running},
-                 {"waiting", state.waiting},
-                 {"failed", state.failed},
-                 {"skipped", state.skipped},
-                 {"overdue", rollout.overdue()}},
-      .gauges = {rollout.overdue(), state.outcome == Outcome::stopped ? 1 : 0, state.paused ? 1 : 0,
-                 state.failed, state.done},
-      // The estimate of the end moves with the time, and keep_up with the keys of other recipes.
-      .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
-  if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout);
-  out.changes_at(rollout.find_windows(now_ms), now_ms);
-  for (const RolloutHost& host : state.hosts) out.changes_at(host.deadline_ms, now_ms);
-  for (const RolloutRefusal& obstacle : state.obstacles) out.changes_at(obstacle.until_ms, now_ms);
-  out.state = std::move(rollout);
-  return out;
-}
-
-inline Result<summary::Summary> read_rollout_summary(Store& store, const std::string& name,
-                                                     const summary::Summary* /*earlier*/,
-                                                     std::int64_t now_ms) {
-  Result<RolloutState> state = Rollout(store, name).status();
-  if (!state) return state.error();
-  return summarize(RolloutRecord{*std::move(state)}, now_ms);
-}
+summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms);
+Result<summary::Summary> read_rollout_summary(Store& store, const std::string& name,
+                                              const summary::Summary* earlier, std::int64_t now_ms);
 
 inline constexpr summary::Gauge kRolloutGauges[] = {
     {"conclave_rollout_overdue_holders", "Hosts past their deadline."},

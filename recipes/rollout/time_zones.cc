@@ -46,7 +46,7 @@ Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_v
          " (names such as Europe/Berlin come from the package tzdata)";
 }
 
-std::string name_of_machine_zone() {
+std::string local_zone_name() {
   const Result<absl::TimeZone, std::string> own = zone_of_machine();
   if (!own) return "";
   // Abseil's name for the zone is the value of TZ, or else the path /etc/localtime.

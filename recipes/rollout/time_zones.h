@@ -13,8 +13,8 @@ namespace conclave::rollout {
 
 // "local" stands for the zone named `local_zone` or, if that is empty, for this machine's zone.
 Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone);
-// Empty if this machine's zone has no name.
-std::string name_of_machine_zone();
+// The name of this machine's time zone, such as "Europe/Berlin". Empty if it has none.
+std::string local_zone_name();
 // Whether both zones show the same time, in winter and in summer.
 bool has_same_clocks(const absl::TimeZone& one, const absl::TimeZone& other);
 // How a zone is read whose name suggests something else. Empty for a name that is clear.

@@ -3,15 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <bitset>
-#include <charconv>
 #include <optional>
 #include <span>
-#include <system_error>
 
 #include <absl/time/civil_time.h>
 #include <absl/time/time.h>
 
 #include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/time_zones.h"
@@ -109,11 +108,8 @@ std::string with_plain_dashes(std::string text) {
 }
 
 std::optional<int> small_number(std::string_view digits, std::size_t fewest, std::size_t most) {
-  unsigned value = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
-  if (error != std::errc{} || end != digits.data() + digits.size()) return std::nullopt;
   if (digits.size() < fewest || digits.size() > most) return std::nullopt;
-  return static_cast<int>(value);
+  return parse_integer<std::uint16_t>(digits);
 }
 
 std::optional<int> minute_of(std::string_view text) {
@@ -332,12 +328,8 @@ Result<Windows> Windows::parse(const std::vector<std::string>& windows,
   return Windows(calendar);
 }
 
-std::string Windows::local_zone_name() {
-  return name_of_machine_zone();
-}
-
-std::vector<std::string> Windows::doubts(const std::vector<std::string>& windows,
-                                         const std::vector<std::string>& blackouts) {
+std::vector<std::string> Windows::warnings(const std::vector<std::string>& windows,
+                                           const std::vector<std::string>& blackouts) {
   std::vector<Window> open;
   std::vector<Blackout> closed;
   if (!read_calendar_list("window", windows, window_of, {}, open) ||
@@ -354,9 +346,9 @@ std::vector<std::string> Windows::doubts(const std::vector<std::string>& windows
                               std::ranges::any_of(closed, [&](const Blackout& days) {
                                 return is_not_utc(days.zone.value_or(absl::UTCTimeZone()));
                               });
-  std::vector<std::string> doubts;
-  const auto add = [&doubts](const char* kind, const std::string& text, const std::string& how) {
-    if (!how.empty()) doubts.push_back(std::string("the ") + kind + " '" + text + "' " + how);
+  std::vector<std::string> warnings;
+  const auto add = [&warnings](const char* kind, const std::string& text, const std::string& how) {
+    if (!how.empty()) warnings.push_back(std::string("the ") + kind + " '" + text + "' " + how);
   };
   const std::string in_utc = has_other_zone ? "names no time zone, so it is read in UTC" : "";
   for (std::size_t i = 0; i < open.size(); ++i) {
@@ -370,7 +362,7 @@ std::vector<std::string> Windows::doubts(const std::vector<std::string>& windows
     const std::string& zone = closed[i].zone_name;
     add("blackout", blackouts[i], zone.empty() && open.empty() ? in_utc : reading_of_zone(zone));
   }
-  return doubts;
+  return warnings;
 }
 
 Result<void> Windows::check(const std::vector<std::string>& windows,

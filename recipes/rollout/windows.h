@@ -20,12 +20,10 @@ class Windows {
   static Result<Windows> parse(const std::vector<std::string>& windows,
                                const std::vector<std::string>& blackouts,
                                std::string_view local_zone = {});
-  // The name of this machine's time zone, such as "Europe/Berlin". Empty if it has none.
-  static std::string local_zone_name();
   // Warnings for the operator: one for each way in which a valid window or blackout could be
   // misunderstood. Each says how the text is read.
-  static std::vector<std::string> doubts(const std::vector<std::string>& windows,
-                                         const std::vector<std::string>& blackouts);
+  static std::vector<std::string> warnings(const std::vector<std::string>& windows,
+                                           const std::vector<std::string>& blackouts);
   // Also refuses a window that never opens from `now_ms` on.
   static Result<void> check(const std::vector<std::string>& windows,
                             const std::vector<std::string>& blackouts, std::int64_t now_ms);

@@ -5,7 +5,7 @@ conclave_test(rollout_sim_test
   SOURCES rare_orders_test.cc rollout_checker.cc rollout_process.cc rollout_sim_test.cc
           rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
-          ${rollout}/acquire_waiting.cc ${rollout}/capacity.cc ${rollout}/host_list.cc ${rollout}/snapshot.cc
+          ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc

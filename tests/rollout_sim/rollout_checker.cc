@@ -4,7 +4,6 @@
 #include <chrono>
 
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/host_list.h"
 
 namespace conclave::sim {
 namespace {
@@ -82,7 +81,7 @@ Instant RolloutChecker::timer_began(const std::vector<Event>& events,
   for (const Event& event : events) {
     if (event.kv.key != key || event.type != Event::Type::put) continue;
     const std::chrono::milliseconds length(
-        rollout::number_in(rollout::fields_in(event.kv.value), "length_ms"));
+        session::Fields::of(event.kv.value).bounded_number("length_ms"));
     const Instant granted = simulation_.server.store().expires_at(event.kv.lease) - length;
     return std::clamp(granted, now - kLatestArrival, now);
   }

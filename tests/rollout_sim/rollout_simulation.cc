@@ -173,7 +173,7 @@ class RolloutSimulation final : public Simulation {
     std::set<std::string> ids;
     for (const auto& [key, kv] : server.store().keys()) {
       if (key.starts_with(checker_.keys().gate) || key.starts_with(checker_.keys().zones)) {
-        ids.insert(rollout::Waiter::decode(kv.value).id);
+        ids.insert(session::decode_record<rollout::Waiter>(session::Fields::of(kv.value)).id);
       }
     }
     return ids;

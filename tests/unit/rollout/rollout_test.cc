@@ -9,6 +9,7 @@
 
 #include "conclave/rollout/entries.h"
 #include "conclave/rollout/plan_change.h"
+#include "conclave/rollout/time_zones.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/session/store_calls.h"
 
@@ -272,8 +273,8 @@ TEST_F(RolloutTest, TheStatusNamesTheHostsThatNoObstacleConcerns) {
   announce("a", "a");
   start({.version = "2", .keep_up = {{"web", 1}}});
   for (const std::string id : {"a", "b"}) {
-    apply(
-        Put{.key = keys.gate + id, .value = rollout::Waiter{.id = id, .drain_host = id}.encode()});
+    apply(Put{.key = keys.gate + id,
+              .value = session::encode_record(rollout::Waiter{.id = id, .drain_host = id})});
   }
   EXPECT_EQ(rollout.status().value().admissible, Ids{"b"});
 }
@@ -355,7 +356,7 @@ TEST_F(RolloutTest, OnlyTheNewTermsRaiseTheFormat) {
     plan.version = std::to_string(++version);
     plan.canaries = {"a"};
     start(plan);
-    return rollout::fields_in(stored(keys.plan)).text("format");
+    return session::Fields::of(stored(keys.plan)).text("format");
   };
   EXPECT_EQ(format_of({.keep_up = {{"web", 1}}}), "2");
   EXPECT_EQ(format_of({.recheck = true}), "2");
@@ -415,10 +416,11 @@ TEST(RolloutWindows, FollowBothChangesOfTheClocks) {
 
 // The zones change their clocks at midnight, by half an hour, backwards in summer, and by a day.
 TEST(RolloutWindows, SayHowADoubtfulTextIsRead) {
-  const auto doubts = [](const std::vector<std::string>& windows,
-                         const std::vector<std::string>& blackouts = {}) {
+  const auto warnings = [](const std::vector<std::string>& windows,
+                           const std::vector<std::string>& blackouts = {}) {
     std::string all;
-    for (const std::string& doubt : rollout::Windows::doubts(windows, blackouts)) all += doubt;
+    for (const std::string& warning : rollout::Windows::warnings(windows, blackouts))
+      all += warning;
     return all;
   };
   for (const auto& [window, reading] : {std::pair("9:00-5:00 UTC", "24-hour clock"),
@@ -429,15 +431,15 @@ TEST(RolloutWindows, SayHowADoubtfulTextIsRead) {
                                         {"Mon-Fri daily 02:00-05:00 UTC", "all seven days"},
                                         {"02:00-05:00 Etc/GMT+2", "as UTC-2"},
                                         {"02:00-05:00 EST", "without summer time"}}) {
-    EXPECT_NE(doubts({window}).find(reading), std::string::npos) << window;
+    EXPECT_NE(warnings({window}).find(reading), std::string::npos) << window;
   }
-  EXPECT_EQ(doubts({"Mon 02:00-05:00 Europe/Berlin", "Tue 02:00-05:00"}),
+  EXPECT_EQ(warnings({"Mon 02:00-05:00 Europe/Berlin", "Tue 02:00-05:00"}),
             "the window 'Tue 02:00-05:00' names no time zone, so it is read in UTC");
-  EXPECT_EQ(doubts({}, {"2026-12-24", "2026-12-31 Asia/Tokyo"}),
+  EXPECT_EQ(warnings({}, {"2026-12-24", "2026-12-31 Asia/Tokyo"}),
             "the blackout '2026-12-24' names no time zone, so it is read in UTC");
-  EXPECT_EQ(doubts({"Mon-Thu 02:00-05:00 Europe/Berlin", "22:00-02:00 UTC", "Fri 22:00-00:00 local",
-                    "second,last Tue 00:00-24:00 UTC"},
-                   {"2026-12-24"}),
+  EXPECT_EQ(warnings({"Mon-Thu 02:00-05:00 Europe/Berlin", "22:00-02:00 UTC",
+                      "Fri 22:00-00:00 local", "second,last Tue 00:00-24:00 UTC"},
+                     {"2026-12-24"}),
             "");
 }
 
@@ -445,7 +447,7 @@ TEST(RolloutWindows, LocalCanStandForARecordedZone) {
   const auto tokyo = rollout::Windows::parse({"09:00-10:00 local"}, {}, "Asia/Tokyo").value();
   EXPECT_TRUE(tokyo.at(0).open);
   EXPECT_EQ(tokyo.at(0).until_ms, 3'600'000);
-  const std::string own = rollout::Windows::local_zone_name();
+  const std::string own = rollout::local_zone_name();
   EXPECT_EQ(rollout::Windows::parse({"09:00-10:00 local"}, {}, own).value().text(0),
             rollout::Windows::parse({"09:00-10:00 local"}, {}).value().text(0));
 }

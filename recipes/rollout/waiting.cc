@@ -1,0 +1,56 @@
+#include "conclave/rollout/waiting.h"
+
+#include <algorithm>
+
+#include "conclave/base/bytes.h"
+#include "conclave/rollout/obstacles.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+
+// Canaries and hosts that try again go first, since those behind them may be waiting for them. So
+// does a host that is exempt from keep_up, whose repair may make room for all others. The digits of
+// a ticket sort after "-" and before the letters.
+std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
+  const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0 &&
+                      !CONCLAVE_PLANTED(canary_queues_last);
+  if (is_exempt) return canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
+  if (yields) return canary ? "2-" : "0-";
+  return canary ? "2" : (snapshot.record.begun ? "1" : "0");
+}
+
+// Older tickets sort later, so the key ahead is the next one. A host that is not in the queue looks
+// only at those who would be ahead of it.
+Get QueueTicket::request(const std::string& rank) const {
+  return {.key = key.empty() ? queue + rank : key,
+          .range_end = prefix_end(queue),
+          .limit = 2,
+          .keys_only = true};
+}
+
+QueueTicket::Place QueueTicket::place_in(const OpResult& answer) const {
+  Place place;
+  for (const KeyValue& kv : std::get<GetResult>(answer).kvs) {
+    place.taken = place.taken || kv.key == key;
+    if (kv.key != key && place.ahead.empty()) place.ahead = kv.key;
+  }
+  return place;
+}
+
+void WallClockAlarm::set(machine::Clocks clocks, std::int64_t time_ms) {
+  time_ms_ = time_ms;
+  set_at_ = clocks;
+  check_at_ = time_ms == 0 ? Instant::max() : clocks.now;
+}
+
+bool WallClockAlarm::rings(machine::Clocks clocks) {
+  constexpr std::int64_t kCheckEveryMs = 5000;
+  if (clocks.now < check_at_) return false;
+  const std::int64_t left_ms = std::min(time_ms_ - clocks.wall_ms, kCheckEveryMs);
+  const std::chrono::milliseconds by_wall(clocks.wall_ms - set_at_.wall_ms + kCheckEveryMs);
+  const bool is_due = left_ms <= 0 || by_wall < clocks.now - set_at_.now;
+  check_at_ = is_due ? Instant::max() : clocks.now + std::chrono::milliseconds(left_ms);
+  return is_due;
+}
+
+}  // namespace conclave::rollout
