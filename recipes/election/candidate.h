@@ -46,7 +46,8 @@ struct CandidateOptions {
   // and follow. It also runs beside these, but such a result decides nothing.
   std::function<Result<std::int64_t>()> read_position{};
   // The candidate does not lead while it is out of sync, or more than this below the position of
-  // the last leader. It needs read_position, and a position that only grows.
+  // the last leader. It needs read_position, and a position that only grows. While the cluster
+  // remembers no leader, the candidate first waits for one TTL, in case the store was wiped.
   std::optional<std::int64_t> max_lag{};
   // The candidate only follows.
   bool never_lead = false;

@@ -151,7 +151,7 @@ struct CandidateStatus {
   bool follow_fails = false;  // its last attempt to follow has failed
   bool never_leads = false;
   bool is_last_leader = false;  // it leads, or was the last one to be promoted
-  // It is ready to lead, but waits for a better candidate. `hindrance` names that candidate.
+  // It is ready to lead, but waits for a better candidate. `hindrance` says for which.
   bool waits_for_better = false;
   // It is healthy, but its maximum lag keeps it from leading.
   bool held_by_max_lag = false;

@@ -58,6 +58,10 @@ struct PlantedBugs {
   bool never_lead_leads = false;
   // Nothing is written back to a store that was wiped or restored.
   bool trusts_wiped_store = false;
+  // Under a maximum lag, a candidate leads at once if the store remembers no term.
+  bool trusts_empty_store = false;
+  // A leader that was chosen in a wiped store goes on, although it was too far behind.
+  bool stale_leader_stays = false;
   // A new process overlooks that its predecessor's term has no finished demotion.
   bool forgets_predecessors_term = false;
   // A candidate is promoted during a pause.

@@ -21,6 +21,11 @@ class OnConclaved(Candidates):
         self.at(value, position)
         return self.stand(value, "--priority-from", f"cat {value}", "--check-interval", "200ms", "--max-lag", 10, *flags)
 
+    def choose_first_leader(self) -> None:
+        """Under --max-lag, a new election would wait for one TTL."""
+        self.finding("no_leader", "the cluster remembers no leader")
+        self.do("elect", "db", "--hand-over", A)
+
     def shown(self, *words: str) -> dict[str, Any]:
         return cast(dict[str, Any], json.loads(self.ask(*words, "-w", "json").stdout))
 
@@ -30,6 +35,7 @@ class OnConclaved(Candidates):
 
     def test_a_replica_that_lags_leads_only_by_force(self) -> None:
         leader = self.replica(A, 1000)
+        self.choose_first_leader()
         self.serves("db", A)
         self.replica(B, 700)
         self.replica(C, 1000, "--never-lead")
@@ -53,6 +59,7 @@ class OnConclaved(Candidates):
 
     def test_step_down_and_history(self) -> None:
         self.replica(A, 1000)
+        self.choose_first_leader()
         self.serves("db", A)
         self.touch(f"{C}.follow.fails")
         self.replica(C, 2000)
@@ -112,6 +119,8 @@ class OnConclaved(Candidates):
         """Kills A's process with its guardians. Returns the lease of its key, which outlasts the test."""
         self.ttl = 600
         leader = self.stand(A, *flags)
+        if "--max-lag" in flags:
+            self.choose_first_leader()
         self.serves("db", A)
         lease = self.output("get", "db/", "--prefix", "--keys-only").removeprefix("db/").split("+")[0]
         processes = family(leader.pid)

@@ -30,8 +30,9 @@ void FailoverChecker::on_order(const Replica& replica, const Order& order) {
   if (is_paused_ && demotes && &replica == paused_leader_) {
     return simulation_.fail(who + " is demoted in a pause");
   }
+  const auto recorded = recorded_.find(election::term_id(replica.promoted_on));
   const bool is_leftover = !replica.promoted_on.empty() && replica.promoted_on != order.key &&
-                           recorded_.contains(election::term_id(replica.promoted_on));
+                           recorded != recorded_.end() && recorded->second <= now();
   if (is_leftover && (leads || order.kind == Order::Kind::follow)) {
     return simulation_.fail(who + " goes on without its predecessor's demotion");
   }
@@ -115,6 +116,8 @@ void FailoverChecker::on_restore() {
   was_restored_ = true;
   paused_fence_.reset();
   snapshot_ = {};
+  // A new process cannot know of these terms until they have been written back.
+  recorded_.clear();
   memory_changed_at_ = now();
   // The last position may not have reached the followers.
   mark_ -= 20;
@@ -128,7 +131,10 @@ void FailoverChecker::check() {
   }
   const election::Snapshot before = std::exchange(snapshot_, snapshot_of(keys_, server_.store()));
   if (snapshot_.memory_revision != before.memory_revision) memory_changed_at_ = now();
-  for (const election::Term& term : snapshot_.memory.terms) recorded_.insert(term.id);
+  // A write-back needs a moment to reach a process that is already running.
+  const Instant known_at = was_restored_ ? now() + 50ms : now();
+  for (const election::Term& term : snapshot_.memory.terms)
+    recorded_.try_emplace(term.id, known_at);
   for (const auto& [key, kv] : server_.store().keys()) opened_at_.try_emplace(kv.lease, now());
   for (const Place& place : snapshot_.queue) queued_at_.try_emplace(place.kv.key, now());
   if (snapshot_.given && given_.try_emplace(snapshot_.given->key, *snapshot_.given).second) {

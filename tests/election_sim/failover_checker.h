@@ -50,7 +50,7 @@ class FailoverChecker {
   election::Snapshot snapshot_;
   Instant memory_changed_at_{};
   std::set<std::string> led_;                      // keys
-  std::set<election::TermId> recorded_;            // the store has had these terms
+  std::map<election::TermId, Instant> recorded_;   // from when a process must know these terms
   std::map<LeaseId, Instant> opened_at_;           // when a session's first key came
   std::map<std::string, Instant> queued_at_;       // by key
   std::map<const Replica*, Instant> last_queued_;  // the last time that it had a key

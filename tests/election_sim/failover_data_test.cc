@@ -1,5 +1,6 @@
 // Directed cases in which what the election knows of a replica's data is out of date.
 
+#include <algorithm>
 #include <cstdint>
 
 #include <gtest/gtest.h>
@@ -75,6 +76,85 @@ TEST(FailoverSimulation, AnAbandonedPositionDoesNotBecomeTheMarkOfAForcedLeader)
     return simulation.report;
   };
   expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "too high"}});
+}
+
+// HoldsUnderFaults has this incident too, but on few of its seeds.
+TEST(FailoverSimulation, HoldsWhenTheStoreIsLostAndCandidatesCrash) {
+  const auto [first, last] = seeds(40);
+  const SeedRun run = [traces = first == last](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, traces);
+    simulation.limit_lag(seed % 2 == 0 ? 0 : 15);
+    simulation.limit_to({Incident::stall, Incident::illness, Incident::step_down,
+                         Incident::maintenance, Incident::loss_with_crashes,
+                         Incident::loss_with_crashes, Incident::loss_with_crashes});
+    return simulation.run(true);
+  };
+  expect_no_violation(40, run, {"stores lost with crashes"});
+  if (first == last) return;
+  expect_bugs_found(40, run, {{PLANTED_BUG(election, trusts_empty_store), "leads although"}});
+}
+
+TEST(FailoverSimulation, ANewElectionWaitsOneTtlUnlessAnOperatorChooses) {
+  for (const bool is_chosen : {false, true}) {
+    FailoverSimulation simulation(1, false);
+    simulation.start_calm(15, 1s);
+    EXPECT_EQ(simulation.leader(), nullptr);
+    ASSERT_EQ(simulation.snapshot().ineligible.size(), 3U);
+    for (const election::Entry& entry : simulation.snapshot().ineligible) {
+      EXPECT_TRUE(entry.hindrance.ends_with(election::kUnknownCandidate)) << entry.hindrance;
+    }
+    const Replica& last = simulation.replicas().back();
+    if (is_chosen) simulation.hand_over_to(last);
+    simulation.advance(is_chosen ? 500ms : last.config.ttl - 500ms);
+    ASSERT_NE(simulation.leader(), nullptr);
+    EXPECT_TRUE(!is_chosen || simulation.leader() == &last);
+  }
+}
+
+// The store is wiped, and a new process of one follower is alone with it for more than a TTL.
+Replica& elect_in_wiped_store(FailoverSimulation& simulation, bool is_stale) {
+  simulation.start_calm(15);
+  simulation.stop_checking();
+  Replica& chosen = simulation.replica_at(1);
+  if (is_stale) chosen.source = nullptr;
+  simulation.advance(10s);
+  for (Replica& replica : simulation.replicas()) {
+    &replica == &chosen ? replica.process->kill() : replica.process->client().cut_off(6s);
+    replica.starts_at = {};
+  }
+  simulation.wipe();
+  simulation.advance(5s);
+  EXPECT_EQ(simulation.leader(), &chosen);
+  simulation.advance(10s);
+  return chosen;
+}
+
+TEST(FailoverSimulation, AStaleLeaderOfAWipedStoreStepsDownAndAnOperatorChooses) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    const Replica& stale = elect_in_wiped_store(simulation, true);
+    if (simulation.leader() != nullptr) {
+      simulation.fail("somebody leads");
+      return simulation.report;
+    }
+    for (const Replica& replica : simulation.replicas()) EXPECT_NE(replica.source, &stale);
+    Replica& best = *std::ranges::max_element(simulation.replicas(), {}, &Replica::position);
+    simulation.force_to_lead(best);
+    simulation.advance(2s);
+    EXPECT_EQ(simulation.leader(), &best);
+    EXPECT_EQ(stale.source, &best);
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, stale_leader_stays), "somebody leads"}});
+}
+
+TEST(FailoverSimulation, AnUpToDateLeaderOfAWipedStoreStays) {
+  FailoverSimulation simulation(1, false);
+  const Replica& chosen = elect_in_wiped_store(simulation, false);
+  EXPECT_EQ(simulation.leader(), &chosen);
+  for (const Replica& replica : simulation.replicas()) {
+    EXPECT_EQ(replica.source, &replica == &chosen ? nullptr : &chosen);
+  }
 }
 
 }  // namespace

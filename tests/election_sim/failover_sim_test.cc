@@ -22,7 +22,7 @@ TEST(FailoverSimulation, HoldsUnderFaults) {
       200, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
       {"terms", "terms resumed", "terms forced", "hand-overs", "hand-overs cancelled for lag",
        "preemptions", "leftovers demoted", "pauses", "keys taken back", "pauses ended by force",
-       "stores lost", "stores lost in a pause"});
+       "stores lost", "stores lost in a pause", "stores lost with crashes"});
 }
 
 // Each hook and each reading takes up to 80 ms of simulated time, and a TTL is at least 2 s.
@@ -162,12 +162,12 @@ TEST(FailoverSimulation, OneLeaderRemainsIfAnotherIsElectedBeforeAPauseIsWritten
     simulation.advance(1s);
     Replica* paused = simulation.leader();
     for (Replica& replica : simulation.replicas()) {
-      &replica == paused ? replica.process->client().cut_off(3s) : replica.process->kill();
+      &replica == paused ? replica.process->client().cut_off(6s) : replica.process->kill();
       replica.starts_at = {};
     }
     simulation.wipe();
     if (is_foreign) simulation.add_foreigner(60s);
-    simulation.advance(2s);
+    simulation.advance(5s);
     const auto writers = [&] {
       return std::ranges::count(simulation.replicas(), true, &Replica::takes_writes);
     };
@@ -393,6 +393,8 @@ TEST(FailoverSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(runner, keeps_deadline_in_pause), "demoted in a pause"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::wipe}),
                     {{PLANTED_BUG(election, trusts_wiped_store), "in a pause"}});
+  expect_bugs_found(200, under({Incident::stall, Incident::loss_with_crashes}),
+                    {{PLANTED_BUG(election, trusts_empty_store), "leads although"}});
 }
 
 }  // namespace

@@ -27,8 +27,8 @@ enum class Incident : std::uint8_t {
   hand_over,
   step_down,
   maintenance,
-  // The next four can make every running candidate miss a change, and so are not mixed with the
-  // loss of the store, after which only those candidates know the past.
+  // The next four can make every running candidate miss a change, and so are not mixed freely with
+  // the loss of the store, after which only those candidates know the past.
   quit,
   kill,
   cold_start,
@@ -37,13 +37,15 @@ enum class Incident : std::uint8_t {
   full,
   wipe,
   restore,
+  // One of these two, together with new processes that reach the store before the running ones.
+  loss_with_crashes,
 };
 
 // Replicas of a database with candidates that the cluster remembers, under faults and operators.
 // ElectionSimulation checks that there is one leader; this checks that it is the right one.
 class FailoverSimulation final : public Simulation {
  public:
-  FailoverSimulation(std::uint64_t seed, bool trace)
+  FailoverSimulation(std::uint64_t seed, bool trace, int replicas = 3)
       : Simulation(seed), smooth_(world.chance(2, 3)), checker_(*this, replicas_, smooth_) {
     if (trace) server.on_change = [this](const auto& events) { print_events(world, events); };
     if (!smooth_) weather_ = draw_weather(world);
@@ -52,7 +54,7 @@ class FailoverSimulation final : public Simulation {
     };
     faults_ = {perhaps(30), perhaps(40), perhaps(90), perhaps(40)};
     const bool loses_store = smooth_ && world.chance(1, 4);
-    for (int number = 0; number <= static_cast<int>(Incident::restore); ++number) {
+    for (int number = 0; number <= static_cast<int>(Incident::loss_with_crashes); ++number) {
       const auto kind = static_cast<Incident>(number);
       const bool fits = loses_store ? kind < Incident::quit || kind >= Incident::wipe
                                     : kind < (smooth_ ? Incident::full : Incident::wipe);
@@ -62,7 +64,7 @@ class FailoverSimulation final : public Simulation {
         world.chance(1, 2) ? election::Rank(world.chance(1, 2) ? 0 : 15) : std::nullopt;
     const bool preempts = world.chance(1, 3);
     const Duration ttl = world.between(2s, 4s);
-    for (int i = 0; i < 3; ++i) {
+    for (int i = 0; i < replicas; ++i) {
       const std::string host = "host-" + std::to_string(i);
       const auto tells_absence = [knows = world.chance(1, 2)](std::int64_t) { return knows; };
       replicas_.push_back({.config = {.name = kElectionName,
@@ -117,9 +119,13 @@ class FailoverSimulation final : public Simulation {
     weather_ = {};
   }
 
+  void limit_lag(std::int64_t max_lag) {
+    for (Replica& replica : replicas_) replica.config.max_lag = max_lag;
+  }
+
   // The rest is for tests that cause each event themselves. This one starts an election without
-  // faults, and returns when the candidates' first TTL is over.
-  void start_calm(election::Rank max_lag) {
+  // faults, and by default returns when the candidates' first TTL is over.
+  void start_calm(election::Rank max_lag, Duration length = 6s) {
     faults_ = {};
     weather_ = {};
     for (Replica& replica : replicas_) {
@@ -127,7 +133,7 @@ class FailoverSimulation final : public Simulation {
       replica.config.preempts = replica.config.never_leads = false;
     }
     tend_replicas();
-    advance(6s);
+    advance(length);
   }
   Replica* leader() {
     const auto found = std::ranges::find(replicas_, true, &Replica::takes_writes);
@@ -160,7 +166,7 @@ class FailoverSimulation final : public Simulation {
         [](const Result<HandOver>&) {});
   }
   Replica& replica_at(std::size_t place) {
-    return replicas_.at(static_cast<std::size_t>(snapshot().queue.at(place).kv.value.back() - '0'));
+    return replica_named(snapshot().queue.at(place).kv.value);
   }
   void remember_absentee(const std::string& name) {
     const election::Entry record{.process = {.label = name, .host = name}, .candidate = name};
@@ -184,6 +190,10 @@ class FailoverSimulation final : public Simulation {
 
  private:
   void check() override { checker_.check(); }
+
+  Replica& replica_named(const std::string& value) {
+    return replicas_.at(std::stoul(value.substr(value.find('-') + 1)));
+  }
 
   bool is_calm() const {
     return !in_maintenance_ && checker_.snapshot().acting_leader() != nullptr &&
@@ -209,7 +219,7 @@ class FailoverSimulation final : public Simulation {
   void start(Replica& replica) {
     const auto find = [this](const std::string& value) {
       // Nobody can follow a foreigner, whose place the first replica takes here.
-      return &replicas_.at(value == "foreign" ? 0 : static_cast<std::size_t>(value.back() - '0'));
+      return &(value == "foreign" ? replicas_.front() : replica_named(value));
     };
     processes_.push_back(std::make_unique<ReplicaProcess>(
         server, weather_, replica,
@@ -270,21 +280,41 @@ class FailoverSimulation final : public Simulation {
         return fill_store(server, world.between(50ms, 5s));
       case Incident::wipe:
       case Incident::restore:
-        return lose_store(incident == Incident::wipe);
+        lose_store(incident == Incident::wipe);
+        return;
+      case Incident::loss_with_crashes:
+        return lose_store_and_crash(any_of(replicas_));
     }
   }
 
-  void lose_store(bool is_wiped) {
+  // Only a maximum lag promises anything here, and only if `survivor` is back within a TTL.
+  void lose_store_and_crash(Replica& survivor) {
+    // A backup from before a pause would show the leader's new process a term to be demoted.
+    const bool is_wiped = in_maintenance_ || world.chance(2, 3);
+    if (!survivor.config.max_lag || !is_store_settled() || !lose_store(is_wiped)) return;
+    count("stores lost with crashes");
+    for (Replica& replica : replicas_) {
+      if (&replica == &survivor || world.chance(1, 3)) {
+        replica.process->client().cut_off(world.between(1ms, replica.config.ttl / 2));
+      } else {
+        replica.process->kill();
+        replica.starts_at = world.now() + world.between(0ms, 500ms);
+      }
+    }
+  }
+
+  bool lose_store(bool is_wiped) {
     if (!is_wiped && !backup) {
       backup = server.store();
-      return;
+      return false;
     }
-    if (checker_.quiet_for() < 1s || operations_ > 0) return;
+    if (checker_.quiet_for() < 1s || operations_ > 0) return false;
     count(checker_.snapshot().memory.pause ? "stores lost in a pause" : "stores lost");
     checker_.on_restore();
     is_wiped ? wipe_store(server, false)
              : restore_store(server, std::exchange(backup, std::nullopt).value(), false);
     lost_store_at_ = world.now();
+    return true;
   }
 
   void pause() {

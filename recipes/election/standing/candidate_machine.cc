@@ -163,6 +163,8 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (context_.config.remembers && paused != nullptr && paused->id != memory_.own_term()) {
     return StopReason::lost;
   }
+  const Term* own = memory_.view().find(memory_.own_term());
+  if (own != nullptr && own->is_disputed) return StopReason::lost;
   if (!moment.session_valid() ||
       context_.is_due(moment.now, moment.valid_until - context_.config.stop_margin)) {
     return StopReason::out_of_time;

@@ -25,6 +25,7 @@ bool CandidateMemory::update(session::Moment moment) {
   has_changed_ = false;
   Memory view = snapshot->memory;
   went_back_ = context_.config.remembers && view.merge(view_);
+  if (const Rank& max_lag = context_.config.max_lag) view.find_disputes(snapshot->memory, *max_lag);
   std::map<std::string, Entry> records = snapshot->records;
   if (went_back_) {
     for (auto& [candidate, record] : records_) records[candidate] = std::move(record);
@@ -36,9 +37,12 @@ bool CandidateMemory::update(session::Moment moment) {
   }
   records_ = std::move(records);
   view_ = snapshot->observe(std::move(view), moment.wall_clock_ms);
-  if (!std::exchange(has_read_, true)) inherit_term();
+  inherit_term(moment.wall_clock_ms);
   if (Term* own = view_.find(own_term_)) {
-    if (!is_inherited_ && (!reason_.empty() || !own->has_ended())) own->reason = reason_;
+    // Memory::merge() prefers any other reason to "lost". If this process insisted on "lost", the
+    // candidates would overwrite each other for ever.
+    const bool is_vague = reason_.empty() || reason_ == kTermLost;
+    if (!is_inherited_ && (!is_vague || !own->has_ended())) own->reason = reason_;
     if (own->has_ended() && is_demoted_) own->demoted = true;
     // The process that led may have been alive after all.
     if (own->demoted && is_inherited_) owes_demotion_ = false;
@@ -49,17 +53,29 @@ bool CandidateMemory::update(session::Moment moment) {
   return true;
 }
 
-void CandidateMemory::inherit_term() {
-  if (!context_.config.remembers) return;
+void CandidateMemory::on_session_changed() {
+  revision_.reset();
+  request_ = 0;
+}
+
+void CandidateMemory::inherit_term(std::int64_t now_ms) {
+  const bool is_first_read = !first_read_ms_;
+  if (is_first_read) first_read_ms_ = now_ms;
+  if (!context_.config.remembers || (own_term_ != 0 && !is_inherited_)) return;
   const Term* last = view_.last_of(context_.candidate);
-  if (last == nullptr || last->demoted) return;
+  if (last == nullptr || last->demoted || last->id == own_term_) return;
+  if (!is_first_read) {
+    // A predecessor's term can come late, when it is written back to a wiped or restored store.
+    if (last->began_ms >= first_read_ms_) return;
+    is_demoted_ = false;
+  }
   own_term_ = last->id;
   is_inherited_ = true;
   owes_demotion_ = !is_demoted_ && !CONCLAVE_PLANTED(forgets_predecessors_term);
 }
 
 void CandidateMemory::begin_term(session::Moment moment, const std::string& key, Fence fence,
-                                 Rank position) {
+                                 Rank position, bool is_forced) {
   const CandidateConfig& config = context_.config;
   if (!config.remembers) return;
   const TermId id = term_id(key, fence);
@@ -77,6 +93,7 @@ void CandidateMemory::begin_term(session::Moment moment, const std::string& key,
   term.fence = fence;
   term.began_ms = moment.wall_clock_ms;
   term.position = position;
+  if (!is_forced) term.chosen_at = position;
 }
 
 void CandidateMemory::on_promoted() {

@@ -26,11 +26,12 @@ class CandidateMemory {
   void write_if_due(Instant now);
   // Ignores the answers to requests of others.
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  // The next session may be with another store.
-  void on_session_changed() { revision_.reset(); }
+  // The next session may be with another store, whose repair must not wait for a lost write.
+  void on_session_changed();
 
   // The candidate's own term. It begins again after a pause or a cancelled hand-over.
-  void begin_term(session::Moment moment, const std::string& key, Fence fence, Rank position);
+  void begin_term(session::Moment moment, const std::string& key, Fence fence, Rank position,
+                  bool is_forced);
   void on_promoted();
   // The first reason counts.
   void on_stopping(std::string reason);
@@ -42,7 +43,7 @@ class CandidateMemory {
   const Memory& view() const { return view_; }
   // What the cluster remembers of each candidate, by its id.
   const std::map<std::string, Entry>& records() const { return records_; }
-  bool has_read() const { return has_read_; }
+  bool has_read() const { return first_read_ms_.has_value(); }
   // Whether view() includes a snapshot of the present session.
   bool is_current() const { return revision_.has_value(); }
   // Whether the store has all of view(), as of the newest snapshot.
@@ -55,16 +56,16 @@ class CandidateMemory {
   bool has_unrecorded_demotion() const;
 
  private:
-  void inherit_term();
+  void inherit_term(std::int64_t now_ms);
   void add_repairs(Instant now, const Snapshot& snapshot, Txn& txn);
   void add_pruning(const Snapshot& snapshot, Txn& txn) const;
 
   CandidateContext& context_;
   Memory view_;
   std::map<std::string, Entry> records_;
-  bool has_read_ = false;                 // never reset
-  std::optional<std::int64_t> revision_;  // of the snapshot in `view_`
-  bool has_changed_ = false;              // the own term has, since update()
+  std::optional<std::int64_t> first_read_ms_;  // on the wall clock; never reset
+  std::optional<std::int64_t> revision_;       // of the snapshot in `view_`
+  bool has_changed_ = false;                   // the own term has, since update()
   bool is_stored_ = true;
   bool went_back_ = false;
 

@@ -108,6 +108,10 @@ void CandidateMerit::note_terms() {
     if (!facts_.position) facts_.position = earlier.position;
   }
   const Term* last = view.last_promoted();
+  // The record may have been written back to the store after this process had looked for it.
+  if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
+    facts_.synced = last->id;
+  }
   if (last == nullptr) facts_.synced = kBeforeAnyTerm;
   if (last != nullptr) facts_.seen = last->id;
 
@@ -194,9 +198,11 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
   facts_.is_new = config.changing && !config.only_if_free &&
                   !(first_ttl_ends_ && context_.is_due(now, *first_ttl_ends_));
 
+  const Term* last = view.last_promoted();
   const Mark* invitation = snapshot.invitation_for(situation.entry_key);
   if (config.max_lag &&
       (invitation == nullptr || !invitation->force || CONCLAVE_PLANTED(ignores_force))) {
+    if (last != nullptr && last->is_disputed) return std::string(kDisputed);
     if (!is_in_sync(view, entry())) return std::string(kOutOfSync);
     if (is_unread_) return std::string(kNoPosition);
     if (is_behind_) return std::string(kBehind);
@@ -213,7 +219,12 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
   }
   const Entry* better =
       better_absentee(snapshot, view, memory_.records(), entry(), config.max_lag || has_moved_);
-  return better == nullptr ? "" : std::string(kWaitingFor) + better->process.label;
+  if (better != nullptr) return std::string(kWaitingFor) + better->process.label;
+  // A new election looks like one whose store was wiped, until a running candidate writes back.
+  if (config.max_lag && last == nullptr && !CONCLAVE_PLANTED(trusts_empty_store)) {
+    return std::string(kWaitingFor).append(kUnknownCandidate);
+  }
+  return {};
 }
 
 }  // namespace conclave::election

@@ -180,6 +180,11 @@ bool CandidatePlace::decide(session::Moment moment) {
       if (context_.reader.snapshot() != nullptr) leave();
       return false;
     }
+    // Later terms have been written back to the store, so the choice has to be made again.
+    if (is_recording_ && memory_.view().terms.back().id != memory_.own_term()) {
+      leave();
+      return false;
+    }
     const bool chooses = !resumes && !is_recording_;
     if (chooses && waits_for_others(moment.now, *snapshot)) return false;
     // A service that a pause has left promoted has to be demoted in a term before it hands over.
@@ -198,7 +203,8 @@ bool CandidatePlace::decide(session::Moment moment) {
     context_.is_due(moment.now, moment.now + kPauseAfterLoss);
     return false;
   }
-  memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? merit_.position() : Rank());
+  memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? merit_.position() : Rank(),
+                     given.force);
   // Under a maximum lag the next choice depends on this term, so it is stored before it begins.
   is_recording_ = !resumes && context_.config.max_lag && !memory_.is_stored();
   if (is_recording_) return false;

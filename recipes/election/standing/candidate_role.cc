@@ -203,8 +203,8 @@ void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
   const Place* leader = snapshot.acting_leader();
   // A backup may bring back the key of a leader whose term is long over.
   const Term* term = leader != nullptr ? memory.find(leader->term()) : nullptr;
-  if (config.remembers && (memory.pause || (term != nullptr && term->has_ended())))
-    leader = nullptr;
+  const bool is_void = term != nullptr && (term->has_ended() || term->is_disputed);
+  if (config.remembers && (memory.pause || is_void)) leader = nullptr;
   // The key of its own last session, or of the process that ran here before it, is no leader.
   const bool is_self = leader != nullptr && leader->kv.value == config.value &&
                        (leader->kv.key == own_key ||

@@ -165,7 +165,8 @@ bool Entry::waits_for_better() const {
 }
 
 bool Entry::is_held_by_max_lag() const {
-  return hindrance == kOutOfSync || hindrance == kBehind || hindrance == kNoPosition;
+  return hindrance == kOutOfSync || hindrance == kBehind || hindrance == kNoPosition ||
+         hindrance == kDisputed;
 }
 
 Mark Mark::given() const {

@@ -109,7 +109,13 @@ struct Entry {
 inline constexpr std::string_view kOutOfSync = "it is not in sync with the last leader";
 inline constexpr std::string_view kBehind = "it lags too far behind the last leader";
 inline constexpr std::string_view kNoPosition = "its position cannot be read";
+inline constexpr std::string_view kDisputed =
+    "the last leader was chosen in a wiped or restored store and lacked data, so only --force can "
+    "choose the next";
 inline constexpr std::string_view kWaitingFor = "it waits for a better candidate: ";
+// Follows kWaitingFor in the place of a candidate's value.
+inline constexpr std::string_view kUnknownCandidate =
+    "the cluster remembers no leader, so for one TTL it allows for a wiped store";
 inline constexpr std::string_view kNeverLeads = "it never leads";
 inline constexpr std::string_view kPaused = "the election is paused";
 

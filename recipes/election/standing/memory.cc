@@ -23,6 +23,7 @@ std::string term_prefix(std::size_t index) {
 void add_knowledge(Term& term, const Term& known) {
   term.promoted = term.promoted || known.promoted;
   term.demoted = term.demoted || known.demoted;
+  term.is_disputed = term.is_disputed || known.is_disputed;
   term.position = std::max(term.position, known.position);
   if (!known.has_ended()) return;
   if (!term.has_ended()) term.ended_ms = known.ended_ms;
@@ -71,6 +72,8 @@ Put Memory::put(const std::string& key) const {
     if (term.promoted) fields.set(prefix + "promoted", 1);
     if (term.demoted) fields.set(prefix + "demoted", 1);
     if (term.position) fields.set(prefix + "position", *term.position);
+    if (term.chosen_at) fields.set(prefix + "chosen_at", *term.chosen_at);
+    if (term.is_disputed) fields.set(prefix + "disputed", 1);
   }
   return {.key = key, .value = fields.encode()};
 }
@@ -101,6 +104,8 @@ Memory Memory::decode(std::string_view value) {
     term.promoted = fields.has(prefix + "promoted");
     term.demoted = fields.has(prefix + "demoted");
     if (fields.has(prefix + "position")) term.position = fields.number(prefix + "position");
+    if (fields.has(prefix + "chosen_at")) term.chosen_at = fields.number(prefix + "chosen_at");
+    term.is_disputed = fields.has(prefix + "disputed");
   }
   return memory;
 }
@@ -185,6 +190,25 @@ bool Memory::merge(const Memory& known) {
   return went_back;
 }
 
+void Memory::find_disputes(const Memory& stored, std::int64_t max_lag) {
+  const auto is_stored = [&](const Term& term) { return stored.find(term.id) != nullptr; };
+  const auto lost = std::find_if(terms.rbegin(), terms.rend(), [&](const Term& term) {
+    return term.promoted && term.position && !is_stored(term);
+  });
+  if (lost == terms.rend() || CONCLAVE_PLANTED(stale_leader_stays)) return;
+  // A full list lacks its oldest terms because it was trimmed.
+  if (stored.terms.size() >= kTermsMax && std::none_of(lost, terms.rend(), is_stored)) return;
+  bool is_behind = false;
+  for (auto term = lost.base(); term != terms.end(); ++term) {
+    if (term->has_ended() && !term->promoted) continue;
+    if (!term->chosen_at) return;
+    is_behind =
+        is_behind || lag_of(term->chosen_at.value_or(0), lost->position.value_or(0)) > max_lag;
+    if (!is_behind) return;
+    term->is_disputed = true;
+  }
+}
+
 void Memory::trim() {
   if (terms.size() <= kTermsMax) return;
   std::vector<Term> kept;
@@ -202,7 +226,8 @@ void Memory::trim() {
 
 bool Memory::is_stored_as(const Memory& stored) const {
   const auto facts = [](const Term& term) {
-    return std::tie(term.id, term.fence, term.ended_ms, term.reason, term.promoted, term.demoted);
+    return std::tie(term.id, term.fence, term.ended_ms, term.reason, term.promoted, term.demoted,
+                    term.is_disputed);
   };
   const auto is_same = [&](const Term& one, const Term& other) {
     return facts(one) == facts(other) && (!one.has_ended() || one.position == other.position);

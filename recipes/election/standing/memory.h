@@ -29,6 +29,10 @@ inline constexpr std::size_t kLabelBytesMax = 200;
 struct Term : TermRecord {
   TermId id = 0;
   std::string candidate{};  // empty: the leader does not record its own terms
+  // The leader's position when it was chosen under a maximum lag, unless it was forced.
+  std::optional<std::int64_t> chosen_at{};
+  // The leader was chosen while the store had lost earlier terms, and was too far behind them.
+  bool is_disputed = false;
 
   bool has_ended() const { return ended_ms != 0; }
 };
@@ -76,6 +80,9 @@ struct Memory {
 
   // Adds what a candidate has `known` before it read this. Returns whether the store has gone back.
   bool merge(const Memory& known);
+  // After merge() has added terms that `stored` lacks, marks the later ones as disputed if the
+  // first of those began more than `max_lag` behind.
+  void find_disputes(const Memory& stored, std::int64_t max_lag);
   // Drops old terms, but none that a rule still needs.
   void trim();
   // Whether `stored` says the same. The position of a running term does not count, because it

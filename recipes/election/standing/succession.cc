@@ -110,6 +110,8 @@ bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry&
   const TermId ended = memory.vacant_after();
   const Term* last = memory.last_promoted();
   const auto is_unheard = [&](const Entry& entry) {
+    // It knows of a term that the store has lost, and is about to write that term back.
+    if (own.max_lag && entry.seen != 0 && memory.find(entry.seen) == nullptr) return true;
     if (!own.max_lag || !entry.max_lag || ended == 0 || entry.read_after == ended) return false;
     // The last leader's final position raises the mark, even if that leader is not coming back.
     const bool has_led = last != nullptr && last->candidate == entry.candidate;

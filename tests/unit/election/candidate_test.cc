@@ -157,8 +157,12 @@ TEST_F(CandidateTest, AFailingOrBusyFollowerRanksBehindAndIsAProblem) {
 TEST_F(CandidateTest, ACandidateThatLagsLeadsOnlyOnceItHasCaughtUp) {
   std::atomic<std::int64_t> position = 95;
   EXPECT_FALSE(Candidate::start(store_, "db", "a", {.max_lag = 10}));
-  Candidate a =
-      stand("a", {.read_position = []() -> Result<std::int64_t> { return 100; }, .max_lag = 10});
+  Candidate a = Candidate::start(
+                    store_, "db", "a",
+                    {.read_position = []() -> Result<std::int64_t> { return 100; }, .max_lag = 10})
+                    .value();
+  // A new election would wait for one TTL.
+  ASSERT_TRUE(wait_until([&] { return Election::hand_over(store_, "db", "a").has_value(); }));
   ASSERT_TRUE(comes_to_lead(a));
   const Candidate b = stand(
       "b",
