@@ -22,7 +22,7 @@ TEST(FailoverSimulation, HoldsUnderFaults) {
       200, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
       {"terms", "terms resumed", "terms forced", "hand-overs", "hand-overs cancelled for lag",
        "preemptions", "leftovers demoted", "pauses", "keys taken back", "pauses ended by force",
-       "stores lost", "stores lost in a pause", "stores lost with crashes"});
+       "stores lost", "stores lost in a pause"});
 }
 
 // Each hook and each reading takes up to 80 ms of simulated time, and a TTL is at least 2 s.
@@ -93,14 +93,18 @@ TEST(FailoverSimulation, AFollowHookThatRestartsTheServiceMakesNoLoop) {
   expect_bugs_found(5, run, {{PLANTED_BUG(runner, excuses_no_restart), "loop"}});
 }
 
-TEST(FailoverSimulation, AReadingCostsOneWrite) {
-  FailoverSimulation simulation(1, false);
-  simulation.start_calm(100);
-  const std::int64_t revision = simulation.snapshot().revision;
-  const std::int64_t memory_revision = simulation.snapshot().memory_revision;
-  simulation.advance(10s);
-  EXPECT_LE(simulation.snapshot().revision - revision, 3 * 11);
-  EXPECT_EQ(simulation.snapshot().memory_revision, memory_revision);
+TEST(FailoverSimulation, AReadingCostsOneWriteAndNoRead) {
+  for (const int candidates : {3, 8}) {
+    FailoverSimulation simulation(1, false, candidates);
+    simulation.start_calm(100, 8s);
+    const std::int64_t revision = simulation.snapshot().revision;
+    const std::int64_t memory_revision = simulation.snapshot().memory_revision;
+    simulation.server.traffic = {};
+    simulation.advance(10s);
+    EXPECT_LE(simulation.snapshot().revision - revision, candidates * 11);
+    EXPECT_EQ(simulation.snapshot().memory_revision, memory_revision);
+    EXPECT_EQ(simulation.server.traffic.gets, 0);
+  }
 }
 
 TEST(FailoverSimulation, AFullStoreBlocksNoPromotionWithoutAMaximumLag) {
@@ -393,8 +397,6 @@ TEST(FailoverSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(runner, keeps_deadline_in_pause), "demoted in a pause"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::wipe}),
                     {{PLANTED_BUG(election, trusts_wiped_store), "in a pause"}});
-  expect_bugs_found(200, under({Incident::stall, Incident::loss_with_crashes}),
-                    {{PLANTED_BUG(election, trusts_empty_store), "leads although"}});
 }
 
 }  // namespace

@@ -20,8 +20,8 @@ constexpr std::size_t kOperationsMax = 100;
 
 bool CandidateMemory::update(session::Moment moment) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot == nullptr || (revision_ == snapshot->revision && !has_changed_)) return false;
-  revision_ = snapshot->revision;
+  if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return false;
+  version_ = snapshot->version();
   has_changed_ = false;
   Memory view = snapshot->memory;
   went_back_ = context_.config.remembers && view.merge(view_);
@@ -54,7 +54,7 @@ bool CandidateMemory::update(session::Moment moment) {
 }
 
 void CandidateMemory::on_session_changed() {
-  revision_.reset();
+  version_.reset();
   request_ = 0;
 }
 
@@ -118,7 +118,7 @@ bool CandidateMemory::has_unrecorded_demotion() const {
 
 void CandidateMemory::write_if_due(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!context_.config.remembers || snapshot == nullptr || revision_ != snapshot->revision) return;
+  if (!context_.config.remembers || snapshot == nullptr || version_ != snapshot->version()) return;
   if (is_stored_ || request_ != 0) return;
   const Instant since = differs_since_.value_or(now);
   differs_since_ = since;

@@ -45,7 +45,7 @@ class CandidateMemory {
   const std::map<std::string, Entry>& records() const { return records_; }
   bool has_read() const { return first_read_ms_.has_value(); }
   // Whether view() includes a snapshot of the present session.
-  bool is_current() const { return revision_.has_value(); }
+  bool is_current() const { return version_.has_value(); }
   // Whether the store has all of view(), as of the newest snapshot.
   bool is_stored() const { return is_current() && is_stored_ && !has_changed_; }
   // The latest term that this process answers for: its own, or one that it has inherited. 0: none.
@@ -64,7 +64,7 @@ class CandidateMemory {
   Memory view_;
   std::map<std::string, Entry> records_;
   std::optional<std::int64_t> first_read_ms_;  // on the wall clock; never reset
-  std::optional<std::int64_t> revision_;       // of the snapshot in `view_`
+  std::optional<Snapshot::Version> version_;   // of the snapshot in `view_`
   bool has_changed_ = false;                   // the own term has, since update()
   bool is_stored_ = true;
   bool went_back_ = false;

@@ -77,9 +77,9 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
 }
 
-template <class Wanted>
-const Entry* find_entry(const Snapshot& snapshot, Wanted is_wanted) {
-  for (const Place& place : snapshot.queue) {
+template <class SomeSnapshot, class Wanted>
+auto find_entry(SomeSnapshot& snapshot, Wanted is_wanted) -> decltype(snapshot.ineligible.data()) {
+  for (auto& place : snapshot.queue) {
     if (place.entry && is_wanted(*place.entry)) return &*place.entry;
   }
   const auto found = std::ranges::find_if(snapshot.ineligible, is_wanted);
@@ -215,7 +215,7 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     slot = std::move(*entry);
   }
   snapshot.records.erase("");
-  snapshot.revision = revision;
+  snapshot.revision = snapshot.readings_revision = revision;
   std::set<std::string> standing;
   for (const KeyValue& kv : queue_kvs) {
     if (!session::is_contender(keys.queue, kv.key, kv.lease)) continue;
@@ -239,6 +239,28 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     }
   }
   return snapshot;
+}
+
+bool Snapshot::take_reading(const KeyValue& kv) {
+  Entry* entry = find_entry(*this, [&](const Entry& one) { return one.key == kv.key; });
+  const std::optional<Entry> newer = Entry::decode(kv.value);
+  if (entry == nullptr || !newer) return false;
+  const auto take_numbers = [&](Entry& into) {
+    for (const auto& [name, number] : kEntryNumbers) into.*number = (*newer).*number;
+    into.revision = kv.mod_revision;
+  };
+  Entry updated = *entry;
+  take_numbers(updated);
+  if (updated.encode() != kv.value) return false;
+  // A candidate writes its record in the same transaction as its entry.
+  if (!entry->candidate.empty()) {
+    const auto record = records.find(entry->candidate);
+    if (record == records.end() || record->second.revision != entry->revision) return false;
+    take_numbers(record->second);
+  }
+  *entry = std::move(updated);
+  readings_revision = kv.mod_revision;
+  return true;
 }
 
 const Place* Snapshot::find(std::string_view key) const {

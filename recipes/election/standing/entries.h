@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "conclave/election/standing/memory.h"
@@ -157,11 +158,12 @@ struct Place {
   }
 };
 
-// An election at one revision.
+// An election at one revision, except that ranks and positions may be newer.
 struct Snapshot {
   std::int64_t revision = 0;
-  std::vector<Place> queue{};       // the head leads
-  std::vector<Entry> ineligible{};  // candidates that are not in the queue
+  std::int64_t readings_revision = 0;  // of the newest rank or position, and at least `revision`
+  std::vector<Place> queue{};          // the head leads
+  std::vector<Entry> ineligible{};     // candidates that are not in the queue
   // Each is set only if it is about the head's term.
   std::optional<Mark> ready{};
   std::optional<Mark> given{};
@@ -177,6 +179,11 @@ struct Snapshot {
   static Snapshot of(const Keys& keys, std::int64_t revision,
                      const std::vector<KeyValue>& queue_kvs, const std::vector<KeyValue>& own_kvs);
 
+  // Takes a later value of an entry's key, if only its numbers differ. Otherwise it returns false.
+  bool take_reading(const KeyValue& kv);
+
+  using Version = std::pair<std::int64_t, std::int64_t>;
+  Version version() const { return {revision, readings_revision}; }
   bool is_head(std::string_view key) const { return !queue.empty() && queue.front().kv.key == key; }
   // Null: none.
   const Place* find(std::string_view key) const;

@@ -89,9 +89,14 @@ Result<void> SnapshotReader::on_watch(Instant now, WatchId watch, const WatchNot
   if (notice.kind == Kind::created) backoff_.reset();
   if (notice.kind == Kind::created || notice.kind == Kind::progress) return {};
   if (notice.kind == Kind::events) {
-    if (notice.events.empty()) return {};
-    watched_revision_ = std::max(watched_revision_, notice.events.back().kv.mod_revision);
-    if (!reading_ && (!snapshot_ || watched_revision_ > snapshot_->revision)) read(now);
+    for (const Event& event : notice.events) {
+      const bool is_known =
+          !reading_ && snapshot_ &&
+          (event.kv.mod_revision <= snapshot_->revision || snapshot_->take_reading(event.kv));
+      if (is_known) continue;
+      if (!reading_) read(now);
+      watched_revision_ = std::max(watched_revision_, event.kv.mod_revision);
+    }
     return {};
   }
   watching_.at(static_cast<std::size_t>(watch)) = false;

@@ -23,7 +23,9 @@ inline constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
 inline constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
 
 // The part of a machine that reads an election at one revision, and again when a watch says that it
-// has changed. Events only wake it, since those of several watches come in no common order. It
+// has changed. Events only wake it, since those of several watches come in no common order. The
+// exception is a candidate's new position, which depends on no other key and would otherwise make
+// every candidate read the election after each reading of any candidate. It
 // reads without a transaction, which a full etcd would refuse.
 //
 // A PrefixFollower cannot serve here. The queue and the entries have different prefixes, a user may

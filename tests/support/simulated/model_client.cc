@@ -158,6 +158,7 @@ void ModelClient::ask(Instant deadline, std::function<Result<T>()> at_server, Do
 }
 
 void ModelClient::get(Get get, Instant deadline, Done<GetResult> done) {
+  ++server_.traffic.gets;
   ask<GetResult>(
       deadline, [this, get = std::move(get)] { return server_.store().get(get); }, std::move(done));
 }

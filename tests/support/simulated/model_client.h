@@ -34,6 +34,7 @@ struct ModelTraffic {
   int watches = 0;
   int notices = 0;  // with events
   int renewals = 0;
+  int gets = 0;
 };
 
 // The identity of the server that has answered.
