@@ -1,67 +1,99 @@
 #include "conclave/catalog/bridge.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
 #include <tuple>
+#include <utility>
 #include <vector>
 
+#include "conclave/catalog/catalog.h"
 #include "conclave/http/directory_source.h"
 
 namespace conclave::catalog {
+namespace {
 
-void Bridge::handle(const http::Request& request, const http::Reply& reply) {
-  Result<Query, http::Response> query = read_query(request, catalog_.options().datacenter);
-  if (!query) return reply.send(std::move(query).error());
-  if (!catalog_.has_view()) {
-    return reply.send(http::text_response(503, "the registry has not been read yet"));
-  }
-  if (!catalog_.is_current(*query)) return answer(*query, reply);
-  const Key key{query->service, ++last_waiter_};
-  reply.on_gone([this, key] { waiters_.erase(key); });
-  reply.after(query->wait, [this, key] {
-    if (const auto due = waiters_.extract(key)) answer(due.mapped().query, due.mapped().reply);
-  });
-  // From now on any change counts, also if the client's index is a higher one of another bridge.
-  query->index = catalog_.index_of(*query);
-  waiters_.emplace(key, Waiter{*std::move(query), reply});
-}
+// Serves a Catalog over HTTP, and keeps the blocking queries until their answer changes.
+//
+// Threads: every call on the server's thread. Stop the server before destroying this.
+class Bridge {
+ public:
+  explicit Bridge(CatalogOptions options) : catalog_(std::move(options)) {}
 
-void Bridge::show(std::shared_ptr<const DirectoryView> view, const DirectoryStatus& status) {
-  absence_ = status.problem || !status.live ? std::optional(status.age) : std::nullopt;
-  const std::vector<std::string> changed = catalog_.show(std::move(view));
-  for (const std::string& service : changed) wake(service);
-  if (!changed.empty()) wake(std::nullopt);
-}
-
-void Bridge::wake(const std::optional<std::string>& service) {
-  std::vector<Waiter> due;
-  auto each = waiters_.lower_bound({service, 0});
-  while (each != waiters_.end() && each->first.first == service) {
-    if (catalog_.is_current(each->second.query)) {
-      ++each;
-    } else {
-      due.push_back(std::move(each->second));
-      each = waiters_.erase(each);
+  // Before the first view the answer is 503, on which gateways keep what they have.
+  void handle(const http::Request& request, const http::Reply& reply) {
+    Result<Query, http::Response> query = read_query(request, catalog_.options().datacenter);
+    if (!query) return reply.send(std::move(query).error());
+    if (!catalog_.has_view()) {
+      return reply.send(http::text_response(503, "the registry has not been read yet"));
     }
+    if (!catalog_.is_current(*query)) return answer(*query, reply);
+    const Key key{query->service, ++last_waiter_};
+    reply.on_gone([this, key] { waiters_.erase(key); });
+    reply.after(query->wait, [this, key] {
+      if (const auto due = waiters_.extract(key)) answer(due.mapped().query, due.mapped().reply);
+    });
+    // From now on any change counts, also if the client's index is a higher one of another bridge.
+    query->index = catalog_.index_of(*query);
+    waiters_.emplace(key, Waiter{*std::move(query), reply});
   }
-  // The catalog keeps only its last few bodies. Equal queries in a row share one.
-  std::ranges::stable_sort(due, {}, [](const Waiter& one) {
-    const Query& query = one.query;
-    return std::tie(query.route, query.state, query.selector.zone, query.selector.tags);
-  });
-  for (const Waiter& one : due) answer(one.query, one.reply);
-}
 
-void Bridge::answer(const Query& query, const http::Reply& reply) {
-  http::Response response = catalog_.answer(query);
-  response.headers.emplace_back("X-Consul-KnownLeader", absence_ ? "false" : "true");
-  response.headers.emplace_back("X-Consul-LastContact",
-                                std::to_string(absence_ ? absence_->count() : 0));
-  reply.send(std::move(response));
-}
+  // The view may be the same as before.
+  void show(std::shared_ptr<const DirectoryView> view, const DirectoryStatus& status) {
+    outage_ = status.problem || !status.live ? std::optional(status.age) : std::nullopt;
+    const std::vector<std::string> changed = catalog_.show(std::move(view));
+    for (const std::string& service : changed) wake(service);
+    if (!changed.empty()) wake(std::nullopt);
+  }
+
+ private:
+  struct Waiter {
+    Query query;
+    http::Reply reply;
+  };
+  // The service that it asks about, if only one, and its number. So a change finds its waiters
+  // without looking at those of other services.
+  using Key = std::pair<std::optional<std::string>, std::uint64_t>;
+
+  void wake(const std::optional<std::string>& service) {
+    std::vector<Waiter> due;
+    auto each = waiters_.lower_bound({service, 0});
+    while (each != waiters_.end() && each->first.first == service) {
+      if (catalog_.is_current(each->second.query)) {
+        ++each;
+      } else {
+        due.push_back(std::move(each->second));
+        each = waiters_.erase(each);
+      }
+    }
+    // The catalog keeps only its last few bodies. Equal queries in a row share one.
+    std::ranges::stable_sort(due, {}, [](const Waiter& one) {
+      const Query& query = one.query;
+      return std::tie(query.route, query.state, query.selector.zone, query.selector.tags);
+    });
+    for (const Waiter& one : due) answer(one.query, one.reply);
+  }
+
+  void answer(const Query& query, const http::Reply& reply) {
+    reply.send(
+        catalog_.answer(query)
+            .with_header("X-Consul-KnownLeader", outage_ ? "false" : "true")
+            .with_header("X-Consul-LastContact", std::to_string(outage_ ? outage_->count() : 0)));
+  }
+
+  Catalog catalog_;
+  std::map<Key, Waiter> waiters_;
+  std::uint64_t last_waiter_ = 0;
+  std::optional<std::chrono::milliseconds> outage_;  // for how long the store has not answered
+};
+
+}  // namespace
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   Bridge bridge(options.catalog);
-  http::DirectorySource source;
+  http::DirectorySource source(options.log);
   // Declared last, so that it stops before what its handlers use is destroyed.
   const auto bound = http::Server::bind(options.listener);
   if (!bound) return bound.error();
@@ -69,8 +101,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   const Result<void> started = server.start(
       http::with_monitoring(server, source.monitor(), std::bind_front(&Bridge::handle, &bridge)));
   if (!started) return started.error();
-  if (auto opened = source.open(store, options.directory, options.log, stop); !opened)
-    return opened;
+  if (Result<void> good = source.open(store, options.directory, stop); !good) return good;
   const Directory& directory = source.directory();
   std::shared_ptr<const DirectoryView> view = directory.view();
   const auto show = [&] {

@@ -93,8 +93,7 @@ http::Response Catalog::answer(const Query& query) {
   http::Response response = query.route == Route::keys
                                 ? http::text_response(404, "conclave catalog serves no keys")
                                 : http::json_response(200, body_of(query));
-  response.headers.emplace_back("X-Consul-Index", std::to_string(index_of(query)));
-  return response;
+  return std::move(response).with_header("X-Consul-Index", std::to_string(index_of(query)));
 }
 
 std::shared_ptr<const http::Body> Catalog::body_of(const Query& query) {

@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/registry/impossible_host.h"
 
@@ -47,8 +48,7 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
   bool has_other = false;
   bool is_canary = false;
   for (const std::string& tag : instance.tags) {
-    std::string lower = tag;
-    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    const std::string lower = lower_cased(tag);
     has_http = has_http || lower.starts_with("traefik.http.");
     has_other = has_other || lower.starts_with("traefik.tcp.") || lower.starts_with("traefik.udp.");
     is_canary = is_canary || lower == "traefik.consulcatalog.canary=true";
@@ -71,8 +71,8 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
 }
 
 // What the forms of one instance have in common.
-struct Described {
-  Described(const KnownInstance& of, std::uint64_t changed_at, const CatalogOptions& options)
+struct InstanceFields {
+  InstanceFields(const KnownInstance& of, std::uint64_t changed_at, const CatalogOptions& options)
       : known(of), instance(of.instance), index(changed_at), datacenter(options.datacenter) {
     if (auto parsed = parse_host_port(instance.address)) at = *std::move(parsed);
     if (options.traefik_weights) add_traefik_weights(instance, tags);
@@ -100,7 +100,7 @@ struct Described {
 
 // Traefik reads a service again only if the checks differ from the last ones. ModifyIndex makes
 // them differ after any change, also of a port or a weight.
-Json check_json(const Described& it) {
+Json check_json(const InstanceFields& it) {
   std::string output(name_of(it.instance.status));
   if (it.instance.status == InstanceStatus::up && !is_passing(it.known)) {
     output = it.instance.weight == 0 ? "weight 0" : "its address has no valid host name";
@@ -118,7 +118,7 @@ Json check_json(const Described& it) {
           {"ModifyIndex", it.index}};
 }
 
-Json health_json(const Described& it) {
+Json health_json(const InstanceFields& it) {
   Json node = {{"ID", ""},
                {"Node", it.at.host},
                {"Address", it.at.host},
@@ -133,7 +133,7 @@ Json health_json(const Described& it) {
           {"Checks", Json::array({check_json(it)})}};
 }
 
-Json catalog_json(const Described& it) {
+Json catalog_json(const InstanceFields& it) {
   return {{"ID", ""},
           {"Node", it.at.host},
           {"Address", it.at.host},
@@ -179,9 +179,9 @@ bool is_passing(const KnownInstance& known) {
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
                            const CatalogOptions& options) {
   if (route == Route::targets) return dumped(target_json(known.instance));
-  const Described described(known, index, options);
-  if (route == Route::health) return dumped(health_json(described));
-  return dumped(route == Route::checks ? check_json(described) : catalog_json(described));
+  const InstanceFields fields(known, index, options);
+  if (route == Route::health) return dumped(health_json(fields));
+  return dumped(route == Route::checks ? check_json(fields) : catalog_json(fields));
 }
 
 std::string service_entry(std::string_view name, const std::set<std::string_view>& tags) {

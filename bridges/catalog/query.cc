@@ -4,6 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include "conclave/base/text/numbers.h"
+
 namespace conclave::catalog {
 namespace {
 
@@ -80,9 +82,9 @@ std::string take_parameter(Query& query, const std::string& name, const std::str
   }
   if (value.empty()) return "";
   if (name == "index") {
-    const char* const end = value.data() + value.size();
-    const auto read = std::from_chars(value.data(), end, query.index);
-    if (read.ec != std::errc() || read.ptr != end) return "it is the number in X-Consul-Index";
+    const auto index = parse_integer<std::uint64_t>(value);
+    if (!index) return "it is the number in X-Consul-Index";
+    query.index = *index;
   } else if (name == "wait") {
     const std::optional<double> seconds = seconds_in(value);
     if (!seconds) return "it is a time, such as 30s or 5m";
@@ -115,10 +117,9 @@ std::string take_parameter(Query& query, const std::string& name, const std::str
 Result<Query, http::Response> read_query(const http::Request& request,
                                          std::string_view datacenter) {
   if (request.method != "GET") {
-    http::Response refusal = http::text_response(
-        405, "conclave catalog is read-only; instances are announced by conclave register");
-    refusal.headers.emplace_back("Allow", "GET, HEAD");
-    return refusal;
+    return http::text_response(
+               405, "conclave catalog is read-only; instances are announced by conclave register")
+        .with_header("Allow", "GET, HEAD");
   }
   Result<Query, http::Response> query = query_at(request.path);
   if (!query) return query;

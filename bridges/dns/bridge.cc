@@ -1,9 +1,9 @@
 #include "conclave/dns/bridge.h"
 
 #include <atomic>
-#include <random>
 #include <string>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/dns/server.h"
 #include "conclave/http/directory_source.h"
@@ -13,25 +13,21 @@ namespace conclave::dns {
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   Result<DnsServer> server = DnsServer::listen(options.listen);
   if (!server) return server.error();
-  http::DirectorySource source;
   std::atomic<std::uint64_t> over_udp_count = 0;
   std::atomic<std::uint64_t> over_tcp_count = 0;
-  const auto add_metrics = [&](MetricsText& text) {
+  http::DirectorySource source(options.log, [&](MetricsText& text) {
     text.begin("conclave_dns_queries_total", "counter", "Queries that came.");
     text.add({{"protocol", "udp"}}, static_cast<double>(over_udp_count));
     text.add({{"protocol", "tcp"}}, static_cast<double>(over_tcp_count));
-  };
-  const auto pages =
-      http::serve_monitoring(options.metrics_url, source.monitor(add_metrics), options.log);
-  if (!pages) return pages.error();
-  if (auto opened = source.open(store, options.directory, options.log, stop); !opened)
-    return opened;
+  });
+  if (Result<void> good = source.serve_monitor(options.metrics_url); !good) return good;
+  if (Result<void> good = source.open(store, options.directory, stop); !good) return good;
   source.set_ready();
   const Url address{"http", options.listen.host, server->port()};
   options.log.inform("answers for " + options.zone.domain + " on " + address.address());
   DnsOptions zone_options = options.zone;
   zone_options.own_addresses = server->addresses();
-  DnsZone zone(zone_options, std::random_device()());
+  DnsZone zone(zone_options, random_seed());
   DirectoryReader reader(source.directory());
   const auto answer = [&](std::string_view query, bool over_udp, std::string_view client) {
     ++(over_udp ? over_udp_count : over_tcp_count);

@@ -6,7 +6,6 @@
 
 #include <nlohmann/json.hpp>
 
-#include "conclave/base/text/utf8.h"
 #include "conclave/machine/actions.h"
 
 namespace conclave::fleetlock {
@@ -53,9 +52,8 @@ Result<Call, http::Response> read_call(const http::Request& request) {
                           "zone ends in /zone/NAME/, with the last slash");
   }
   if (request.method != "POST") {
-    http::Response refusal = error_response(405, "method_not_allowed", "the method is POST");
-    refusal.headers.emplace_back("Allow", "POST");
-    return refusal;
+    return error_response(405, "method_not_allowed", "the method is POST")
+        .with_header("Allow", "POST");
   }
   if (request.header("fleet-lock-protocol") != "true") {
     return error_response(400, "missing_header", "the header fleet-lock-protocol must be true");
@@ -80,8 +78,8 @@ Result<Call, http::Response> read_call(const http::Request& request) {
 }
 
 http::Response error_response(int status, std::string_view kind, std::string_view value) {
-  const nlohmann::ordered_json error = {{"kind", std::string(kind)}, {"value", as_utf8(value)}};
-  return http::json_response(status, http::Body::of(error.dump() + "\n"));
+  return http::json_object_response(status,
+                                    {{"kind", std::string(kind)}, {"value", std::string(value)}});
 }
 
 http::Response response_to(const Call& call, const RolloutRefusal& refusal) {

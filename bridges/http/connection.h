@@ -1,22 +1,32 @@
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/basic_stream_descriptor.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 
+#include "conclave/base/os/resolver.h"
 #include "conclave/base/os/socket.h"
 #include "conclave/http/request_reader.h"
 #include "conclave/http/server.h"
+#include "conclave/tls/server_context.h"
+#include "conclave/tls/tls_socket.h"
 
-namespace conclave::http::detail {
+namespace conclave::http {
 
 namespace asio = boost::asio;
 using Descriptor = asio::posix::basic_stream_descriptor<asio::io_context::executor_type>;
@@ -24,12 +34,91 @@ using Steady = std::chrono::steady_clock;
 using Timer =
     asio::basic_waitable_timer<Steady, asio::wait_traits<Steady>, asio::io_context::executor_type>;
 
-// What the server's loop (loop.cc) keeps for one client.
+// What a connection reads or writes before the others have their turn.
+constexpr std::size_t kTurnBytes = std::size_t{64} << 10;
+
+// Why this server has ended a connection.
+enum class Cause : std::uint8_t {
+  slow_request,
+  unread_answer,
+  connections,
+  memory,
+  handshake,
+  error
+};
+constexpr std::array<std::string_view, 6> kCauses = {"slow_request", "unread_answer", "connections",
+                                                     "memory",       "handshake",     "error"};
+
+// Empty if the client has left already.
+inline std::string peer_ip_of(int fd) {
+  SocketAddress peer{.size = sizeof(sockaddr_storage)};
+  std::array<char, NI_MAXHOST> text{};
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0 ||
+      ::getnameinfo(peer.get(), peer.size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) !=
+          0) {
+    return "";
+  }
+  // A socket for both families shows an IPv4 client as ::ffff:10.0.0.7.
+  const std::string ip = text.data();
+  return ip.find('.') == std::string::npos ? ip : ip.substr(ip.rfind(':') + 1);
+}
+
+// What the server keeps for one client. Only server.cc includes this.
 struct Connection : std::enable_shared_from_this<Connection> {
   enum class State : std::uint8_t { handshake, idle, reading, waiting, writing, lingering, closed };
 
-  Connection(asio::io_context& io, const Limits& limits)
-      : events(io), timer(io), reader(limits.head_bytes_max, limits.body_bytes_max) {}
+  // Takes the descriptor. `context` is nullptr without TLS.
+  Connection(asio::io_context& io, int fd, tls::ServerContext* context, const Limits& limits)
+      : peer_ip(peer_ip_of(fd)),
+        events(io),
+        timer(io),
+        reader(limits.head_bytes_max, limits.body_bytes_max) {
+    if (context != nullptr) {
+      tls::Ssl accepted = context->accept(fd);
+      ssl = accepted.get();
+      // The context would agree to HTTP/2. Without an agreement, clients speak HTTP/1.1.
+      SSL_CTX_set_alpn_select_cb(SSL_get_SSL_CTX(ssl), nullptr, nullptr);
+      socket = std::make_unique<tls::TlsSocket>(fd, std::move(accepted));
+      state = State::handshake;
+    } else {
+      socket = std::make_unique<Socket>(fd);
+    }
+    // Otherwise the kernel would hold megabytes for each client that does not read.
+    const int unsent_max = 2 * kTurnBytes;
+    ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof(unsent_max));
+  }
+
+  // Returns the result of SSL_get_error().
+  int continue_handshake() const {
+    ERR_clear_error();
+    return SSL_get_error(ssl, SSL_do_handshake(ssl));
+  }
+
+  // With a reset, the kernel drops what it still holds for this client.
+  void reset_on_close() const {
+    const linger none{1, 0};
+    ::setsockopt(socket->fd(), SOL_SOCKET, SO_LINGER, &none, sizeof(none));
+  }
+
+  void clear_timer() {
+    ++timer_epoch;
+    timer.cancel();
+  }
+
+  // Fills `unsent` with the next bytes of `body`. Returns whether it has taken the last of them.
+  bool take_from_body() {
+    const auto& pieces = body->pieces();
+    while (piece < pieces.size() && unsent.size() < kTurnBytes) {
+      const std::string_view part = pieces[piece].substr(piece_offset, kTurnBytes - unsent.size());
+      unsent += part;
+      piece_offset += part.size();
+      if (piece_offset == pieces[piece].size()) {
+        ++piece;
+        piece_offset = 0;
+      }
+    }
+    return piece == pieces.size();
+  }
 
   std::unique_ptr<Socket> socket;
   std::string peer_ip;
@@ -56,4 +145,4 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::size_t piece_offset = 0;
 };
 
-}  // namespace conclave::http::detail
+}  // namespace conclave::http

@@ -7,19 +7,29 @@
 namespace conclave::http {
 
 Result<void> DirectorySource::open(Store& store, const DirectoryOptions& options,
-                                   const OperatorLog& log, const std::stop_token& stop) {
-  Result<Directory> opened = open_patiently(store, options, log.warn, stop);
+                                   const std::stop_token& stop) {
+  Result<Directory> opened = open_patiently(store, options, log_.warn, stop);
   if (!opened) return opened.error();
-  reporter_.emplace(store, directory_.emplace(*std::move(opened)), log.warn);
+  reporter_.emplace(store, directory_.emplace(*std::move(opened)), log_.warn);
   return {};
 }
 
-Monitor DirectorySource::monitor(std::function<void(MetricsText&)> more) const {
+Monitor DirectorySource::monitor() const {
   return {[this] { return health(); },
-          [this, more = std::move(more)](MetricsText& text) {
+          [this](MetricsText& text) {
             add_metrics(text);
-            if (more) more(text);
+            if (own_metrics_) own_metrics_(text);
           }};
+}
+
+Result<void> DirectorySource::serve_monitor(const std::optional<Url>& url) {
+  if (!url) return {};
+  auto bound = Server::bind({.url = *url});
+  if (!bound) return bound.error();
+  server_ = *std::move(bound);
+  Result<void> started = server_->start(with_monitoring(*server_, monitor()));
+  if (started) log_.inform("has /health and /metrics on " + server_->url().address());
+  return started;
 }
 
 Health DirectorySource::health() const {

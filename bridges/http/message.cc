@@ -1,8 +1,9 @@
 #include "conclave/http/message.h"
 
-#include <algorithm>
-#include <charconv>
+#include <nlohmann/json.hpp>
 
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::http {
@@ -23,11 +24,9 @@ std::optional<std::string> percent_decoded(std::string_view text, char plus) {
       bytes += text[i] == '+' ? plus : text[i];
       continue;
     }
-    if (text.size() - i < 3) return std::nullopt;
-    unsigned char byte = 0;
-    const char* const end = text.data() + i + 3;
-    if (std::from_chars(end - 2, end, byte, 16).ptr != end) return std::nullopt;
-    bytes += static_cast<char>(byte);
+    const auto byte = parse_integer<unsigned char>(text.substr(i + 1, 2), 16);
+    if (!byte || text.size() - i < 3) return std::nullopt;
+    bytes += static_cast<char>(*byte);
     i += 2;
   }
   return bytes;
@@ -49,18 +48,14 @@ bool read_target(std::string_view target, Request& request) {
     const std::size_t path = target.find('/', target.find("//") + 2);
     target = path == std::string_view::npos ? "/" : target.substr(path);
   }
-  const std::size_t mark = std::min(target.find('?'), target.size());
-  auto path = percent_decoded(target.substr(0, mark), '+');
-  if (!target.starts_with('/') || !path) return false;
+  if (!target.starts_with('/')) return false;
+  auto path = percent_decoded(take_until(target, '?'), '+');
+  if (!path) return false;
   request.path = std::move(*path);
-  for (std::string_view rest = target.substr(mark); rest.size() > 1;) {
-    rest.remove_prefix(1);
-    const std::string_view pair = rest.substr(0, rest.find('&'));
-    rest.remove_prefix(pair.size());
+  for (std::string_view pair : split_at(target, '&')) {
     if (pair.empty()) continue;
-    const std::size_t equals = std::min(pair.find('='), pair.size());
-    auto name = percent_decoded(pair.substr(0, equals), ' ');
-    auto value = percent_decoded(pair.substr(std::min(equals + 1, pair.size())), ' ');
+    auto name = percent_decoded(take_until(pair, '='), ' ');
+    auto value = percent_decoded(pair, ' ');
     if (!name || !value) return false;
     request.query.emplace_back(std::move(*name), std::move(*value));
   }
@@ -81,19 +76,18 @@ void Body::append(std::string_view piece) {
   size_ += piece.size();
 }
 
-std::string Body::text() const {
-  std::string all;
-  all.reserve(size_);
-  for (const std::string_view piece : pieces_) all += piece;
-  return all;
-}
-
 Response text_response(int status, std::string_view line) {
   return {status, {{"Content-Type", "text/plain; charset=utf-8"}}, Body::of(as_utf8(line) + "\n")};
 }
 
 Response json_response(int status, std::shared_ptr<const Body> json) {
   return {status, {{"Content-Type", "application/json"}}, std::move(json)};
+}
+
+Response json_object_response(int status, const Fields& members) {
+  nlohmann::ordered_json object;
+  for (const auto& [name, value] : members) object[name] = as_utf8(value);
+  return json_response(status, Body::of(object.dump() + "\n"));
 }
 
 }  // namespace conclave::http

@@ -41,7 +41,6 @@ class Body {
 
   const std::vector<std::string_view>& pieces() const { return pieces_; }
   std::size_t size() const { return size_; }
-  std::string text() const;
 
  private:
   std::vector<std::string_view> pieces_;
@@ -54,10 +53,17 @@ struct Response {
   // The server adds Content-Length and Connection. Control characters become blanks.
   Fields headers{};
   std::shared_ptr<const Body> body{};  // nullptr: empty
+
+  Response with_header(std::string name, std::string value) && {
+    headers.emplace_back(std::move(name), std::move(value));
+    return std::move(*this);
+  }
 };
 
 // A line for people, as text/plain.
 Response text_response(int status, std::string_view line);
 Response json_response(int status, std::shared_ptr<const Body> json);
+// One line with a JSON object whose members are texts. Bytes that are not UTF-8 become U+FFFD.
+Response json_object_response(int status, const Fields& members);
 
 }  // namespace conclave::http

@@ -2,21 +2,7 @@
 
 #include <utility>
 
-#include <nlohmann/json.hpp>
-
-#include "conclave/base/text/utf8.h"
-
 namespace conclave::http {
-namespace {
-
-Response health_page(const Monitor& monitor) {
-  const Health health = monitor.health ? monitor.health() : Health{};
-  const nlohmann::ordered_json page = {{"health", health.serves ? "true" : "false"},
-                                       {"reason", as_utf8(health.reason)}};
-  return json_response(health.serves ? 200 : 503, Body::of(page.dump() + "\n"));
-}
-
-}  // namespace
 
 Response metrics_page(const Server& server, const Monitor& monitor) {
   MetricsText text;
@@ -34,23 +20,14 @@ Handler with_monitoring(const Server& server, Monitor monitor, Handler rest) {
       return reply.send(text_response(404, "this port serves /health and /metrics"));
     }
     if (request.method != "GET") {
-      Response refusal = text_response(405, request.path + " takes GET");
-      refusal.headers.emplace_back("Allow", "GET, HEAD");
-      return reply.send(std::move(refusal));
+      return reply.send(
+          text_response(405, request.path + " takes GET").with_header("Allow", "GET, HEAD"));
     }
-    reply.send(request.path == "/health" ? health_page(monitor) : metrics_page(server, monitor));
+    if (request.path == "/metrics") return reply.send(metrics_page(server, monitor));
+    const auto [serves, reason] = monitor.health ? monitor.health() : Health{};
+    reply.send(json_object_response(serves ? 200 : 503,
+                                    {{"health", serves ? "true" : "false"}, {"reason", reason}}));
   };
-}
-
-Result<std::unique_ptr<Server>> serve_monitoring(const std::optional<Url>& url, Monitor monitor,
-                                                 const OperatorLog& log) {
-  if (!url) return std::unique_ptr<Server>();
-  auto server = Server::bind({.url = *url});
-  if (!server) return server;
-  const Result<void> started = (*server)->start(with_monitoring(**server, std::move(monitor)));
-  if (!started) return started.error();
-  log.inform("has /health and /metrics on " + (*server)->url().address());
-  return server;
 }
 
 }  // namespace conclave::http

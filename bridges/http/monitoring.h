@@ -1,8 +1,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
-#include <optional>
 #include <string>
 
 #include "conclave/base/metrics.h"
@@ -37,10 +35,5 @@ Response metrics_page(const Server& server, const Monitor& monitor);
 //   /health    200 or 503, {"health":"true","reason":""}, as the store's members do
 //   /metrics   those of the monitor and of `server`, for Prometheus
 Handler with_monitoring(const Server& server, Monitor monitor, Handler rest = {});
-
-// For a bridge whose own protocol is not HTTP: serves those two at `url` for as long as the result
-// lives. Null without `url`. Errors: those of Server.
-Result<std::unique_ptr<Server>> serve_monitoring(const std::optional<Url>& url, Monitor monitor,
-                                                 const OperatorLog& log);
 
 }  // namespace conclave::http

@@ -1,7 +1,6 @@
 #include "conclave/http/request_reader.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdint>
 #include <stdexcept>
 #include <utility>
@@ -10,6 +9,7 @@
 #include <boost/beast/http/status.hpp>
 #include <boost/beast/http/string_body.hpp>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::http {
@@ -85,8 +85,7 @@ RequestReader::Step RequestReader::finish() {
   auto& message = parser->get();
   Request request;
   for (const auto& field : message) {
-    std::string name(field.name_string());
-    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    std::string name = lower_cased(std::string(field.name_string()));
     if (name == "transfer-encoding" && !boost::beast::iequals(field.value(), "chunked")) {
       return Refused{501, "the only Transfer-Encoding is chunked"};
     }

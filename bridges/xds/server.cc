@@ -355,14 +355,10 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   XdsServer server;
   if (Result<void> bound = server.bind(options.listener.url, options.listener.tls); !bound)
     return bound;
-  http::DirectorySource source;
-  const auto pages = http::serve_monitoring(
-      options.metrics_url,
-      source.monitor([&server](MetricsText& text) { add_xds_metrics(text, server.counts()); }),
-      options.log);
-  if (!pages) return pages.error();
-  if (auto opened = source.open(store, options.directory, options.log, stop); !opened)
-    return opened;
+  http::DirectorySource source(
+      options.log, [&server](MetricsText& text) { add_xds_metrics(text, server.counts()); });
+  if (Result<void> good = source.serve_monitor(options.metrics_url); !good) return good;
+  if (Result<void> good = source.open(store, options.directory, stop); !good) return good;
   const Directory& directory = source.directory();
   std::shared_ptr<const DirectoryView> view = directory.view();
   if (Result<void> started = server.start(view); !started) return started;

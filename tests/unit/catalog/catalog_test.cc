@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/random.h"
+#include "conclave/base/text/display.h"
 
 namespace conclave::catalog {
 namespace {
@@ -40,7 +41,7 @@ Instance instance_of(const std::string& service, const std::string& id,
 }
 
 std::string text_at(Catalog& catalog, const std::string& target) {
-  return catalog.answer(*read(target)).body->text();
+  return joined(catalog.answer(*read(target)).body->pieces(), "");
 }
 
 // The query of a client that has just got the answer.
@@ -147,9 +148,9 @@ TEST(Catalog, AnswersShareTheirBytesAndOutliveTheirView) {
   const auto body = catalog.answer(*read("/v1/health/service/web")).body;
   EXPECT_EQ(catalog.answer(*read("/v1/health/service/web?stale")).body, body);
   EXPECT_EQ(text_at(catalog, "/v1/catalog/services"), R"({"web":["x","y"]})");
-  const std::string text = body->text();
+  const std::string text = joined(body->pieces(), "");
   catalog.show(view_of(2, {}));
-  EXPECT_EQ(body->text(), text);
+  EXPECT_EQ(joined(body->pieces(), ""), text);
   EXPECT_EQ(text_at(catalog, "/v1/health/service/web"), "[]");
   EXPECT_EQ(text_at(catalog, "/v1/catalog/services"), "{}");
 }
