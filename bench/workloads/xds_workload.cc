@@ -9,6 +9,7 @@
 
 #include "conclave/bench/workload.h"
 #include "conclave/registry/entries.h"
+#include "conclave/xds/envoy.pb.h"
 #include "conclave/xds/messages.h"
 
 #include "tests/support/http_connection.h"
@@ -31,21 +32,24 @@ class Subscriber final : public StreamHandler {
   }
 
   void on_message(std::string_view message) override {
-    const auto head = xds::decode_head(message);
-    if (!head || head->resources != 1) return;
+    xds::wire::DiscoveryResponse response;
+    if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+    if (response.resources_size() != 1) return;
     ++responses_;
-    ask(*head);
+    ask(response);
   }
   void on_end(const Status&) override { is_ended_ = true; }
   bool is_ended() const { return is_ended_; }
 
  private:
-  void ask(const xds::ResponseHead& seen) {
+  void ask(const xds::wire::DiscoveryResponse& seen) {
+    xds::wire::DiscoveryRequest request;
+    request.set_type_url(std::string(url_of(xds::Type::assignment)));
+    request.add_resource_names(service_);
+    request.set_version_info(seen.version_info());
+    request.set_response_nonce(seen.nonce());
     std::string frame;
-    append_frame(frame, xds::encode({.type_url = std::string(url_of(xds::Type::assignment)),
-                                     .names = {service_},
-                                     .version = seen.version,
-                                     .nonce = seen.nonce}));
+    append_frame(frame, request.SerializeAsString());
     connection_.send(stream_, frame);
   }
 

@@ -7,11 +7,14 @@ add_custom_command(
   DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/envoy.proto
   COMMENT "protoc envoy.proto")
 
-# These have heavy headers that the others do without.
-set_source_files_properties(bootstrap.cc messages.cc server.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-conclave_room(xds
-  SOURCES ${envoy}.pb.cc ${envoy}.pb.h ads.cc assignments.cc bootstrap.cc clusters.cc messages.cc
-          peer_sockets.cc server.cc unfinished_requests.cc
-  DEPENDS base registry tls listener http
+# The generated accessors and the bootstrap files take long to optimize, and gain little from it.
+conclave_room(xds_formats
+  SOURCES ${envoy}.pb.cc ${envoy}.pb.h bootstrap.cc
+  DEPENDS base registry
   LIBRARIES protobuf::libprotobuf nlohmann_json::nlohmann_json)
-target_include_directories(conclave_xds SYSTEM PUBLIC $<BUILD_INTERFACE:${XDS_OUT}>)
+target_include_directories(conclave_xds_formats SYSTEM PUBLIC $<BUILD_INTERFACE:${XDS_OUT}>)
+conclave_optimize_lightly(conclave_xds_formats)
+
+conclave_room(xds
+  SOURCES ads.cc assignments.cc clusters.cc messages.cc server.cc unfinished_requests.cc
+  DEPENDS base registry tls listener http xds_formats)

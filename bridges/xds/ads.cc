@@ -1,12 +1,13 @@
 #include "conclave/xds/ads.h"
 
 #include <algorithm>
-#include <charconv>
 #include <functional>
 #include <iterator>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
+#include "conclave/xds/envoy.pb.h"
 
 namespace conclave::xds {
 namespace {
@@ -35,7 +36,7 @@ bool is_sent_whole(Type type) {
   return type == Type::cluster || type == Type::listener;
 }
 
-Digest digest_of_names(const std::vector<std::string>& names) {
+Digest digest_of_names(const auto& names) {
   Digest sum = 0;
   for (const std::string& name : names) sum += digest_of(name);
   return sum;
@@ -47,11 +48,8 @@ std::string version_of(std::size_t count, Digest digest) {
 }
 // 0 for a version of another server.
 std::size_t count_in(std::string_view version) {
-  std::size_t count = 0;
-  const char* const end = version.data() + version.size();
-  const char* const rest =
-      std::from_chars(version.data(), version.data() + version.size(), count).ptr;
-  return rest != end && *rest == '-' ? count : 0;
+  const std::size_t dash = version.find('-');
+  return dash == version.npos ? 0 : parse_integer<std::size_t>(version.substr(0, dash)).value_or(0);
 }
 
 }  // namespace
@@ -142,9 +140,11 @@ void Ads::open(Instant now, StreamId id, std::string peer) {
 void Ads::on_request(StreamId id, std::string_view bytes) {
   const auto found = streams_.find(id);
   if (found == streams_.end()) return;
-  std::optional<Request> request = decode_request(bytes);
-  if (!request) return end(id, {Errc::invalid_argument, "its message is no DiscoveryRequest"});
-  if (Result<void> good = take(id, found->second, std::move(*request)); !good) {
+  wire::DiscoveryRequest request;
+  if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return end(id, {Errc::invalid_argument, "its message is no DiscoveryRequest"});
+  }
+  if (Result<void> good = handle(id, found->second, request); !good) {
     return end(id, good.error());
   }
   count_memory(found->second);
@@ -152,51 +152,57 @@ void Ads::on_request(StreamId id, std::string_view bytes) {
   keep_within_memory();
 }
 
-Result<void> Ads::take(StreamId id, Stream& stream, Request request) {
+Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryRequest& request) {
+  const auto& names = request.resource_names();
+  const std::string& nonce = request.response_nonce();
+  const std::string& zone = request.node().locality().zone();
   stream.has_asked = true;
-  if (stream.node.empty()) stream.node = request.node.substr(0, kNodeBytesMax);
-  if (request.user_agent.starts_with("gRPC")) stream.is_grpc = true;
-  if (stream.responses == 0 && !request.zone.empty()) {
-    stream.zone = request.zone.substr(0, limits_.name_bytes);
+  // A client need send its node only in the first request.
+  if (stream.node.empty()) stream.node = request.node().id().substr(0, kNodeBytesMax);
+  if (request.node().user_agent_name().starts_with("gRPC")) stream.is_grpc = true;
+  if (stream.responses == 0 && !zone.empty()) {
+    stream.zone = zone.substr(0, limits_.name_bytes);
   }
   const auto is_long = [this](const std::string& name) { return name.size() > limits_.name_bytes; };
-  if (request.names.size() > limits_.names || std::ranges::any_of(request.names, is_long)) {
+  if (std::cmp_greater(names.size(), limits_.names) ||
+      std::any_of(names.begin(), names.end(), is_long)) {
     return Error{Errc::resource_exhausted, "a request may have " + std::to_string(limits_.names) +
                                                " names of " + std::to_string(limits_.name_bytes) +
                                                " bytes at most"};
   }
-  if (request.type_url.empty()) return Error{Errc::invalid_argument, "its request has no type_url"};
-  const std::optional<Type> type = type_of(request.type_url);
+  if (request.type_url().empty())
+    return Error{Errc::invalid_argument, "its request has no type_url"};
+  const std::optional<Type> type = type_of(request.type_url());
   if (!type) {
     // The stream goes on: it carries the client's other types, too.
     if (!std::exchange(stream.has_asked_unknown, true)) {
-      note(stream, "asks for a type that the bridge does not serve: " + request.type_url);
+      note(stream, "asks for a type that the bridge does not serve: " + request.type_url());
     }
     return {};
   }
   Subscription& subscription = stream.of(*type);
-  if (request.rejection) {
+  if (request.has_error_detail()) {
     ++counts_.rejections.at(static_cast<std::size_t>(*type));
     const std::string why = "has rejected its " + std::string(name_of(*type)) +
-                            "s: " + request.rejection->substr(0, kNoteBytesMax);
+                            "s: " + request.error_detail().message().substr(0, kNoteBytesMax);
     if (std::exchange(subscription.rejection, why) != why) note(stream, why);
-  } else if (request.nonce == subscription.nonce) {
+  } else if (nonce == subscription.nonce) {
     subscription.rejection.clear();
   }
   const bool is_first = !subscription.is_begun;
   subscription.deferred.reset();
-  if (!is_first && digest_of_names(request.names) == subscription.names_digest) return {};
-  if (!is_first && !request.nonce.empty() && request.nonce != subscription.nonce) {
-    subscription.deferred = std::move(request.names);
+  if (!is_first && digest_of_names(names) == subscription.names_digest) return {};
+  if (!is_first && !nonce.empty() && nonce != subscription.nonce) {
+    subscription.deferred.emplace(names.begin(), names.end());
     return {};
   }
-  subscribe(id, stream, *type, std::move(request.names));
-  if (is_first && *type == Type::assignment && !request.version.empty() && !stream.is_grpc) {
+  subscribe(id, stream, *type, {names.begin(), names.end()});
+  if (is_first && *type == Type::assignment && !request.version_info().empty() && !stream.is_grpc) {
     for (const std::string& name : subscription.names) stream.held[name] = nullptr;
   }
-  if (is_first && starting_until_ && count_in(request.version) > 0) {
+  if (is_first && starting_until_ && count_in(request.version_info()) > 0) {
     if (*type == Type::assignment) stream.earlier_assignments = subscription.names;
-    if (*type == Type::cluster) stream.earlier_clusters = count_in(request.version);
+    if (*type == Type::cluster) stream.earlier_clusters = count_in(request.version_info());
   }
   return {};
 }
@@ -332,7 +338,7 @@ std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
 bool Ads::holds_back(const Stream& stream, Type type, const std::string& name) const {
   if (type == Type::route) return name == kHostRoutes && clusters_.size() < stream.earlier_clusters;
   return assignments_.is_pending(name) ||
-         (assignments_.is_empty(name) && stream.earlier_assignments.contains(name));
+         (assignments_.endpoints(name)->empty() && stream.earlier_assignments.contains(name));
 }
 
 const Encoded* Ads::assignment_with_leaving(const Stream& stream, const std::string& service) {

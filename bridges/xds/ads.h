@@ -22,6 +22,10 @@
 
 namespace conclave::xds {
 
+namespace wire {
+class DiscoveryRequest;
+}
+
 using StreamId = std::uint64_t;
 
 struct AdsLimits {
@@ -142,7 +146,7 @@ class Ads {
     std::string version{};
   };
 
-  Result<void> take(StreamId id, Stream& stream, Request request);
+  Result<void> handle(StreamId id, Stream& stream, const wire::DiscoveryRequest& request);
   void subscribe(StreamId id, Stream& stream, Type type, std::vector<std::string> names);
   void unfollow(StreamId id, const std::string& service);
   void send_again(const std::string& service);

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <functional>
 #include <iterator>
 #include <tuple>
 
 #include <arpa/inet.h>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::xds {
@@ -31,10 +31,9 @@ std::string canonical_ip(const std::string& host) {
 // Cheaper than parse_host_port(); a directory shows only valid addresses.
 HostPort split_address(std::string_view address) {
   const std::size_t colon = address.rfind(':');
-  HostPort at;
-  std::from_chars(address.data() + colon + 1, address.data() + address.size(), at.port);
-  at.host = address.starts_with('[') ? address.substr(1, colon - 2) : address.substr(0, colon);
-  return at;
+  const bool is_v6 = address.starts_with('[');
+  return {std::string(is_v6 ? address.substr(1, colon - 2) : address.substr(0, colon)),
+          leading_integer<std::uint16_t>(address.substr(colon + 1))};
 }
 
 std::tuple<const std::string&, const std::uint16_t&> address_of_endpoint(const Endpoint& one) {
@@ -95,18 +94,6 @@ bool Assignments::rebuild(const std::string& name, Service& service) {
   service.zones.clear();
   for (const Endpoint& one : *service.endpoints) service.zones.insert(one.zone);
   return true;
-}
-
-bool Assignments::is_empty(const std::string& service) const {
-  return services_.at(service).endpoints->empty();
-}
-
-bool Assignments::is_pending(const std::string& service) const {
-  return services_.at(service).is_pending;
-}
-
-const Assignments::Endpoints& Assignments::endpoints(const std::string& service) const {
-  return services_.at(service).endpoints;
 }
 
 const Encoded& Assignments::encoded(const std::string& service, const std::string& zone,

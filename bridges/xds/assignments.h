@@ -41,11 +41,12 @@ class Assignments {
   bool show(const std::string& service, std::shared_ptr<const ServiceView> instances);
   void forget(const std::string& service);
 
-  // These five take a service that is followed.
-  bool is_empty(const std::string& service) const;
-  // It is empty, but the first lookup of a host name has not ended.
-  bool is_pending(const std::string& service) const;
-  const Endpoints& endpoints(const std::string& service) const;
+  // These four take a service that is followed.
+  const Endpoints& endpoints(const std::string& service) const {
+    return services_.at(service).endpoints;
+  }
+  // It has no endpoints, but the first lookup of a host name has not ended.
+  bool is_pending(const std::string& service) const { return services_.at(service).is_pending; }
   // For a client in `zone`. Encoded once for all that get the same.
   const Encoded& encoded(const std::string& service, const std::string& zone, bool has_metadata);
   // The same with metadata, and with those of `held` that have left marked as unhealthy. If `held`

@@ -1,11 +1,11 @@
 #include "conclave/xds/messages.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/xds/envoy.pb.h"
 
@@ -19,10 +19,6 @@ constexpr std::array<std::string_view, 4> kTypeUrls = {
     "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
     "type.googleapis.com/envoy.config.listener.v3.Listener",
     "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"};
-constexpr char kManagerUrl[] =
-    "type.googleapis.com/"
-    "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager";
-constexpr char kRouterUrl[] = "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router";
 
 // Values of Envoy's enumerations.
 constexpr std::uint32_t kApiV3 = 2;
@@ -52,6 +48,12 @@ std::string as_resource(Type type, const google::protobuf::MessageLite& message)
   return response.SerializeAsString();
 }
 
+// `type` is the name of a message below envoy.extensions.
+void pack_extension(wire::Any& any, const std::string& type, const std::string& value = {}) {
+  any.set_type_url("type.googleapis.com/envoy.extensions." + type);
+  any.set_value(value);
+}
+
 void use_this_stream(wire::ConfigSource& source) {
   source.set_ads("");
   source.set_resource_api_version(kApiV3);
@@ -63,19 +65,14 @@ std::string cluster_for_route(const std::string& service) {
   if (service.find_first_of("\"\\") == service.npos && !service.starts_with(kHexPrefix)) {
     return service;
   }
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string name(kHexPrefix);
-  for (const unsigned char byte : service) name += {kDigits[byte / 16], kDigits[byte % 16]};
-  return name;
+  return std::string(kHexPrefix) + hex_encoded(service);
 }
 
 std::string service_of_cluster(const std::string& name) {
   if (!name.starts_with(kHexPrefix)) return name;
   std::string service;
   for (std::size_t at = kHexPrefix.size(); at + 2 <= name.size(); at += 2) {
-    unsigned char byte = 0;
-    std::from_chars(name.data() + at, name.data() + at + 2, byte, 16);
-    service += static_cast<char>(byte);
+    service += static_cast<char>(leading_integer<unsigned char>(name.substr(at, 2), 16));
   }
   return is_utf8(service) && cluster_for_route(service) == name ? service : name;
 }
@@ -101,12 +98,12 @@ wire::Listener listener_of(const std::string& service) {
   manager.mutable_rds()->set_route_config_name(service);
   auto& router = *manager.add_http_filters();
   router.set_name("envoy.filters.http.router");
-  router.mutable_typed_config()->set_type_url(kRouterUrl);
+  pack_extension(*router.mutable_typed_config(), "filters.http.router.v3.Router");
   wire::Listener listener;
   listener.set_name(service);
-  wire::Any& any = *listener.mutable_api_listener()->mutable_api_listener();
-  any.set_type_url(kManagerUrl);
-  any.set_value(manager.SerializeAsString());
+  pack_extension(*listener.mutable_api_listener()->mutable_api_listener(),
+                 "filters.network.http_connection_manager.v3.HttpConnectionManager",
+                 manager.SerializeAsString());
   return listener;
 }
 
@@ -131,18 +128,16 @@ wire::RouteConfiguration::RetryPolicy retry_policy() {
   retries.mutable_num_retries()->set_value(kRetriesOfRequest);
   auto& hosts = *retries.add_retry_host_predicate();
   hosts.set_name("envoy.retry_host_predicates.previous_hosts");
-  hosts.mutable_typed_config()->set_type_url(
-      "type.googleapis.com/envoy.extensions."
-      "retry.host.previous_hosts.v3.PreviousHostsPredicate");
+  pack_extension(*hosts.mutable_typed_config(),
+                 "retry.host.previous_hosts.v3.PreviousHostsPredicate");
   retries.set_host_selection_retry_max_attempts(kPicksForRetry);
   auto& zones = *retries.mutable_retry_priority();
   zones.set_name("envoy.retry_priorities.previous_priorities");
-  zones.mutable_typed_config()->set_type_url(
-      "type.googleapis.com/envoy.extensions."
-      "retry.priority.previous_priorities.v3.PreviousPrioritiesConfig");
   wire::Number frequency;
   frequency.set_value(kTriesInZone);
-  zones.mutable_typed_config()->set_value(frequency.SerializeAsString());
+  pack_extension(*zones.mutable_typed_config(),
+                 "retry.priority.previous_priorities.v3.PreviousPrioritiesConfig",
+                 frequency.SerializeAsString());
   return retries;
 }
 
@@ -194,36 +189,6 @@ std::optional<Type> type_of(std::string_view url) {
   return std::nullopt;
 }
 
-std::optional<Request> decode_request(std::string_view bytes) {
-  wire::DiscoveryRequest message;
-  if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return std::nullopt;
-  Request request{.type_url = message.type_url(),
-                  .version = message.version_info(),
-                  .nonce = message.response_nonce(),
-                  .node = message.node().id(),
-                  .zone = message.node().locality().zone(),
-                  .user_agent = message.node().user_agent_name()};
-  request.names.reserve(static_cast<std::size_t>(message.resource_names_size()));
-  for (std::string& name : *message.mutable_resource_names()) {
-    request.names.push_back(std::move(name));
-  }
-  if (message.has_error_detail()) request.rejection = message.error_detail().message();
-  return request;
-}
-
-std::string encode(const Request& request) {
-  wire::DiscoveryRequest message;
-  message.set_type_url(request.type_url);
-  for (const std::string& name : request.names) message.add_resource_names(name);
-  message.set_version_info(request.version);
-  message.set_response_nonce(request.nonce);
-  if (request.rejection) message.mutable_error_detail()->set_message(*request.rejection);
-  if (!request.node.empty()) message.mutable_node()->set_id(request.node);
-  if (!request.zone.empty()) message.mutable_node()->mutable_locality()->set_zone(request.zone);
-  if (!request.user_agent.empty()) message.mutable_node()->set_user_agent_name(request.user_agent);
-  return message.SerializeAsString();
-}
-
 std::string encode_metadata(const Instance& instance) {
   if (instance.version.empty() && instance.tags.empty() && instance.metadata.empty()) return {};
   std::map<std::string, wire::Metadata::Value> fields;
@@ -271,13 +236,12 @@ std::string encode_envoy_cluster(const std::string& service, bool is_http2) {
   subsets.set_list_as_any(true);
   for (const char* key : {"version", "tags"}) subsets.add_subset_selectors()->add_keys(key);
   if (is_http2) {
-    const std::string type = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
+    const std::string type = "upstreams.http.v3.HttpProtocolOptions";
     wire::HttpProtocolOptions options;
     options.mutable_explicit_http_config()->set_http2_protocol_options("");
     auto& entry = *cluster.add_typed_extension_protocol_options();
-    entry.set_key(type);
-    entry.mutable_value()->set_type_url("type.googleapis.com/" + type);
-    entry.mutable_value()->set_value(options.SerializeAsString());
+    entry.set_key("envoy.extensions." + type);
+    pack_extension(*entry.mutable_value(), type, options.SerializeAsString());
   }
   return as_resource(Type::cluster, cluster);
 }
@@ -333,15 +297,6 @@ std::string encode_assignment(const std::string& service, const Assignment& cont
   }
   if (!content.leaving.empty()) add_leaving(assignment, content.leaving);
   return as_resource(Type::assignment, assignment);
-}
-
-std::optional<ResponseHead> decode_head(std::string_view response) {
-  wire::DiscoveryResponse message;
-  if (!message.ParseFromArray(response.data(), static_cast<int>(response.size()))) {
-    return std::nullopt;
-  }
-  return ResponseHead{message.version_info(), message.nonce(),
-                      static_cast<std::size_t>(message.resources_size())};
 }
 
 }  // namespace conclave::xds

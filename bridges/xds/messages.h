@@ -9,7 +9,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "conclave/base/digest.h"
 #include "conclave/registry/instance.h"
@@ -31,21 +30,6 @@ inline constexpr std::array kTypes = {Type::cluster, Type::assignment, Type::lis
 std::string_view name_of(Type type);  // "cluster"
 std::string_view url_of(Type type);
 std::optional<Type> type_of(std::string_view url);
-
-struct Request {
-  std::string type_url{};
-  std::vector<std::string> names{};
-  std::string version{};  // of what the client has
-  std::string nonce{};    // of the last response that it has seen
-  // Why it has rejected that response (a NACK).
-  std::optional<std::string> rejection{};
-  std::string node{};  // these three need be in the first request only
-  std::string zone{};
-  std::string user_agent{};  // "envoy", "gRPC Go"
-};
-// nullopt: the bytes are no such message.
-std::optional<Request> decode_request(std::string_view bytes);
-std::string encode(const Request& request);
 
 struct Endpoint {
   std::string ip{};
@@ -91,13 +75,5 @@ struct Assignment {
   std::span<const Endpoint> leaving{};  // these are marked as unhealthy, and get no requests
 };
 std::string encode_assignment(const std::string& service, const Assignment& content);
-
-// What a client needs to acknowledge a response.
-struct ResponseHead {
-  std::string version{};
-  std::string nonce{};
-  std::size_t resources = 0;
-};
-std::optional<ResponseHead> decode_head(std::string_view response);
 
 }  // namespace conclave::xds

@@ -9,9 +9,12 @@
 #include <unordered_map>
 #include <utility>
 
+#include <arpa/inet.h>
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>
+#include <linux/tcp.h>
 #include <netdb.h>
+#include <sys/socket.h>
 
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/stop.h"
@@ -19,7 +22,6 @@
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/xds/ads.h"
-#include "conclave/xds/peer_sockets.h"
 #include "conclave/xds/unfinished_requests.h"
 
 namespace conclave::xds {
@@ -84,6 +86,62 @@ grpc::Slice slice_of_response(std::string response) {
   return {owned->data(), owned->size(), [](void* text) { delete static_cast<std::string*>(text); },
           owned};
 }
+
+std::string grpc_peer_of(int socket) {
+  sockaddr_in6 peer{};
+  socklen_t size = sizeof(peer);
+  if (::getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return {};
+  const bool is_v6 = peer.sin6_family == AF_INET6;
+  // Both families have the port at one place, and IPv4 its address where IPv6 has the flow.
+  const std::string port = ":" + std::to_string(ntohs(peer.sin6_port));
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (!is_v6 || IN6_IS_ADDR_V4MAPPED(&peer.sin6_addr)) {
+    const auto* address = is_v6 ? &peer.sin6_addr.s6_addr32[3] : &peer.sin6_flowinfo;
+    ::inet_ntop(AF_INET, address, text.data(), text.size());
+    return "ipv4:" + std::string(text.data()) + port;
+  }
+  ::inet_ntop(AF_INET6, &peer.sin6_addr, text.data(), text.size());
+  const std::string scope =
+      peer.sin6_scope_id == 0 ? "" : "%25" + std::to_string(peer.sin6_scope_id);
+  return "ipv6:%5B" + std::string(text.data()) + scope + "%5D" + port;
+}
+
+// Finds the socket of a call by gRPC's name for its peer, such as "ipv4:10.0.0.7:4711".
+//
+// Caveat: gRPC does not tell when it closes a socket. Ask only about peers with an open call.
+// Thread-safe.
+class PeerSockets {
+ public:
+  // Before gRPC gets it.
+  void add(int socket) {
+    std::string peer = grpc_peer_of(socket);
+    const std::lock_guard lock(mutex_);
+    std::string& known = peers_[socket];
+    if (const auto old = sockets_.find(known); old != sockets_.end() && old->second == socket) {
+      sockets_.erase(old);
+    }
+    known = std::move(peer);
+    sockets_[known] = socket;
+  }
+
+  // All that the system has received on it; nullopt: the peer is unknown.
+  std::optional<std::uint64_t> received_bytes(const std::string& peer) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = sockets_.find(peer);
+    tcp_info info{};
+    socklen_t size = sizeof(info);
+    if (found == sockets_.end() ||
+        ::getsockopt(found->second, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
+      return std::nullopt;
+    }
+    return info.tcpi_bytes_received;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  std::unordered_map<std::string, int> sockets_;
+  std::unordered_map<int, std::string> peers_;  // tells what to forget when a number is used again
+};
 
 // One call of a client. It lives until gRPC has reported the end of all its operations.
 struct Call {

@@ -11,6 +11,26 @@ namespace {
 
 using namespace std::chrono_literals;
 
+struct Request {
+  std::string type_url{};
+  std::vector<std::string> names{};
+  std::string version{};
+  std::string nonce{};
+  std::optional<std::string> rejection{};
+  std::string user_agent{};
+};
+
+std::string encode(const Request& request) {
+  wire::DiscoveryRequest message;
+  message.set_type_url(request.type_url);
+  for (const std::string& name : request.names) message.add_resource_names(name);
+  message.set_version_info(request.version);
+  message.set_response_nonce(request.nonce);
+  if (request.rejection) message.mutable_error_detail()->set_message(*request.rejection);
+  message.mutable_node()->set_user_agent_name(request.user_agent);
+  return message.SerializeAsString();
+}
+
 class AdsTest : public ::testing::Test {
  protected:
   AdsTest() { ads_.open(now_, 1, "peer"); }
