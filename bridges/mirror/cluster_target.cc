@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <map>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/actions.h"
 #include "conclave/mirror/rules.h"
 #include "conclave/session/key_part.h"
 
@@ -30,418 +34,458 @@ bool exceeds_limit(const Error& error) {
   return error.code == Errc::invalid_argument;
 }
 
-}  // namespace
-
-ClusterTarget::ClusterTarget(Peer& target, Peer& source, ClusterTargetOptions options)
-    : target_(target),
-      source_(source),
-      options_(std::move(options)),
-      state_key_(kMirrorStates + session::encode_part(options_.prefix)),
-      list_key_(kMirrorLists + session::encode_part(options_.prefix)) {}
-
-Result<MirrorState> ClusterTarget::open(const MirrorOrigin& origin) {
-  Result<MirrorState> state = state_to_begin_with(origin);
-  if (!state) return state;
-  // This write changes the state key, which fences off any earlier mirror.
-  Result<void> taken = commit(*state);
-  if (taken) {
-    was_open_ = true;
-    taken = wait_for_own_nonce();
+class ClusterTarget final : public MirrorTarget {
+ public:
+  ClusterTarget(Link& link, Peer& source, const Options& options, std::uint64_t nonce)
+      : target_(link, source.process(), "--to", options.dest_prefix, options),
+        source_(source),
+        options_(options),
+        nonce_(nonce) {
+    // The source's events must not pile up while the target does not answer.
+    target_.while_waiting = [&source] { source.link().stop_watch(); };
   }
-  if (!taken) return taken.error();
-  return state;
-}
 
-Result<MirrorState> ClusterTarget::state_to_begin_with(const MirrorOrigin& origin) {
-  const Result<GetResult> got = target_.get({.key = state_key_});
-  if (!got) return got.error();
-  if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
-  MirrorState state = state_;
-  state.listed_at = 0;  // a target that has lost the state may use its revisions again
-  state.many_others_digest = 0;
-  offered_.reset();
-  stored_.reset();
-  found_at_ = got->kvs.empty() ? got->revision : got->kvs.front().mod_revision;
-  if (!got->kvs.empty()) {
-    stored_ = got->kvs.front().value;
-    state = MirrorState::decode(got->kvs.front().value);
-    if (!state.own_sum && state.written_at == 0) state.written_at = got->kvs.front().mod_revision;
-    if (Result<void> read = read_many_others(state); !read) return read.error();
+  // One transaction of any etcd, unless it is configured otherwise, with room for the state.
+  std::size_t changes_max() const override { return 100; }
+  bool has_leases() const override { return true; }
+  std::int64_t listed_at() const override { return listed_at_; }
+
+  Result<MirrorState> open(const MirrorOrigin& origin) override {
+    Result<MirrorState> state = state_to_begin_with(origin);
+    if (!state) return state;
+    // This write changes the state key, which fences off any earlier mirror.
+    Result<void> taken = commit(*state);
+    if (taken) {
+      was_open_ = true;
+      taken = wait_for_own_nonce();
+    }
+    if (!taken) return taken.error();
+    return state;
   }
-  const std::string where =
-      options_.prefix.empty() ? "--to" : "--to, below " + options_.prefix + ",";
-  constexpr char kWayOn[] = "; choose another --dest-prefix, or remove them with --replace";
-  const std::optional<std::string> other = state.other_than(origin);
-  if (other && !options_.replaces) {
-    return Error{Errc::refused, where + " has keys that are " + *other + kWayOn};
+
+  Result<CopiedKeys> list(const Progress& progress) override {
+    listed_at_ = stored_at_;
+    CopiedKeys copy;
+    Get range = range_of(options_.dest_prefix);
+    const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {
+      if (!is_copied(kv.key)) return;
+      Author author = kv.mod_revision > found_at_ ? Author::other : Author::unknown;
+      if (!state_.own_sum) {
+        author = kv.mod_revision <= state_.written_at ? Author::probably_mirror : Author::other;
+      }
+      const CopiedKey copied = copied_key_of(kv, author);
+      if (copied.is_leased && copied.author == Author::mirror)
+        renewals_.emplace(kv.lease, Instant());
+      copy.emplace(kv.key.substr(options_.dest_prefix.size()), copied);
+    });
+    if (!read) return read.error();
+    keys_ = std::ssize(copy);
+    return copy;
   }
-  if (!was_open_) is_first_mirror_ = !stored_;
-  if (!stored_ && !was_open_ && !options_.replaces) {
+
+  Result<Written> write(std::span<const Change> changes, const MirrorState& wanted) override {
+    MirrorState state = wanted;
+    if (state.many_others) {
+      if (Result<void> listed = store_many_others(state.many_others); !listed)
+        return listed.error();
+    }
+    if (state.many_others && state.many_others != state_.many_others) {
+      state.many_others.reset();
+      state.listed_at = 0;
+    }
+    state.many_others_digest = state.many_others ? state_.many_others_digest : 0;
+    Result<Written> written = write_together(changes, state);
+    if (!written && exceeds_limit(written.error()) && changes.size() == 1) {
+      written = write_alone(changes.front(), state);
+    }
+    if (written && written->outcome == Written::Outcome::done) {
+      for (const Change& change : changes) {
+        keys_ += (change.value ? 1 : 0) - (change.expected ? 1 : 0);
+      }
+      if (has_list_ && !state.many_others) remove_many_others();
+    }
+    if (written || changes.empty()) return written;
+    const Error& error = written.error();
+    if (error.code == Errc::not_found) {
+      // A lease has expired. The next attempt grants it again.
+      renewals_.clear();
+      return Error{Errc::mismatch, "a lease of the copy has expired"};
+    }
+    if (!exceeds_limit(error)) return written;
+    const bool too_many = error.reason == ErrorReason::too_many_operations;
+    return Written{too_many ? Written::Outcome::too_many : Written::Outcome::too_large};
+  }
+
+  Result<void> check(bool counts) override {
+    const Result<GetResult> got = target_.get({.key = state_key_});
+    if (!got) return got.error();
+    if (got->kvs.empty() || got->kvs.front().value != stored_) return why_not_ours(got->kvs);
+    if (!counts) return {};
     const Result<std::int64_t> keys = count_keys();
     if (!keys) return keys.error();
-    if (*keys > 0) {
-      return Error{Errc::refused, where + " has " + std::to_string(*keys) +
-                                      (*keys == 1 ? " key" : " keys") +
-                                      " that no mirror has written" + kWayOn};
+    if (*keys == keys_) return {};
+    return Error{Errc::mismatch,
+                 "--to has " + std::to_string(*keys) + " keys instead of " + std::to_string(keys_)};
+  }
+
+  // Cluster ids cannot tell a circle, since different clusters may have the same id. Nor can a state
+  // by itself, since its mirror may have ended long ago.
+  Result<void> check_circle() override {
+    const Result<std::vector<MirrorState>> states = upstream_states();
+    if (!states) return states.error();
+    const bool is_same_cluster = std::ranges::any_of(
+        *states, [this](const MirrorState& state) { return state.nonce() == nonce_; });
+    if (!options_.once) via_ = upstream_of(*states);
+    if (!is_same_cluster && !via_.contains(nonce_)) {
+      return tells_via_ && via_ != state_.via ? commit(state_) : Result<void>();
+    }
+    if (is_same_cluster || (is_first_mirror_ && !tells_via_)) {
+      // Or a later mirror would mistake the keys there for a copy.
+      Txn forget;
+      forget.compares.push_back(value_is(state_key_, stored_.value_or("")));
+      forget.success.emplace_back(Delete{.key = state_key_});
+      static_cast<void>(target_.link().txn(forget, target_.timeout()));
+    }
+    if (is_same_cluster) {
+      return Error{Errc::invalid_argument,
+                   "--to is the same cluster, and the copy would be copied again: choose another "
+                   "--dest-prefix"};
+    }
+    return Error{Errc::refused,
+                 "another mirror copies these keys from --to back to the source, so they would go "
+                 "round for ever: stop that one first, or choose another --dest-prefix"};
+  }
+
+  void keep_leases() override {
+    const Instant now = target_.process().now();
+    for (auto lease = renewals_.begin(); lease != renewals_.end();) {
+      if (lease->second <= now) {
+        const Result<Renewal> renewed = target_.link().renew(lease->first, target_.timeout());
+        if (!renewed && renewed.error().code == Errc::not_found) {
+          lease = renewals_.erase(lease);
+          continue;
+        }
+        lease->second = now + Duration(std::chrono::seconds(lease->first & kTtlBits)) / 6;
+        if (!renewed) return;
+      }
+      ++lease;
     }
   }
-  if (other || (!stored_ && !was_open_)) state = {.own_sum = 0};
-  state.origin = origin;
-  return state;
-}
 
-Result<void> ClusterTarget::read_many_others(MirrorState& state) {
-  if (state.many_others_digest == 0) return {};
-  const Result<GetResult> got = target_.get({.key = list_key_}, Peer::Size::large);
-  if (!got && got.error().reason != ErrorReason::missing_right) return got.error();
-  has_list_ = got && !got->kvs.empty();
-  if (has_list_ && digest_of(got->kvs.front().value) == state.many_others_digest) {
-    state.many_others = std::make_shared<std::set<Digest>>(digests_in(got->kvs.front().value));
-  } else {
-    state.many_others_digest = 0;
-    state.listed_at = 0;
-  }
-  return {};
-}
-
-// The list goes with the state as it is stored, which stays true with it. So it needs no room in
-// the transaction of the changes.
-Result<void> ClusterTarget::store_many_others(
-    const std::shared_ptr<const std::set<Digest>>& others) {
-  if (others == offered_) return {};
-  const std::string text = text_of_digests(*others);
-  MirrorState state = state_;
-  state.many_others = others;
-  state.many_others_digest = digest_of(text);
-  if (state.many_others_digest != state_.many_others_digest) {
-    Txn txn;
-    txn.success.emplace_back(Put{.key = list_key_, .value = text});
-    const auto stored = commit(std::move(txn), state);
-    if (!stored) {
-      const Errc code = stored.error().code;
-      // etcd refuses a request far above its limit with resource_exhausted.
-      const bool is_refused = exceeds_limit(stored.error()) ||
-                              stored.error().reason == ErrorReason::missing_right ||
-                              (code == Errc::resource_exhausted && !is_full(stored.error()));
-      if (!is_refused) return stored.error();
-      offered_ = others;
-      return {};
-    }
-  }
-  has_list_ = true;
-  state_.many_others = offered_ = others;
-  return {};
-}
-
-// No state names the list any more, so it does no harm if this fails.
-void ClusterTarget::remove_many_others() {
-  Txn txn;
-  txn.success.emplace_back(Delete{.key = list_key_});
-  has_list_ = !commit(std::move(txn), state_);
-}
-
-// A mirror that closes a circle is the one to end. So it copies nothing, and passes on no nonces of
-// others, until its own has had the time to come back.
-Result<void> ClusterTarget::wait_for_own_nonce() {
-  Process& process = source_.process();
-  const Instant end = process.now() + kNonceRoundTrip;
-  Result<void> good = check_circle();
-  while (good && !tells_via_ && !via_.empty() && process.now() < end) {
-    process.pause(std::chrono::milliseconds(200));
-    good = check_circle();
-  }
-  tells_via_ = true;
-  return good;
-}
-
-Result<std::vector<MirrorState>> ClusterTarget::upstream_states() {
-  Result<GetResult> got = GetResult();
-  const std::string prefix = state_.origin.prefix.value_or("");
-  if (may_read_states_) {
-    got = source_.get({.key = kMirrorStates, .range_end = kMirrorLists});
-    may_read_states_ = got || got.error().reason != ErrorReason::missing_right;
-  }
-  if (!may_read_states_) {
-    // Only this mirror's own state then, and only at the start.
-    if (tells_via_ || !overlap(prefix, options_.prefix)) return std::vector<MirrorState>();
-    got = source_.get({.key = state_key_});
-    if (!got && got.error().reason == ErrorReason::missing_right) got = GetResult();
-  }
-  if (!got) return got.error();
-  std::vector<MirrorState> states;
-  for (const KeyValue& kv : got->kvs) {
-    const std::string fed = session::decode_part(kv.key.substr(sizeof(kMirrorStates) - 1));
-    if (overlap(fed, prefix)) states.push_back(MirrorState::decode(kv.value));
-  }
-  return states;
-}
-
-// Cluster ids cannot tell a circle, since different clusters may have the same id. Nor can a state
-// by itself, since its mirror may have ended long ago.
-Result<void> ClusterTarget::check_circle() {
-  const Result<std::vector<MirrorState>> states = upstream_states();
-  if (!states) return states.error();
-  const bool is_same_cluster = std::ranges::any_of(
-      *states, [this](const MirrorState& state) { return state.nonce() == options_.nonce; });
-  if (options_.follows) via_ = upstream_of(*states);
-  if (!is_same_cluster && !via_.contains(options_.nonce)) {
-    return tells_via_ && via_ != state_.via ? commit(state_) : Result<void>();
-  }
-  if (is_same_cluster || (is_first_mirror_ && !tells_via_)) {
-    // Or a later mirror would mistake the keys there for a copy.
-    Txn forget;
-    forget.compares.push_back(value_is(state_key_, stored_.value_or("")));
-    forget.success.emplace_back(Delete{.key = state_key_});
-    static_cast<void>(target_.link().txn(forget, target_.timeout()));
-  }
-  if (is_same_cluster) {
-    return Error{Errc::invalid_argument,
-                 "--to is the same cluster, and the copy would be copied again: choose another "
-                 "--dest-prefix"};
-  }
-  return Error{Errc::refused,
-               "another mirror copies these keys from --to back to the source, so they would go "
-               "round for ever: stop that one first, or choose another --dest-prefix"};
-}
-
-Result<std::int64_t> ClusterTarget::count_keys() {
-  Txn counts;
-  for (const std::string& prefix : {options_.prefix, std::string(kMirrorStates)}) {
-    Get range = range_of(prefix);
-    range.count_only = true;
-    counts.success.emplace_back(std::move(range));
-    if (!std::string_view(kMirrorStates).starts_with(options_.prefix)) break;
-  }
-  const Result<TxnResult> got = target_.call(
-      Peer::Size::large, [&](Duration timeout) { return target_.link().txn(counts, timeout); });
-  if (!got) return got.error();
-  const auto count = [&got](std::size_t i) { return std::get<GetResult>(got->results[i]).count; };
-  return count(0) - (got->results.size() > 1 ? count(1) : 0);
-}
-
-CopiedKey ClusterTarget::copied_key_of(const KeyValue& kv, Author author) const {
-  if (kv.lease != 0) {
-    const bool is_ours = (kv.lease & ~kTtlBits) == (lease_for(kShortestTtl) & ~kTtlBits);
-    if (!is_ours) author = Author::other;
-    if (is_ours && author != Author::other) author = Author::mirror;
-  }
-  return {digest_of(kv.value), kv.mod_revision, author, kv.lease != 0};
-}
-
-Result<CopiedKeys> ClusterTarget::list(const Progress& progress) {
-  listed_at_ = stored_at_;
-  CopiedKeys copy;
-  Get range = range_of(options_.prefix);
-  const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {
-    if (!is_copied(kv.key)) return;
-    Author author = kv.mod_revision > found_at_ ? Author::other : Author::unknown;
-    if (!state_.own_sum) {
-      author = kv.mod_revision <= state_.written_at ? Author::probably_mirror : Author::other;
-    }
-    const CopiedKey copied = copied_key_of(kv, author);
-    if (copied.is_leased && copied.author == Author::mirror) renewals_.emplace(kv.lease, Instant());
-    copy.emplace(kv.key.substr(options_.prefix.size()), copied);
-  });
-  if (!read) return read.error();
-  keys_ = std::ssize(copy);
-  return copy;
-}
-
-Error ClusterTarget::why_not_ours(const std::vector<KeyValue>& state) const {
-  if (state.empty()) return {Errc::mismatch, "--to has lost the copy"};
-  const bool is_later = state.front().mod_revision > stored_at_;
-  if (is_later && MirrorState::decode(state.front().value).nonce() != options_.nonce) {
-    return {Errc::refused, "another mirror writes to the same keys now"};
-  }
-  return {Errc::mismatch, "--to has gone back to an earlier copy"};
-}
-
-Result<void> ClusterTarget::check(bool counts) {
-  const Result<GetResult> got = target_.get({.key = state_key_});
-  if (!got) return got.error();
-  if (got->kvs.empty() || got->kvs.front().value != stored_) return why_not_ours(got->kvs);
-  if (!counts) return {};
-  const Result<std::int64_t> keys = count_keys();
-  if (!keys) return keys.error();
-  if (*keys == keys_) return {};
-  return Error{Errc::mismatch,
-               "--to has " + std::to_string(*keys) + " keys instead of " + std::to_string(keys_)};
-}
-
-Result<std::optional<std::int64_t>> ClusterTarget::commit(Txn txn, MirrorState state) {
-  state.writer = hex(options_.nonce) + "-" + std::to_string(++transactions_);
-  state.follows = options_.follows;
-  state.via = tells_via_ ? via_ : std::set<std::uint64_t>();
-  const std::string text = state.encode();
-  const Peer::Size size = txn.success.empty() ? Peer::Size::small : Peer::Size::large;
-  txn.compares.push_back(stored_ ? value_is(state_key_, *stored_) : absent(state_key_));
-  txn.success.emplace_back(Put{.key = state_key_, .value = text});
-  txn.failure.emplace_back(Get{.key = state_key_});
-  const Result<TxnResult> answer =
-      target_.call(size, [&](Duration timeout) { return target_.link().txn(txn, timeout); });
-  if (!answer) return answer.error();
-  std::int64_t revision = answer->revision;
-  if (!answer->succeeded) {
-    const std::vector<KeyValue>& present = std::get<GetResult>(answer->results.at(0)).kvs;
-    if (present.empty()) return why_not_ours(present);
-    if (present.front().value == stored_) return std::optional<std::int64_t>();
-    if (present.front().value != text) {
-      // The mirror that is being taken over has just written once more.
-      if (!was_open_) return Error{Errc::mismatch, ""};
-      return why_not_ours(present);
-    }
-    // An earlier attempt has succeeded, and its answer was lost.
-    revision = present.front().mod_revision;
-  }
-  stored_ = text;
-  stored_at_ = revision;
-  state_ = std::move(state);
-  return std::optional(revision);
-}
-
-Result<void> ClusterTarget::commit(const MirrorState& state) {
-  const auto done = commit({}, state);
-  return done ? Result<void>() : done.error();
-}
-
-Result<Txn> ClusterTarget::txn_of(std::span<const Change> changes) {
-  Txn txn;
-  for (const Change& change : changes) {
-    const std::string key = options_.prefix + change.name;
-    txn.compares.push_back(modified_at(key, change.expected ? change.expected->stamp : 0));
-    if (!change.value) {
-      txn.success.emplace_back(Delete{.key = key});
-      continue;
-    }
-    const LeaseId lease = change.ttl.count() == 0 ? 0 : lease_for(change.ttl);
-    if (lease != 0 && !renewals_.contains(lease)) {
-      if (Result<void> granted = grant(lease); !granted) return granted.error();
-    }
-    txn.success.emplace_back(Put{.key = key, .value = *change.value, .lease = lease});
-  }
-  return txn;
-}
-
-Result<Written> ClusterTarget::write(std::span<const Change> changes, const MirrorState& wanted) {
-  MirrorState state = wanted;
-  if (state.many_others) {
-    if (Result<void> listed = store_many_others(state.many_others); !listed) return listed.error();
-  }
-  if (state.many_others && state.many_others != state_.many_others) {
-    state.many_others.reset();
-    state.listed_at = 0;
-  }
-  state.many_others_digest = state.many_others ? state_.many_others_digest : 0;
-  Result<Written> written = write_together(changes, state);
-  if (!written && exceeds_limit(written.error()) && changes.size() == 1) {
-    written = write_alone(changes.front(), state);
-  }
-  if (written && written->outcome == Written::Outcome::done) {
-    for (const Change& change : changes) {
-      keys_ += (change.value ? 1 : 0) - (change.expected ? 1 : 0);
-    }
-    if (has_list_ && !state.many_others) remove_many_others();
-  }
-  if (written || changes.empty()) return written;
-  const Error& error = written.error();
-  if (error.code == Errc::not_found) {
-    // A lease has expired. The next attempt grants it again.
-    renewals_.clear();
-    return Error{Errc::mismatch, "a lease of the copy has expired"};
-  }
-  if (!exceeds_limit(error)) return written;
-  const bool too_many = error.reason == ErrorReason::too_many_operations;
-  return Written{too_many ? Written::Outcome::too_many : Written::Outcome::too_large};
-}
-
-Result<Written> ClusterTarget::write_together(std::span<const Change> changes,
-                                              const MirrorState& state) {
-  Result<Txn> txn = txn_of(changes);
-  if (!txn) return txn.error();
-  const auto done = commit(std::move(*txn), state);
-  if (!done) return done.error();
-  const std::optional<std::int64_t> revision = *done;
-  if (!revision) return reread(changes);
-  return Written{.stamp = *revision};
-}
-
-// For a key that fills a request by itself. The state follows it; if the mirror ends between the
-// two, the next one finds a key that equals the source's.
-Result<Written> ClusterTarget::write_alone(const Change& change, const MirrorState& state) {
-  const Result<Txn> txn = txn_of({&change, 1});
-  if (!txn) return txn.error();
-  if (Result<void> ours = check(false); !ours) return ours.error();
-  const Result<TxnResult> answer = target_.call(
-      Peer::Size::large, [&](Duration timeout) { return target_.link().txn(*txn, timeout); });
-  Written written;
-  if (answer) {
-    // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
-    if (!answer->succeeded) return reread({&change, 1});
-    written.stamp = answer->revision;
-  } else {
-    if (!exceeds_limit(answer.error()) || !change.value) return answer.error();
-    // Not even the compare fits. A plain put is no larger than the one that the source has taken.
-    Result<Written> seen = reread({&change, 1});
-    if (!seen || !seen->found.empty()) return seen;
-    const Result<PutResult> put = target_.call(Peer::Size::large, [&](Duration timeout) {
-      return target_.link().put(std::get<Put>(txn->success.front()), timeout);
-    });
-    if (!put) return put.error();
-    written.stamp = put->revision;
-  }
-  if (Result<void> stored = commit(state); !stored) return stored.error();
-  return written;
-}
-
-Result<Written> ClusterTarget::reread(std::span<const Change> changes) {
-  Written written{Written::Outcome::unexpected};
-  for (const Change& change : changes) {
-    const auto got = target_.get({.key = options_.prefix + change.name}, Peer::Size::large);
+ private:
+  Result<MirrorState> state_to_begin_with(const MirrorOrigin& origin) {
+    const Result<GetResult> got = target_.get({.key = state_key_});
     if (!got) return got.error();
-    const std::int64_t stamp = got->kvs.empty() ? 0 : got->kvs.front().mod_revision;
-    if (stamp == (change.expected ? change.expected->stamp : 0)) continue;
-    std::optional<CopiedKey>& found = written.found[change.name];
-    if (stamp != 0) found = copied_key_of(got->kvs.front(), Author::other);
-    keys_ += (found ? 1 : 0) - (change.expected ? 1 : 0);
+    if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
+    MirrorState state = state_;
+    state.listed_at = 0;  // a target that has lost the state may use its revisions again
+    state.many_others_digest = 0;
+    offered_.reset();
+    stored_.reset();
+    found_at_ = got->kvs.empty() ? got->revision : got->kvs.front().mod_revision;
+    if (!got->kvs.empty()) {
+      stored_ = got->kvs.front().value;
+      state = MirrorState::decode(got->kvs.front().value);
+      if (!state.own_sum && state.written_at == 0) state.written_at = got->kvs.front().mod_revision;
+      if (Result<void> read = read_many_others(state); !read) return read.error();
+    }
+    const std::string where =
+        options_.dest_prefix.empty() ? "--to" : "--to, below " + options_.dest_prefix + ",";
+    constexpr char kWayOn[] = "; choose another --dest-prefix, or remove them with --replace";
+    const std::optional<std::string> other = state.other_than(origin);
+    if (other && !options_.replaces) {
+      return Error{Errc::refused, where + " has keys that are " + *other + kWayOn};
+    }
+    if (!was_open_) is_first_mirror_ = !stored_;
+    if (!stored_ && !was_open_ && !options_.replaces) {
+      const Result<std::int64_t> keys = count_keys();
+      if (!keys) return keys.error();
+      if (*keys > 0) {
+        return Error{Errc::refused, where + " has " + std::to_string(*keys) +
+                                        (*keys == 1 ? " key" : " keys") +
+                                        " that no mirror has written" + kWayOn};
+      }
+    }
+    if (other || (!stored_ && !was_open_)) state = {.own_sum = 0};
+    state.origin = origin;
+    return state;
   }
-  return written;
-}
 
-LeaseId ClusterTarget::lease_for(std::chrono::seconds ttl) const {
-  auto seconds = static_cast<std::uint64_t>(std::min<std::int64_t>(
-      (options_.follows ? std::max(ttl, kShortestTtl) : ttl).count(), 1 << 30));
-  // Rounds up by a sixteenth at most, so that there are few leases however many TTLs there are.
-  const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(seconds) / 16, 1);
-  seconds = (seconds + step - 1) / step * step;
-  return static_cast<LeaseId>(digest_of(state_key_) >> 33 << 32 | seconds);
-}
-
-Result<void> ClusterTarget::grant(LeaseId lease) {
-  const Result<Grant> granted = target_.call(Peer::Size::small, [&](Duration timeout) {
-    return target_.link().grant(lease, std::chrono::seconds(lease & kTtlBits), timeout);
-  });
-  if (!granted && granted.error().reason != ErrorReason::lease_exists) {
-    return granted.error();
+  Result<void> read_many_others(MirrorState& state) {
+    if (state.many_others_digest == 0) return {};
+    const Result<GetResult> got = target_.get({.key = list_key_}, Peer::Size::large);
+    if (!got && got.error().reason != ErrorReason::missing_right) return got.error();
+    has_list_ = got && !got->kvs.empty();
+    if (has_list_ && digest_of(got->kvs.front().value) == state.many_others_digest) {
+      state.many_others = std::make_shared<std::set<Digest>>(digests_in(got->kvs.front().value));
+    } else {
+      state.many_others_digest = 0;
+      state.listed_at = 0;
+    }
+    return {};
   }
-  renewals_[lease] = Instant();
-  keep_leases();
-  return {};
-}
 
-void ClusterTarget::keep_leases() {
-  const Instant now = target_.process().now();
-  for (auto lease = renewals_.begin(); lease != renewals_.end();) {
-    if (lease->second <= now) {
-      const Result<Renewal> renewed = target_.link().renew(lease->first, target_.timeout());
-      if (!renewed && renewed.error().code == Errc::not_found) {
-        lease = renewals_.erase(lease);
+  // The list goes with the state as it is stored, which stays true with it. So it needs no room in
+  // the transaction of the changes.
+  Result<void> store_many_others(const std::shared_ptr<const std::set<Digest>>& others) {
+    if (others == offered_) return {};
+    const std::string text = text_of_digests(*others);
+    MirrorState state = state_;
+    state.many_others = others;
+    state.many_others_digest = digest_of(text);
+    if (state.many_others_digest != state_.many_others_digest) {
+      Txn txn;
+      txn.success.emplace_back(Put{.key = list_key_, .value = text});
+      const auto stored = commit(std::move(txn), state);
+      if (!stored) {
+        const Errc code = stored.error().code;
+        // etcd refuses a request far above its limit with resource_exhausted.
+        const bool is_refused =
+            exceeds_limit(stored.error()) || stored.error().reason == ErrorReason::missing_right ||
+            (code == Errc::resource_exhausted && !machine::is_store_full(stored.error()));
+        if (!is_refused) return stored.error();
+        offered_ = others;
+        return {};
+      }
+    }
+    has_list_ = true;
+    state_.many_others = offered_ = others;
+    return {};
+  }
+
+  // No state names the list any more, so it does no harm if this fails.
+  void remove_many_others() {
+    Txn txn;
+    txn.success.emplace_back(Delete{.key = list_key_});
+    has_list_ = !commit(std::move(txn), state_);
+  }
+
+  // A mirror that closes a circle is the one to end. So it copies nothing, and passes on no nonces of
+  // others, until its own has had the time to come back.
+  Result<void> wait_for_own_nonce() {
+    Process& process = source_.process();
+    const Instant end = process.now() + kNonceRoundTrip;
+    Result<void> good = check_circle();
+    while (good && !tells_via_ && !via_.empty() && process.now() < end) {
+      process.pause(std::chrono::milliseconds(200));
+      good = check_circle();
+    }
+    tells_via_ = true;
+    return good;
+  }
+
+  // The states of the mirrors that write to the source's prefix.
+  Result<std::vector<MirrorState>> upstream_states() {
+    Result<GetResult> got = GetResult();
+    const std::string prefix = state_.origin.prefix.value_or("");
+    if (may_read_states_) {
+      got = source_.get({.key = kMirrorStates, .range_end = kMirrorLists});
+      may_read_states_ = got || got.error().reason != ErrorReason::missing_right;
+    }
+    if (!may_read_states_) {
+      // Only this mirror's own state then, and only at the start.
+      if (tells_via_ || !overlap(prefix, options_.dest_prefix)) return std::vector<MirrorState>();
+      got = source_.get({.key = state_key_});
+      if (!got && got.error().reason == ErrorReason::missing_right) got = GetResult();
+    }
+    if (!got) return got.error();
+    std::vector<MirrorState> states;
+    for (const KeyValue& kv : got->kvs) {
+      const std::string fed = session::decode_part(kv.key.substr(sizeof(kMirrorStates) - 1));
+      if (overlap(fed, prefix)) states.push_back(MirrorState::decode(kv.value));
+    }
+    return states;
+  }
+
+  // Without the mirrors' own keys.
+  Result<std::int64_t> count_keys() {
+    Txn counts;
+    for (const std::string& prefix : {options_.dest_prefix, std::string(kMirrorStates)}) {
+      Get range = range_of(prefix);
+      range.count_only = true;
+      counts.success.emplace_back(std::move(range));
+      if (!std::string_view(kMirrorStates).starts_with(options_.dest_prefix)) break;
+    }
+    const Result<TxnResult> got = target_.txn(counts, Peer::Size::large);
+    if (!got) return got.error();
+    const auto count = [&got](std::size_t i) { return std::get<GetResult>(got->results[i]).count; };
+    return count(0) - (got->results.size() > 1 ? count(1) : 0);
+  }
+
+  CopiedKey copied_key_of(const KeyValue& kv, Author author) const {
+    if (kv.lease != 0) {
+      const bool is_ours = (kv.lease & ~kTtlBits) == (lease_for(kShortestTtl) & ~kTtlBits);
+      if (!is_ours) author = Author::other;
+      if (is_ours && author != Author::other) author = Author::mirror;
+    }
+    return {digest_of(kv.value), kv.mod_revision, author, kv.lease != 0};
+  }
+
+  Error why_not_ours(const std::vector<KeyValue>& state) const {
+    if (state.empty()) return {Errc::mismatch, "--to has lost the copy"};
+    const bool is_later = state.front().mod_revision > stored_at_;
+    if (is_later && MirrorState::decode(state.front().value).nonce() != nonce_) {
+      return {Errc::refused, "another mirror writes to the same keys now"};
+    }
+    return {Errc::mismatch, "--to has gone back to an earlier copy"};
+  }
+
+  // Stores the state, together with the changes of `txn` and under its compares. nullopt: one of
+  // these does not hold.
+  Result<std::optional<std::int64_t>> commit(Txn txn, MirrorState state) {
+    state.writer = hex(nonce_) + "-" + std::to_string(++transactions_);
+    state.follows = !options_.once;
+    state.via = tells_via_ ? via_ : std::set<std::uint64_t>();
+    const std::string text = state.encode();
+    const Peer::Size size = txn.success.empty() ? Peer::Size::small : Peer::Size::large;
+    txn.compares.push_back(stored_ ? value_is(state_key_, *stored_) : absent(state_key_));
+    txn.success.emplace_back(Put{.key = state_key_, .value = text});
+    txn.failure.emplace_back(Get{.key = state_key_});
+    const Result<TxnResult> answer = target_.txn(txn, size);
+    if (!answer) return answer.error();
+    std::int64_t revision = answer->revision;
+    if (!answer->succeeded) {
+      const std::vector<KeyValue>& present = std::get<GetResult>(answer->results.at(0)).kvs;
+      if (present.empty()) return why_not_ours(present);
+      if (present.front().value == stored_) return std::optional<std::int64_t>();
+      if (present.front().value != text) {
+        // The mirror that is being taken over has just written once more.
+        if (!was_open_) return Error{Errc::mismatch, ""};
+        return why_not_ours(present);
+      }
+      // An earlier attempt has succeeded, and its answer was lost.
+      revision = present.front().mod_revision;
+    }
+    stored_ = text;
+    stored_at_ = revision;
+    state_ = std::move(state);
+    return std::optional(revision);
+  }
+
+  Result<void> commit(const MirrorState& state) {
+    const auto done = commit({}, state);
+    return done ? Result<void>() : done.error();
+  }
+
+  Result<Txn> txn_of(std::span<const Change> changes) {
+    Txn txn;
+    for (const Change& change : changes) {
+      const std::string key = options_.dest_prefix + change.name;
+      txn.compares.push_back(modified_at(key, change.expected ? change.expected->stamp : 0));
+      if (!change.value) {
+        txn.success.emplace_back(Delete{.key = key});
         continue;
       }
-      lease->second = now + Duration(std::chrono::seconds(lease->first & kTtlBits)) / 6;
-      if (!renewed) return;
+      const LeaseId lease = change.ttl.count() == 0 ? 0 : lease_for(change.ttl);
+      if (lease != 0 && !renewals_.contains(lease)) {
+        if (Result<void> granted = grant(lease); !granted) return granted.error();
+      }
+      txn.success.emplace_back(Put{.key = key, .value = *change.value, .lease = lease});
     }
-    ++lease;
+    return txn;
   }
+
+  Result<Written> write_together(std::span<const Change> changes, const MirrorState& state) {
+    Result<Txn> txn = txn_of(changes);
+    if (!txn) return txn.error();
+    const auto done = commit(std::move(*txn), state);
+    if (!done) return done.error();
+    const std::optional<std::int64_t> revision = *done;
+    if (!revision) return reread(changes);
+    return Written{.stamp = *revision};
+  }
+
+  // For a key that fills a request by itself. The state follows it; if the mirror ends between the
+  // two, the next one finds a key that equals the source's.
+  Result<Written> write_alone(const Change& change, const MirrorState& state) {
+    const Result<Txn> txn = txn_of({&change, 1});
+    if (!txn) return txn.error();
+    if (Result<void> ours = check(false); !ours) return ours.error();
+    const Result<TxnResult> answer = target_.txn(*txn, Peer::Size::large);
+    Written written;
+    if (answer) {
+      // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
+      if (!answer->succeeded) return reread({&change, 1});
+      written.stamp = answer->revision;
+    } else {
+      if (!exceeds_limit(answer.error()) || !change.value) return answer.error();
+      // Not even the compare fits. A plain put is no larger than the one that the source has taken.
+      Result<Written> seen = reread({&change, 1});
+      if (!seen || !seen->found.empty()) return seen;
+      const Result<PutResult> put = target_.call(Peer::Size::large, [&](Duration timeout) {
+        return target_.link().put(std::get<Put>(txn->success.front()), timeout);
+      });
+      if (!put) return put.error();
+      written.stamp = put->revision;
+    }
+    if (Result<void> stored = commit(state); !stored) return stored.error();
+    return written;
+  }
+
+  Result<Written> reread(std::span<const Change> changes) {
+    Written written{Written::Outcome::unexpected};
+    for (const Change& change : changes) {
+      const auto got = target_.get({.key = options_.dest_prefix + change.name}, Peer::Size::large);
+      if (!got) return got.error();
+      const std::int64_t stamp = got->kvs.empty() ? 0 : got->kvs.front().mod_revision;
+      if (stamp == (change.expected ? change.expected->stamp : 0)) continue;
+      std::optional<CopiedKey>& found = written.found[change.name];
+      if (stamp != 0) found = copied_key_of(got->kvs.front(), Author::other);
+      keys_ += (found ? 1 : 0) - (change.expected ? 1 : 0);
+    }
+    return written;
+  }
+
+  LeaseId lease_for(std::chrono::seconds ttl) const {
+    auto seconds = static_cast<std::uint64_t>(std::min<std::int64_t>(
+        (options_.once ? ttl : std::max(ttl, kShortestTtl)).count(), 1 << 30));
+    // Rounds up by a sixteenth at most, so that there are few leases however many TTLs there are.
+    const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(seconds) / 16, 1);
+    seconds = (seconds + step - 1) / step * step;
+    return static_cast<LeaseId>(digest_of(state_key_) >> 33 << 32 | seconds);
+  }
+
+  Result<void> grant(LeaseId lease) {
+    const Result<Grant> granted = target_.call(Peer::Size::small, [&](Duration timeout) {
+      return target_.link().grant(lease, std::chrono::seconds(lease & kTtlBits), timeout);
+    });
+    if (!granted && granted.error().reason != ErrorReason::lease_exists) {
+      return granted.error();
+    }
+    renewals_[lease] = Instant();
+    keep_leases();
+    return {};
+  }
+
+  Peer target_;
+  Peer& source_;
+  const Options options_;
+  const std::uint64_t nonce_;
+  const std::string state_key_ = kMirrorStates + session::encode_part(options_.dest_prefix);
+  // The key of MirrorState::many_others.
+  const std::string list_key_ = kMirrorLists + session::encode_part(options_.dest_prefix);
+  std::shared_ptr<const std::set<Digest>> offered_{};  // to the target, which may have refused it
+  bool has_list_ = false;                              // list_key_ may exist
+  std::optional<std::string> stored_{};                // the value of the state key
+  std::int64_t stored_at_ = 0;                         // its revision
+  std::int64_t found_at_ = 0;  // its revision before open(); later writes are those of others
+  std::int64_t listed_at_ = 0;
+  MirrorState state_{};
+  bool was_open_ = false;
+  bool is_first_mirror_ = false;  // there was no state before this one
+  std::int64_t transactions_ = 0;
+  std::int64_t keys_ = 0;  // that the copy should have
+  std::map<LeaseId, Instant> renewals_{};
+  bool may_read_states_ = true;  // all of the source's
+  std::set<std::uint64_t> via_{};
+  bool tells_via_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Peer& source, const Options& options,
+                                                  std::uint64_t nonce) {
+  return std::make_unique<ClusterTarget>(link, source, options, nonce);
 }
 
 }  // namespace conclave::mirror

@@ -34,13 +34,15 @@ Error mismatch_error(const std::string& why) {
 
 }  // namespace
 
-Copier::Copier(Peer& source, MirrorTarget& target, CopierOptions options)
+Copier::Copier(Peer& source, MirrorTarget& target, Options options)
     : source_(source),
       process_(source.process()),
       target_(target),
       options_(std::move(options)),
       changes_max_(target.changes_max()),
-      bytes_max_(kRequestBytes) {}
+      bytes_max_(kRequestBytes) {
+  source.while_waiting = [&target] { target.keep_leases(); };
+}
 
 Result<void> Copier::run() {
   for (std::string told;;) {
@@ -48,7 +50,7 @@ Result<void> Copier::run() {
     Result<void> done = compare();
     if (done && options_.once) break;
     if (done) done = follow();
-    drop_watch();
+    source_.link().stop_watch();
     if (process_.is_stopped()) return interrupted();
     const Error& error = done.error();
     // A disk that is full may have room later. Other errors at the start point to a wrong path.
@@ -62,18 +64,19 @@ Result<void> Copier::run() {
     }
     if (!error.message.empty()) process_.pause(may_pass ? kCountInterval : kProbeInterval / 5);
   }
+  const auto is_in_source = [this](const std::string& name) {
+    return known_.find(name) != nullptr;
+  };
   const auto lacking =
-      too_large_.names.size() +
-      static_cast<std::size_t>(std::ranges::count_if(
-          left_.names, [this](const std::string& name) { return known_.find(name) != nullptr; }));
-  if (lacking == 0 && kept_.names.empty()) return {};
-  if (lacking == 0) {
-    const std::size_t count = kept_.names.size();
-    return Error{Errc::refused, "the copy has " + std::to_string(count) +
-                                    (count == 1 ? " key" : " keys") + " that the source lacks"};
+      std::ssize(too_large_.names) + std::ranges::count_if(left_.names, is_in_source);
+  if (lacking > 0) {
+    return Error{Errc::refused, "the copy lacks " + std::to_string(lacking) + " of " +
+                                    std::to_string(known_.keys().size()) + " keys"};
   }
-  return Error{Errc::refused, "the copy lacks " + std::to_string(lacking) + " of " +
-                                  std::to_string(known_.keys().size()) + " keys"};
+  const std::size_t kept = kept_.names.size();
+  if (kept == 0) return {};
+  return Error{Errc::refused, "the copy has " + std::to_string(kept) +
+                                  (kept == 1 ? " key" : " keys") + " that the source lacks"};
 }
 
 Result<void> Copier::compare() {
@@ -182,10 +185,6 @@ bool Copier::is_copy_of(const Snapshot& past) const {
              });
 }
 
-void Copier::drop_watch() {
-  if (std::exchange(is_watching_, false)) source_.link().watch(std::nullopt);
-}
-
 // Returns only with an error.
 Result<void> Copier::follow() {
   for (Instant probe_at = process_.now() + kProbeInterval;;) {
@@ -202,17 +201,15 @@ Result<void> Copier::follow() {
 
 // Returns all events that have come, of whole revisions; it waits for the first.
 Result<std::vector<Event>> Copier::gather(Duration timeout) {
-  if (!std::exchange(is_watching_, true)) {
-    const Get range = range_of(options_.prefix);
-    source_.link().watch(Watch{.key = range.key,
-                               .range_end = range.range_end,
-                               .start_revision = known_.revision() + 1,
-                               .prev_kv = true,
-                               .seen_revision = known_.revision()});
-  }
+  const Get range = range_of(options_.prefix);
+  const Watch watch{.key = range.key,
+                    .range_end = range.range_end,
+                    .start_revision = known_.revision() + 1,
+                    .prev_kv = true,
+                    .seen_revision = known_.revision()};
   std::vector<Event> events;
   for (std::size_t bytes = 0; bytes < kBacklogBytes; timeout = {}) {
-    Result<WatchNotice> notice = source_.link().next(timeout);
+    Result<WatchNotice> notice = source_.link().next(watch, timeout);
     if (process_.is_stopped()) return interrupted();
     if (!notice && notice.error().code == Errc::timed_out) return events;
     if (!notice || notice->kind == WatchNotice::Kind::compacted) {
@@ -227,7 +224,7 @@ Result<std::vector<Event>> Copier::gather(Duration timeout) {
       events.push_back(std::move(event));
     }
   }
-  drop_watch();
+  source_.link().stop_watch();
   return events;
 }
 

@@ -18,26 +18,18 @@
 
 namespace conclave::mirror {
 
-struct CopierOptions {
-  std::string prefix{};  // in the source
-  bool once = false;
-  bool replaces = false;
-};
-
 // A mirror from its start to its end. It compares source and copy, makes the changes that rules.h
 // allows, and then follows the source's events. Whenever one side is not as it should be, it
 // compares them again. It touches the world only through ports.h and its target.
 class Copier {
  public:
   // `source` and `target` must outlive it.
-  Copier(Peer& source, MirrorTarget& target, CopierOptions options);
+  Copier(Peer& source, MirrorTarget& target, Options options);
 
   // Blocks until a signal (cancelled) or, with `once`, until the copy is made. Errors: refused: the
   // copy would come to harm, or with `once` it differs from the source; those of the peers and the
   // target.
   Result<void> run();
-  // Call this while the target does not answer, so that the source's events do not pile up.
-  void drop_watch();
 
  private:
   // What the source has for a name.
@@ -77,13 +69,12 @@ class Copier {
   Peer& source_;
   Process& process_;
   MirrorTarget& target_;
-  const CopierOptions options_;
+  const Options options_;
 
   MirrorState state_{};  // as the target has it
   Snapshot known_{};
   Ledger ledger_{};
   bool has_compared_ = false;
-  bool is_watching_ = false;
   bool source_mismatched_ = false;
   Instant count_at_{};
   Duration count_interval_{};

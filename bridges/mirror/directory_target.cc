@@ -6,13 +6,16 @@
 #include <cstdio>
 #include <set>
 #include <system_error>
+#include <utility>
 #include <vector>
 
+#include <dirent.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/file.h"
+#include "conclave/mirror/file_names.h"
 
 namespace conclave::mirror {
 namespace {
@@ -65,276 +68,302 @@ auto catching(const fs::path& root, const Work& work) -> decltype(work()) {
   }
 }
 
-}  // namespace
+class DirectoryTarget final : public MirrorTarget {
+ public:
+  DirectoryTarget(Process& process, fs::path root, bool replaces)
+      : process_(process), root_(std::move(root)), replaces_(replaces) {}
 
-fs::path DirectoryTarget::place_of(const std::string& name) const {
-  fs::path path = root_ / path_of(name);
-  // The key may later need a directory with its own value in it.
-  const bool fits = path.native().size() + sizeof(kValue) + 1 < PATH_MAX &&
-                    std::all_of(path.begin(), path.end(), [this](const fs::path& part) {
-                      return name_bytes_max_ < 0 || std::ssize(part.native()) <= name_bytes_max_;
-                    });
-  return fits ? path : root_ / kLong / hex(digest_of(name));
-}
+  std::size_t changes_max() const override { return 1000; }
 
-fs::path DirectoryTarget::file_of(const std::string& name) const {
-  const fs::path place = place_of(name);
-  return type_of(place) == fs::file_type::directory ? place / kValue : place;
-}
-
-Result<MirrorState> DirectoryTarget::open(const MirrorOrigin& origin) {
-  return catching(root_, [&] { return take_over(origin); });
-}
-
-Result<MirrorState> DirectoryTarget::take_over(const MirrorOrigin& origin) {
-  fs::create_directories(root_);
-  // The directory may be a new one by now.
-  lock_.reset();
-  lock_.reset(::opendir(root_.c_str()));
-  if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-    return Error{Errc::refused, "another mirror writes to " + root_.string()};
+  Result<MirrorState> open(const MirrorOrigin& origin) override {
+    return catching(root_, [&] { return take_over(origin); });
   }
-  name_bytes_max_ = ::pathconf(root_.c_str(), _PC_NAME_MAX);
-  const auto text = contents(root_ / kState);
-  if (!text) return text.error();
-  const auto is_foreign = [](const fs::path& path) { return path.filename() != kNew; };
-  if (!*text && !was_open_ && std::any_of(fs::directory_iterator(root_), {}, is_foreign)) {
-    return Error{Errc::refused, root_.string() +
-                                    " has files that no mirror has written; give it an empty "
-                                    "directory, or a new one"};
+
+  Result<CopiedKeys> list(const Progress& progress) override {
+    return catching(root_, [&]() -> Result<CopiedKeys> {
+      files_ = count_files();
+      CopiedKeys copy;
+      for (const auto& [name, record] : records_) {
+        if (process_.is_stopped()) return interrupted();
+        const auto found = probe_at(name);
+        if (!found) return found.error();
+        if (const std::optional<CopiedKey>& copied = *found) copy.emplace(name, *copied);
+        progress(std::ssize(copy), std::ssize(records_));
+      }
+      return copy;
+    });
   }
-  MirrorState state = MirrorState::decode(text->value_or(stored_));
-  if (const auto other = state.other_than(origin)) {
-    if (!replaces_) {
+
+  Result<void> check(bool counts) override {
+    const auto text = contents(root_ / kState);
+    if (!text) return text.error();
+    if (*text != stored_) return Error{Errc::mismatch, root_.string() + " has lost the copy"};
+    return catching(root_, [&]() -> Result<void> {
+      if (!counts || count_files() == files_) return {};
+      return Error{Errc::mismatch, "others have added or removed files in " + root_.string()};
+    });
+  }
+
+  void settle(const std::string& name, const CopiedKey& copied) override {
+    record(name, copied.author == Author::mirror ? copied.digest : 0);
+  }
+
+  Result<Written> write(std::span<const Change> changes, const MirrorState& state) override {
+    if (Result<void> there = check(false); !there) return there.error();
+    return catching(root_, [&] { return change_files(changes, state); });
+  }
+
+ private:
+  // The functions below may throw filesystem_error.
+
+  // The key's file or, if there are keys below it, their folder.
+  fs::path place_of(const std::string& name) const {
+    fs::path path = root_ / path_of(name);
+    // The key may later need a directory with its own value in it.
+    const bool fits = path.native().size() + sizeof(kValue) + 1 < PATH_MAX &&
+                      std::all_of(path.begin(), path.end(), [this](const fs::path& part) {
+                        return name_bytes_max_ < 0 || std::ssize(part.native()) <= name_bytes_max_;
+                      });
+    return fits ? path : root_ / kLong / hex(digest_of(name));
+  }
+
+  fs::path file_of(const std::string& name) const {
+    const fs::path place = place_of(name);
+    return type_of(place) == fs::file_type::directory ? place / kValue : place;
+  }
+
+  Result<MirrorState> take_over(const MirrorOrigin& origin) {
+    fs::create_directories(root_);
+    // The directory may be a new one by now.
+    lock_.reset();
+    lock_.reset(::opendir(root_.c_str()));
+    if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+      return Error{Errc::refused, "another mirror writes to " + root_.string()};
+    }
+    name_bytes_max_ = ::pathconf(root_.c_str(), _PC_NAME_MAX);
+    const auto text = contents(root_ / kState);
+    if (!text) return text.error();
+    const auto is_foreign = [](const fs::path& path) { return path.filename() != kNew; };
+    if (!*text && !was_open_ && std::any_of(fs::directory_iterator(root_), {}, is_foreign)) {
+      return Error{Errc::refused, root_.string() +
+                                      " has files that no mirror has written; give it an empty "
+                                      "directory, or a new one"};
+    }
+    MirrorState state = MirrorState::decode(text->value_or(stored_));
+    if (const auto other = state.other_than(origin)) {
+      if (!replaces_) {
+        return Error{Errc::refused, root_.string() + " has " + *other +
+                                        "; give it another directory, or --replace"};
+      }
+      state = {};
+    }
+    state.origin = origin;
+    const auto names = contents(root_ / kNames);
+    if (!names) return names.error();
+    // If the list is gone, this process still knows what it has written.
+    if (*names) records_ = decode_records(names->value_or(""));
+    // Without the list, the files of a copy that has keys would all count as those of others.
+    Result<void> good = clear_up(/*knows_own=*/names->has_value() || state.own_sum == Digest{0});
+    stored_ = state.encode();
+    if (good && *text != stored_) good = replace_file(root_ / kState, stored_);
+    if (good) good = store_records(true);
+    if (!good) return good.error();
+    was_open_ = true;
+    return state;
+  }
+
+  // Removes what a mirror leaves if it ends in the middle of a change.
+  Result<void> clear_up(bool knows_own) {
+    std::set<std::string> own;
+    for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
+    std::erase_if(records_, [&](const auto& record) {
+      const fs::path file = file_of(record.first);
+      own.insert(file);
+      return type_of(file) == fs::file_type::not_found;
+    });
+    std::vector<fs::path> folders;
+    std::optional<std::string> foreign;
+    for (const auto& entry : all_below(root_)) {
+      if (is_folder(entry)) {
+        folders.push_back(entry.path());
+      } else if (!was_open_ && !foreign && !own.contains(entry.path())) {
+        foreign = entry.path();
+      }
+    }
+    if (foreign && !knows_own) {
       return Error{Errc::refused,
-                   root_.string() + " has " + *other + "; give it another directory, or --replace"};
+                   *foreign + " was not written by a mirror; move it out of " + root_.string()};
     }
-    state = {};
-  }
-  state.origin = origin;
-  const auto names = contents(root_ / kNames);
-  if (!names) return names.error();
-  // If the list is gone, this process still knows what it has written.
-  if (*names) records_ = decode_records(names->value_or(""));
-  // Without the list, the files of a copy that has keys would all count as those of others.
-  Result<void> good = clear_up(/*knows_own=*/names->has_value() || state.own_sum == Digest{0});
-  stored_ = state.encode();
-  if (good && *text != stored_) good = store(kState, stored_);
-  if (good) good = store_records(true);
-  if (!good) return good.error();
-  was_open_ = true;
-  return state;
-}
-
-// Removes what a mirror leaves if it ends in the middle of a change.
-Result<void> DirectoryTarget::clear_up(bool knows_own) {
-  std::set<std::string> own;
-  for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
-  std::erase_if(records_, [&](const auto& record) {
-    const fs::path file = file_of(record.first);
-    own.insert(file);
-    return type_of(file) == fs::file_type::not_found;
-  });
-  std::vector<fs::path> folders;
-  std::optional<std::string> foreign;
-  for (const auto& entry : all_below(root_)) {
-    if (is_folder(entry)) {
-      folders.push_back(entry.path());
-    } else if (!was_open_ && !foreign && !own.contains(entry.path())) {
-      foreign = entry.path();
+    if (foreign) {
+      process_.warn(*foreign + " was not written by a mirror; such files stay as they are");
+      folders.clear();  // the empty ones may belong to it, as in .git
     }
+    for (const char* file : {kNew, kMoved}) fs::remove(root_ / file);
+    // Empty directories could be in the way of a file. Nested ones come later in the list.
+    for (auto folder = folders.rbegin(); folder != folders.rend() && !was_open_; ++folder) {
+      std::error_code not_empty;
+      fs::remove(*folder, not_empty);
+    }
+    return {};
   }
-  if (foreign && !knows_own) {
-    return Error{Errc::refused,
-                 *foreign + " was not written by a mirror; move it out of " + root_.string()};
-  }
-  if (foreign) {
-    process_.warn(*foreign + " was not written by a mirror; such files stay as they are");
-    folders.clear();  // the empty ones may belong to it, as in .git
-  }
-  for (const char* file : {kNew, kMoved}) fs::remove(root_ / file);
-  // Empty directories could be in the way of a file. Nested ones come later in the list.
-  for (auto folder = folders.rbegin(); folder != folders.rend() && !was_open_; ++folder) {
-    std::error_code not_empty;
-    fs::remove(*folder, not_empty);
-  }
-  return {};
-}
 
-// False if a link, or a file of others, lies where the key needs a folder.
-bool DirectoryTarget::is_way_clear(const std::string& name) const {
-  if (place_of(name).parent_path() == root_ / kLong) return true;
-  for (std::size_t slash = name.find('/'); slash != std::string::npos;
-       slash = name.find('/', slash + 1)) {
-    const std::string above = name.substr(0, slash);
-    const fs::file_type type = type_of(root_ / path_of(above));
-    if (type == fs::file_type::directory) continue;
-    return type == fs::file_type::not_found ||
-           (type == fs::file_type::regular && records_.contains(above));
+  // False if a link, or a file of others, lies where the key needs a folder.
+  bool is_way_clear(const std::string& name) const {
+    if (place_of(name).parent_path() == root_ / kLong) return true;
+    for (std::size_t slash = name.find('/'); slash != std::string::npos;
+         slash = name.find('/', slash + 1)) {
+      const std::string above = name.substr(0, slash);
+      const fs::file_type type = type_of(root_ / path_of(above));
+      if (type == fs::file_type::directory) continue;
+      return type == fs::file_type::not_found ||
+             (type == fs::file_type::regular && records_.contains(above));
+    }
+    return true;
   }
-  return true;
-}
 
-Result<std::optional<CopiedKey>> DirectoryTarget::probe_at(const std::string& name) const {
-  const std::optional<CopiedKey> unmanaged = CopiedKey{.author = Author::unmanaged};
-  if (!is_way_clear(name)) return unmanaged;
-  const fs::path file = file_of(name);
-  const fs::file_type type = type_of(file);
-  if (type == fs::file_type::not_found) return std::optional<CopiedKey>();
-  const auto record = records_.find(name);
-  if (type != fs::file_type::regular || record == records_.end()) return unmanaged;
-  const Result<std::string> text = read_file(file);
-  if (!text) return Error{Errc::io, text.error().message};
-  CopiedKey copied{.digest = digest_of(*text), .author = Author::probably_mirror};
-  if (record->second.last) {
-    const bool is_own =
-        record->second.last == copied.digest || record->second.former == copied.digest;
-    copied.author = is_own ? Author::mirror : Author::other;
+  Result<std::optional<CopiedKey>> probe_at(const std::string& name) const {
+    const std::optional<CopiedKey> unmanaged = CopiedKey{.author = Author::unmanaged};
+    if (!is_way_clear(name)) return unmanaged;
+    const fs::path file = file_of(name);
+    const fs::file_type type = type_of(file);
+    if (type == fs::file_type::not_found) return std::optional<CopiedKey>();
+    const auto record = records_.find(name);
+    if (type != fs::file_type::regular || record == records_.end()) return unmanaged;
+    const Result<std::string> text = read_file(file);
+    if (!text) return Error{Errc::io, text.error().message};
+    CopiedKey copied{.digest = digest_of(*text), .author = Author::probably_mirror};
+    if (record->second.last) {
+      const bool is_own =
+          record->second.last == copied.digest || record->second.former == copied.digest;
+      copied.author = is_own ? Author::mirror : Author::other;
+    }
+    return std::optional(copied);
   }
-  return std::optional(copied);
-}
 
-Result<CopiedKeys> DirectoryTarget::list(const Progress& progress) {
-  return catching(root_, [&]() -> Result<CopiedKeys> {
-    files_ = count_files();
-    CopiedKeys copy;
-    for (const auto& [name, record] : records_) {
-      if (process_.is_stopped()) return interrupted();
-      const auto found = probe_at(name);
+  std::int64_t count_files() const {
+    return std::count_if(all_below(root_), {}, [](const auto& entry) {
+      return !is_folder(entry) && !entry.path().native().ends_with(kNames);
+    });
+  }
+
+  Result<Written> change_files(std::span<const Change> changes, const MirrorState& state) {
+    Written written;
+    for (const Change& change : changes) {
+      const auto found = probe_at(change.name);
       if (!found) return found.error();
-      if (const std::optional<CopiedKey>& copied = *found) copy.emplace(name, *copied);
-      progress(std::ssize(copy), std::ssize(records_));
+      const std::optional<CopiedKey>& copied = *found;
+      const bool is_expected = copied && change.expected ? copied->digest == change.expected->digest
+                                                         : !copied && !change.expected;
+      if (!is_expected) written.found[change.name] = copied;
     }
-    return copy;
-  });
-}
-
-std::int64_t DirectoryTarget::count_files() const {
-  return std::count_if(all_below(root_), {}, [](const auto& entry) {
-    return !is_folder(entry) && !entry.path().native().ends_with(kNames);
-  });
-}
-
-Result<void> DirectoryTarget::check(bool counts) {
-  const auto text = contents(root_ / kState);
-  if (!text) return text.error();
-  if (*text != stored_) return Error{Errc::mismatch, root_.string() + " has lost the copy"};
-  return catching(root_, [&]() -> Result<void> {
-    if (!counts || count_files() == files_) return {};
-    return Error{Errc::mismatch, "others have added or removed files in " + root_.string()};
-  });
-}
-
-void DirectoryTarget::settle(const std::string& name, const CopiedKey& copied) {
-  record(name, copied.author == Author::mirror ? copied.digest : 0);
-}
-
-Result<Written> DirectoryTarget::write(std::span<const Change> changes, const MirrorState& state) {
-  if (Result<void> there = check(false); !there) return there.error();
-  return catching(root_, [&] { return change_files(changes, state); });
-}
-
-Result<Written> DirectoryTarget::change_files(std::span<const Change> changes,
-                                              const MirrorState& state) {
-  Written written;
-  for (const Change& change : changes) {
-    const auto found = probe_at(change.name);
-    if (!found) return found.error();
-    const std::optional<CopiedKey>& copied = *found;
-    const bool is_expected = copied && change.expected ? copied->digest == change.expected->digest
-                                                       : !copied && !change.expected;
-    if (!is_expected) written.found[change.name] = copied;
-  }
-  if (!written.found.empty()) {
-    written.outcome = Written::Outcome::unexpected;
+    if (!written.found.empty()) {
+      written.outcome = Written::Outcome::unexpected;
+      return written;
+    }
+    // Values are recorded before their files exist, so that a crash leaves none that looks foreign.
+    for (const Change& change : changes) {
+      if (change.value) record(change.name, digest_of(*change.value));
+    }
+    Result<void> good = store_records(false);
+    for (auto change = changes.begin(); good && change != changes.end(); ++change) {
+      if (process_.is_stopped()) return interrupted();
+      if (change->value) {
+        good = write_file(change->name, *change->value);
+      } else {
+        erase_file(change->name);
+      }
+      files_ += (change->value ? 1 : 0) - (change->expected ? 1 : 0);
+    }
+    if (good) good = store_records(records_.empty() || appended_ > 2 * records_.size() + 1000);
+    if (good) good = replace_file(root_ / kState, state.encode());
+    if (!good) return good.error();
+    stored_ = state.encode();
     return written;
   }
-  // Values are recorded before their files exist, so that a crash leaves none that looks foreign.
-  for (const Change& change : changes) {
-    if (!change.value) continue;
-    record(change.name, digest_of(*change.value));
-  }
-  Result<void> good = store_records(false);
-  for (auto change = changes.begin(); good && change != changes.end(); ++change) {
-    if (process_.is_stopped()) return interrupted();
-    if (change->value) {
-      good = write_file(change->name, *change->value);
+
+  void record(const std::string& name, std::optional<Digest> value) {
+    if (value) {
+      FileRecord& record = records_[name];
+      record.former = std::exchange(record.last, value);
     } else {
-      erase_file(change->name);
+      records_.erase(name);
     }
-    files_ += (change->value ? 1 : 0) - (change->expected ? 1 : 0);
+    unstored_ += record_lines(name, value);
+    ++appended_;
   }
-  if (good) good = store_records(records_.empty() || appended_ > 2 * records_.size() + 1000);
-  if (good) good = store(kState, state.encode());
-  if (!good) return good.error();
-  stored_ = state.encode();
-  return written;
-}
 
-void DirectoryTarget::record(const std::string& name, std::optional<Digest> value) {
-  if (value) {
-    FileRecord& record = records_[name];
-    record.former = std::exchange(record.last, value);
-  } else {
-    records_.erase(name);
+  Result<void> store_records(bool anew) {
+    const std::string lines = std::exchange(unstored_, {});
+    if (!anew) return lines.empty() ? Result<void>() : append_synced(root_ / kNames, lines);
+    appended_ = 0;
+    if (!records_.empty()) return replace_file(root_ / kNames, encode_records(records_));
+    fs::remove(root_ / kNames);
+    return {};
   }
-  unstored_ += record_lines(name, value);
-  ++appended_;
-}
 
-Result<void> DirectoryTarget::store_records(bool anew) {
-  const std::string lines = std::exchange(unstored_, {});
-  if (!anew) return lines.empty() ? Result<void>() : append_synced(root_ / kNames, lines);
-  appended_ = 0;
-  if (!records_.empty()) return store(kNames, encode_records(records_));
-  fs::remove(root_ / kNames);
-  return {};
-}
-
-Result<void> DirectoryTarget::store(const char* file, const std::string& text) const {
-  if (Result<void> good = write_successor(root_ / kNew, root_ / file, text); !good) return good;
-  return rename_over(root_ / kNew, root_ / file);
-}
-
-Result<void> DirectoryTarget::write_file(const std::string& name, const std::string& value) {
-  const fs::path place = place_of(name);
-  fs::path folder = root_;
-  for (const fs::path& part : place.lexically_relative(root_).parent_path()) {
-    folder /= part;
-    // The file of another key moves into the new directory.
-    const bool in_the_way = type_of(folder) == fs::file_type::regular;
-    if (in_the_way) fs::rename(folder, root_ / kMoved);
-    fs::create_directory(folder);
-    if (in_the_way) fs::rename(root_ / kMoved, folder / kValue);
+  Result<void> replace_file(const fs::path& file, const std::string& text) const {
+    if (Result<void> good = write_successor(root_ / kNew, file, text); !good) return good;
+    return rename_over(root_ / kNew, file);
   }
-  if (place.parent_path() == root_ / kLong && !fs::exists(place)) {
-    process_.inform("a key whose name is too long for a file is in " + place.string());
-  }
-  ::rmdir(place.c_str());  // only an empty one
-  const fs::path file = file_of(name);
-  if (Result<void> good = write_successor(root_ / kNew, file, value); !good) return good;
-  return rename_over(root_ / kNew, file);
-}
 
-void DirectoryTarget::erase_file(const std::string& name) {
-  const fs::path file = file_of(name);
-  fs::remove(file);
-  record(name, std::nullopt);
-  // Removes directories that are empty now, or have only their own value.
-  for (fs::path above = file.lexically_relative(root_).parent_path(); !above.empty();
-       above = above.parent_path()) {
-    const fs::path folder = root_ / above;
-    if (::rmdir(folder.c_str()) == 0) continue;
-    const auto is_value = [](const fs::path& path) { return path.filename() == kValue; };
-    if (!fs::exists(folder / kValue) ||
-        !std::all_of(fs::directory_iterator(folder), {}, is_value)) {
+  Result<void> write_file(const std::string& name, const std::string& value) {
+    const fs::path place = place_of(name);
+    fs::path folder = root_;
+    for (const fs::path& part : place.lexically_relative(root_).parent_path()) {
+      folder /= part;
+      // The file of another key moves into the new directory.
+      const bool in_the_way = type_of(folder) == fs::file_type::regular;
+      if (in_the_way) fs::rename(folder, root_ / kMoved);
+      fs::create_directory(folder);
+      if (in_the_way) fs::rename(root_ / kMoved, folder / kValue);
+    }
+    if (place.parent_path() == root_ / kLong && !fs::exists(place)) {
+      process_.inform("a key whose name is too long for a file is in " + place.string());
+    }
+    ::rmdir(place.c_str());  // only an empty one
+    return replace_file(file_of(name), value);
+  }
+
+  void erase_file(const std::string& name) {
+    const fs::path file = file_of(name);
+    fs::remove(file);
+    record(name, std::nullopt);
+    // Removes directories that are empty now, or have only their own value.
+    for (fs::path above = file.lexically_relative(root_).parent_path(); !above.empty();
+         above = above.parent_path()) {
+      const fs::path folder = root_ / above;
+      if (::rmdir(folder.c_str()) == 0) continue;
+      const auto is_value = [](const fs::path& path) { return path.filename() == kValue; };
+      if (!fs::exists(folder / kValue) ||
+          !std::all_of(fs::directory_iterator(folder), {}, is_value)) {
+        return;
+      }
+      fs::rename(folder / kValue, root_ / kMoved);
+      fs::remove(folder);
+      fs::rename(root_ / kMoved, folder);
       return;
     }
-    fs::rename(folder / kValue, root_ / kMoved);
-    fs::remove(folder);
-    fs::rename(root_ / kMoved, folder);
-    return;
   }
+
+  Process& process_;
+  const fs::path root_;
+  const bool replaces_;
+  // Holds the lock on the directory, until this object is destroyed.
+  std::unique_ptr<DIR, int (*)(DIR*)> lock_{nullptr, ::closedir};
+  bool was_open_ = false;
+  long name_bytes_max_ = 0;  // of one part of a path
+  std::string stored_{};     // the text of %state
+  FileRecords records_{};
+  std::string unstored_{};    // lines for %names
+  std::size_t appended_ = 0;  // changes in %names since it was written anew
+  std::int64_t files_ = 0;    // that the directory should have
+};
+
+}  // namespace
+
+std::unique_ptr<MirrorTarget> make_directory_target(Process& process, fs::path root,
+                                                    bool replaces) {
+  return std::make_unique<DirectoryTarget>(process, std::move(root), replaces);
 }
 
 }  // namespace conclave::mirror

@@ -1,10 +1,11 @@
 #include "conclave/mirror/file_names.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/mirror/state.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::mirror {
@@ -17,12 +18,7 @@ std::string file_name_of(std::string_view part) {
   const bool dots = part == "." || part == "..";
   std::string out;
   for (const char c : part) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (dots || c == '%' || byte < 0x20 || byte == 0x7f) {
-      out += (byte < 0x10 ? "%0" : "%") + hex(byte);
-    } else {
-      out += c;
-    }
+    out += dots || c == '%' || is_ascii_control(c) ? "%" + hex_encoded({&c, 1}) : std::string(1, c);
   }
   return out;
 }
@@ -31,26 +27,21 @@ std::string file_name_of(std::string_view part) {
 
 std::filesystem::path path_of(std::string_view name) {
   std::string path;
-  for (std::size_t begin = 0; begin <= name.size();) {
-    const std::size_t end = std::min(name.find('/', begin), name.size());
-    path += (begin == 0 ? "" : "/") + file_name_of(name.substr(begin, end - begin));
-    begin = end + 1;
-  }
-  return path;
+  for (const std::string_view part : split_at(name, '/')) path += "/" + file_name_of(part);
+  return path.substr(1);
 }
 
 FileRecords decode_records(std::string_view text) {
   FileRecords records;
   std::string name;
   // A last line without its end is what a crash has left.
-  for (std::size_t end = text.find('\n'); end != std::string_view::npos; end = text.find('\n')) {
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(end + 1);
+  while (text.find('\n') != std::string_view::npos) {
+    const std::string_view line = take_until(text, '\n');
     if (line == "%-") {
       records.erase(name);
     } else if (line.starts_with("%=")) {
       FileRecord& record = records[name];
-      record.former = std::exchange(record.last, from_hex(line.substr(2)));
+      record.former = std::exchange(record.last, leading_integer<Digest>(line.substr(2), 16));
     } else {
       name = line == kEmptyPart ? "" : session::decode_part(line);
       records.try_emplace(name);

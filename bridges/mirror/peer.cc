@@ -13,10 +13,6 @@ constexpr int kProbesMax = 24;
 
 }  // namespace
 
-bool is_full(const Error& error) {
-  return error.reason == ErrorReason::store_full;
-}
-
 Error interrupted() {
   return {Errc::cancelled, "interrupted"};
 }
@@ -26,16 +22,12 @@ Get range_of(const std::string& prefix) {
   return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
 }
 
-Get Peer::probe() const {
-  return {.key = range_of(options_.prefix).key, .count_only = true};
-}
-
 void Peer::answered() {
-  if (!std::exchange(trouble_, {}).empty()) process_.warn(options_.name + " is back");
+  if (!std::exchange(trouble_, {}).empty()) process_.warn(name_ + " is back");
 }
 
 void Peer::tell(const std::string& trouble, const Error& error) {
-  if (options_.gives_up || std::exchange(trouble_, trouble) == trouble) return;
+  if (options_.once || std::exchange(trouble_, trouble) == trouble) return;
   process_.warn(trouble + "; the copy may be out of date: " + error.message);
 }
 
@@ -44,7 +36,7 @@ bool Peer::answers_in_the_end() {
   for (int i = 0; i < kProbesMax && !process_.is_stopped(); ++i) {
     const Result<GetResult> answer = link_.get(probe(), options_.timeout);
     if (answer || answer.error().code != Errc::timed_out) return answer.has_value();
-    tell(options_.name + " does not answer", answer.error());
+    tell(name_ + " does not answer", answer.error());
     while_waiting();
   }
   return false;
@@ -52,12 +44,13 @@ bool Peer::answers_in_the_end() {
 
 Result<void> Peer::wait(const Error& error, bool may_be_slow, Instant& heard_at) {
   if (process_.is_stopped()) return interrupted();
-  if (!is_full(error) && !machine::is_transient(error.code)) return error;
+  const bool is_full = machine::is_store_full(error);
+  if (!is_full && !machine::is_transient(error.code)) return error;
   while_waiting();
-  if (!is_full(error) && may_be_slow && long_ < kLongestTimeout && answers_in_the_end()) {
+  if (!is_full && may_be_slow && long_ < kLongestTimeout && answers_in_the_end()) {
     answered();
     if (long_ == options_.timeout) {
-      process_.inform(options_.name + " is slow; large requests get more time");
+      process_.inform(name_ + " is slow; large requests get more time");
     }
     long_ *= 2;
     heard_at = process_.now();
@@ -65,9 +58,9 @@ Result<void> Peer::wait(const Error& error, bool may_be_slow, Instant& heard_at)
     return {};
   }
   if (process_.is_stopped()) return interrupted();
-  const std::string trouble = options_.name + (is_full(error) ? " is full" : " does not answer");
+  const std::string trouble = name_ + (is_full ? " is full" : " does not answer");
   tell(trouble, error);
-  if (options_.gives_up && (is_full(error) || process_.now() >= heard_at + options_.timeout)) {
+  if (options_.once && (is_full || process_.now() >= heard_at + options_.timeout)) {
     return Error{error.code, trouble + ": " + error.message, error.reason};
   }
   process_.pause(kPauseBetweenAttempts);

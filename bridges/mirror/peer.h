@@ -10,19 +10,31 @@
 
 namespace conclave::mirror {
 
-struct PeerOptions {
-  std::string name{};    // in messages
-  std::string prefix{};  // below which the user may read
-  Duration timeout = std::chrono::seconds(5);
-  bool gives_up = false;  // after `timeout` without any answer; otherwise it waits without limit
+struct Options {
+  std::string prefix{};                        // in the source
+  std::string dest_prefix{};                   // in a destination cluster
+  Duration timeout = std::chrono::seconds(5);  // of a small request
+  // The mirror ends after one copy, and gives up after `timeout` without any answer.
+  bool once = false;
+  // The copy is to equal the source, also where it has keys that are no copy of this origin.
+  bool replaces = false;
 };
+
+Error interrupted();
+// The keys that begin with `prefix`.
+Get range_of(const std::string& prefix);
 
 // One of a mirror's two clusters, with the patience that it needs: requests are repeated while the
 // cluster is unreachable or full, and large ones get more time if the link proves to be slow.
 class Peer {
  public:
-  Peer(Link& link, Process& process, PeerOptions options)
-      : link_(link), process_(process), options_(std::move(options)), long_(options_.timeout) {}
+  // `name` is for messages. The user may read below `prefix`.
+  Peer(Link& link, Process& process, std::string name, std::string prefix, Options options)
+      : link_(link),
+        process_(process),
+        name_(std::move(name)),
+        prefix_(std::move(prefix)),
+        options_(std::move(options)) {}
 
   Link& link() { return link_; }
   Process& process() { return process_; }
@@ -33,7 +45,7 @@ class Peer {
 
   enum class Size : std::uint8_t { small, large };
   // Repeats `attempt(timeout)` until it is answered. Errors: cancelled; the cluster's refusal; with
-  // gives_up also the last failure.
+  // `once` also the last failure.
   template <class Attempt>
   auto call(Size size, const Attempt& attempt) -> decltype(attempt(Duration())) {
     for (Instant heard_at = process_.now();;) {
@@ -54,8 +66,11 @@ class Peer {
   Result<GetResult> get(const Get& get, Size size = Size::small) {
     return call(size, [&](Duration timeout) { return link_.get(get, timeout); });
   }
+  Result<TxnResult> txn(const Txn& txn, Size size) {
+    return call(size, [&](Duration timeout) { return link_.txn(txn, timeout); });
+  }
   // The cheapest read that the user has the right to.
-  Get probe() const;
+  Get probe() const { return {.key = range_of(prefix_).key, .count_only = true}; }
 
  private:
   void answered();
@@ -66,16 +81,12 @@ class Peer {
 
   Link& link_;
   Process& process_;
-  const PeerOptions options_;
-  Duration long_;          // the timeout of large requests
-  Instant slow_until_{};   // then it is the usual one again
-  std::string trouble_{};  // that the operator was told of
+  const std::string name_;
+  const std::string prefix_;
+  const Options options_;
+  Duration long_ = options_.timeout;  // the timeout of large requests
+  Instant slow_until_{};              // then it is the usual one again
+  std::string trouble_{};             // that the operator was told of
 };
-
-// Whether the store takes no puts until somebody makes room.
-bool is_full(const Error& error);
-Error interrupted();
-// The keys that begin with `prefix`.
-Get range_of(const std::string& prefix);
 
 }  // namespace conclave::mirror

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 
 #include "conclave/base/clock.h"
@@ -26,10 +25,11 @@ class Link {
   virtual Result<Renewal> renew(LeaseId id, Duration timeout) = 0;
   virtual Result<LeaseInfo> lease_info(LeaseId id, Duration timeout) = 0;
 
-  // Ends the present watch, drops its notices, and begins the given one.
-  virtual void watch(const std::optional<Watch>& watch) = 0;
-  // The watch's next notice. Errors: timed_out: there is none; any other has ended the watch.
-  virtual Result<WatchNotice> next(Duration timeout) = 0;
+  // The next notice of the present watch. If there is no watch, it begins `watch` first. Errors:
+  // timed_out: there is no notice; any other: the watch has failed, and is to be stopped.
+  virtual Result<WatchNotice> next(const Watch& watch, Duration timeout) = 0;
+  // Ends the present watch, if there is one, and drops its notices.
+  virtual void stop_watch() = 0;
 };
 
 class Process {

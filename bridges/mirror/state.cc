@@ -1,13 +1,18 @@
 #include "conclave/mirror/state.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::mirror {
 namespace {
+
+std::uint64_t from_hex(std::string_view text) {
+  return leading_integer<std::uint64_t>(text, 16);
+}
 
 void set_digests(session::Fields& fields, const char* name, const std::set<Digest>& digests) {
   if (!digests.empty()) fields.set(name, text_of_digests(digests));
@@ -24,9 +29,9 @@ std::string text_of_witnesses(const std::vector<Witness>& witnesses) {
 std::vector<Witness> witnesses_in(std::string_view text) {
   std::vector<Witness> witnesses;
   while (!text.empty()) {
-    const std::uint64_t created = from_hex(text.substr(text.find(':') + 1));
-    witnesses.push_back({from_hex(text), static_cast<std::int64_t>(created)});
-    text.remove_prefix(std::min(text.find(' '), text.size() - 1) + 1);
+    std::string_view witness = take_until(text, ' ');
+    const Digest name = from_hex(take_until(witness, ':'));
+    witnesses.push_back({name, static_cast<std::int64_t>(from_hex(witness))});
   }
   return witnesses;
 }
@@ -41,17 +46,8 @@ std::string text_of_digests(const std::set<Digest>& digests) {
 
 std::set<Digest> digests_in(std::string_view text) {
   std::set<Digest> digests;
-  while (!text.empty()) {
-    digests.insert(from_hex(text));
-    text.remove_prefix(std::min(text.find(' '), text.size() - 1) + 1);
-  }
+  while (!text.empty()) digests.insert(from_hex(take_until(text, ' ')));
   return digests;
-}
-
-std::uint64_t from_hex(std::string_view text) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number, 16);
-  return number;
 }
 
 std::uint64_t MirrorState::nonce() const {

@@ -84,7 +84,4 @@ struct MirrorState {
 std::string text_of_digests(const std::set<Digest>& digests);
 std::set<Digest> digests_in(std::string_view text);
 
-// Reads what hex() has written; 0 if the text is something else.
-std::uint64_t from_hex(std::string_view text);
-
 }  // namespace conclave::mirror

@@ -34,12 +34,14 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
   }
   const std::string& prefix = arguments.operands.at(0);
   return mirror::JobOptions{
-      .copier = {prefix, arguments.is_set("once"), arguments.is_set("replace")},
+      .copy = {.prefix = prefix,
+               .dest_prefix = arguments.has("dest-prefix") ? arguments.text("dest-prefix") : prefix,
+               .timeout = arguments.duration("command-timeout"),
+               .once = arguments.is_set("once"),
+               .replaces = arguments.is_set("replace")},
       .to = to,
       .destination =
           names_directory(to) ? std::nullopt : std::optional(destination_flags(arguments)),
-      .dest_prefix = arguments.has("dest-prefix") ? arguments.text("dest-prefix") : prefix,
-      .timeout = arguments.duration("command-timeout"),
       .quiet = arguments.is_set("quiet")};
 }
 

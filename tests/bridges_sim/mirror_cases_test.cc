@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/bridges_sim/mirror_rig.h"
+#include "tests/recipes_sim/store_faults.h"
 #include "tests/support/fresh_directory.h"
 
 namespace conclave::sim {
@@ -22,7 +23,7 @@ class MirrorCase : public ::testing::Test {
   }
   void compact() {
     source_.advance(2);
-    source_.store.compact(source_.store.revision());
+    source_.store().compact(source_.store().revision());
   }
 
   void put_others(int count) {
@@ -63,7 +64,7 @@ class MirrorCaseOfBoth : public MirrorCase, public ::testing::WithParamInterface
     }
     Txn txn;
     txn.success.emplace_back(Put{.key = "+mirror/p%2f", .value = state + "writer=5f-2\n"});
-    ASSERT_TRUE(target_.store.txn(txn));
+    ASSERT_TRUE(target_.store().txn(txn));
   }
 
   const test::FreshDirectory folder_ = test::FreshDirectory::in_memory();
@@ -73,7 +74,7 @@ INSTANTIATE_TEST_SUITE_P(Directory, MirrorCaseOfBoth, ::testing::Bool());
 TEST_P(MirrorCaseOfBoth, AWipedSourceWithTheSameKeysAndRevisionsIsRefused) {
   put_abc();
   ASSERT_TRUE(rig_.run_once());
-  source_.store = {};
+  wipe_store(source_.server, /*same_id=*/true);
   for (const char* name : {"a", "b", "c"}) source_.put(name, "default");
   source_.erase("a");
   EXPECT_FALSE(rig_.run(10s));
@@ -85,7 +86,7 @@ TEST_P(MirrorCaseOfBoth, AWipedSourceWithTheSameKeysAndRevisionsIsRefused) {
 TEST_P(MirrorCaseOfBoth, AWipeThatTheWatchMissesIsNoticed) {
   put_abc();
   rig_.world.after(5s, [this] {
-    source_.store = {};
+    wipe_store(source_.server, /*same_id=*/true);
     source_.advance(3);
     source_.put("a", "2");
     source_.erase("a");
@@ -149,10 +150,10 @@ TEST_P(MirrorCaseOfBoth, HundredsOfKeptKeysHoldUpNoLaterDeletion) {
 
 TEST_P(MirrorCaseOfBoth, KeysThatABackupLacksAreKeptAlsoWhenYoungerOnesCome) {
   source_.put("a", "1");
-  const ModelStore backup = source_.store;
+  const ModelStore backup = source_.store();
   for (const char* name : {"b", "c"}) source_.put(name, "1");
   ASSERT_TRUE(rig_.run_once());
-  source_.store = backup;
+  restore_store(source_.server, backup, /*same_id=*/true);
   source_.advance(5);
   for (const char* name : {"d", "e"}) {
     source_.put(name, "1");
@@ -172,7 +173,7 @@ TEST_P(MirrorCaseOfBoth, TheCopyOfTheFirstReleaseGetsACompactedDeletion) {
 }
 
 TEST_P(MirrorCaseOfBoth, ACopyMadeOnceStaysUntilItsLeasedOriginalHasGone) {
-  ASSERT_TRUE(source_.store.grant(3s, 3, rig_.now()));
+  ASSERT_TRUE(source_.store().grant(3s, 3, rig_.now()));
   source_.put("master", "10.0.0.7", 3);
   ASSERT_TRUE(rig_.run(5s));
   ASSERT_TRUE(rig_.run_once());
@@ -245,7 +246,7 @@ TEST_P(MirrorCaseOfBoth, TheCopyOfTheFirstReleaseFollowsAfterACompaction) {
 TEST_P(MirrorCaseOfBoth, WaitsWhileTheTargetIsFull) {
   put_abc();
   rig_.world.after(2s, [this] {
-    target_.full_until = rig_.now() + 30s;
+    target_.fill(30s);
     source_.erase("a");
     source_.put("d", "1");
   });
@@ -257,7 +258,7 @@ TEST_P(MirrorCaseOfBoth, WaitsWhileTheTargetIsFull) {
 // A service manager does not start a mirror again that has ended by itself.
 TEST_P(MirrorCaseOfBoth, WaitsForATargetThatIsFullAtTheStart) {
   put_abc();
-  target_.full_until = rig_.now() + 20s;
+  target_.fill(20s);
   EXPECT_TRUE(rig_.run(45s)) << rig_.said;
   EXPECT_EQ(rig_.copy(), abc_);
 }
@@ -283,13 +284,13 @@ class MirrorCaseOfHalfAWrite : public MirrorCase {
     for (const char* name : {"a", "b", "c", "d"}) {
       txn.success.emplace_back(Put{.key = std::string("p/") + name, .value = value});
     }
-    ASSERT_TRUE(source_.store.txn(txn));
+    ASSERT_TRUE(source_.store().txn(txn));
   }
   // Of the next change, the target takes one key before it is away.
   void cut_off_after(const std::string& value) {
     target_.operations_max = 2;
     rig_.on_write = [this, value](const Texts& before, const Texts& after) {
-      if (before != after && after.at("a") == value) target_.away_until = rig_.now() + 20s;
+      if (before != after && after.at("a") == value) target_.server.go_away(20s);
     };
   }
   void expect_only_the_edit_to_stay() {
@@ -315,8 +316,9 @@ TEST_F(MirrorCaseOfHalfAWrite, AfterAStartLeavesTheRestToTheMirror) {
 TEST_F(MirrorCaseOfHalfAWrite, AmongManyOthersLeavesTheRestToTheMirror) {
   for (const std::size_t request_bytes_max : {1'000'000U, 2'000U}) {
     SCOPED_TRACE(request_bytes_max);  // the second is too little for their list
-    source_ = {};
-    target_ = {};
+    wipe_store(source_.server, /*same_id=*/true);
+    wipe_store(target_.server, /*same_id=*/true);
+    target_.operations_max = 128;
     target_.request_bytes_max = request_bytes_max;
     put_all("1");
     ASSERT_TRUE(rig_.run_once());
@@ -330,7 +332,7 @@ TEST_F(MirrorCaseOfHalfAWrite, AmongManyOthersLeavesTheRestToTheMirror) {
 
 TEST_F(MirrorCase, ManyKeysOfOthersAreToldFromOwnOnesAfterACompaction) {
   const auto lists = [this] {
-    return target_.store.get(mirror::range_of(mirror::kMirrorLists)).value().kvs;
+    return target_.store().get(mirror::range_of(mirror::kMirrorLists)).value().kvs;
   };
   put_abc();
   ASSERT_TRUE(rig_.run_once());
@@ -355,7 +357,7 @@ TEST_F(MirrorCase, KeysOfOthersStayIfTheirListIsLost) {
   ASSERT_TRUE(rig_.run_once());
   Txn txn;
   txn.success.emplace_back(Delete{.key = std::string(mirror::kMirrorLists) + "p%2f"});
-  ASSERT_TRUE(target_.store.txn(txn));
+  ASSERT_TRUE(target_.store().txn(txn));
   compact();
   EXPECT_TRUE(rig_.run_once());
   EXPECT_EQ(rig_.copy(), with_others(abc_));
@@ -388,7 +390,7 @@ TEST_F(MirrorCase, KeysOfOthersInAWipedTargetAreNotTakenForOldOnes) {
   put_abc();
   target_.advance(20);
   rig_.world.after(3s, [this] {
-    target_.store = {};
+    wipe_store(target_.server, /*same_id=*/true);
     target_.put("a", "mine");
   });
   EXPECT_TRUE(rig_.run(10s));
@@ -429,14 +431,14 @@ TEST_F(MirrorCase, WhatFillsARequestIsCopiedAndWhatExceedsItIsNamed) {
 }
 
 TEST_F(MirrorCase, ALeasedKeyLivesAsLongAsAMirrorRuns) {
-  ASSERT_TRUE(source_.store.grant(3s, 3, rig_.now()));
+  ASSERT_TRUE(source_.store().grant(3s, 3, rig_.now()));
   source_.put("lock/3+lock-5f", "held", 3);
   source_.put("lock/3", "held by etcdctl", 3);
   ASSERT_TRUE(rig_.run_once());
   EXPECT_EQ(rig_.copy().size(), 2U);
   rig_.pass(5s);
   EXPECT_EQ(rig_.copy().size(), 0U);
-  rig_.world.after(20s, [this] { source_.away_until = rig_.now() + 1h; });
+  rig_.world.after(20s, [this] { source_.server.go_away(1h); });
   EXPECT_TRUE(rig_.run(10min));
   EXPECT_EQ(rig_.copy().size(), 2U);
   rig_.pass(65s);

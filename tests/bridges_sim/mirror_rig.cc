@@ -11,6 +11,8 @@
 #include "conclave/mirror/cluster_target.h"
 #include "conclave/mirror/directory_target.h"
 
+#include "tests/recipes_sim/store_faults.h"
+
 namespace conclave::sim {
 namespace {
 
@@ -41,9 +43,9 @@ class RigLink final : public mirror::Link {
   Result<GetResult> get(const Get& get, Duration timeout) override {
     const Instant deadline = rig_.now() + timeout;
     if (!travel(0, deadline)) return silence(Errc::timed_out);
-    Result<GetResult> got = side_.store.get(get);
+    Result<GetResult> got = side_.store().get(get);
     if (got && get.count_only) got->kvs.clear();
-    const std::uint64_t id = side_.id;
+    const std::uint64_t id = side_.server.identity().cluster_id;
     if (!travel(got ? bytes_of(*got) : 0, deadline)) return silence(Errc::timed_out);
     heard_ = id;
     return got;
@@ -60,12 +62,11 @@ class RigLink final : public mirror::Link {
   }
   Result<Grant> grant(LeaseId id, Duration ttl, Duration timeout) override {
     if (!travel(0, rig_.now() + timeout)) return silence(Errc::unknown_outcome);
-    if (rig_.now() < side_.full_until) return no_space();
-    return side_.store.grant(ttl, id, rig_.now());
+    return side_.server.grant(ttl, id);
   }
   Result<Renewal> renew(LeaseId id, Duration timeout) override {
     if (!travel(0, rig_.now() + timeout)) return silence(Errc::timed_out);
-    const Result<Duration> ttl = side_.store.renew(id, rig_.now());
+    const Result<Duration> ttl = side_.store().renew(id, rig_.now());
     if (!ttl) return ttl.error();
     return Renewal{rig_.now(), *ttl};
   }
@@ -75,22 +76,22 @@ class RigLink final : public mirror::Link {
     return LeaseInfo{std::chrono::seconds(id), std::chrono::seconds(id), {}};
   }
 
-  void watch(const std::optional<Watch>& watch) override {
-    watch_ = watch.value_or(Watch());
-    watched_id_ = heard_;
-  }
+  void stop_watch() override { watch_.reset(); }
   // Like the client, it notices another store only by its id or by a lower revision.
-  Result<WatchNotice> next(Duration timeout) override {
+  Result<WatchNotice> next(const Watch& from, Duration timeout) override {
+    if (!watch_) watched_id_ = heard_;
+    Watch& watch = watch_ ? *watch_ : watch_.emplace(from);
     const Instant deadline = rig_.now() + timeout;
     for (;; rig_.pause(std::min<Duration>(250ms, deadline - rig_.now()))) {
-      const ModelStore& store = side_.store;
-      if (rig_.now() >= side_.away_until) {
-        if (side_.id != watched_id_ || store.revision() < watch_.start_revision - 1 ||
-            watch_.start_revision < store.compact_revision()) {
+      const ModelStore& store = side_.store();
+      if (!side_.server.away()) {
+        if (side_.server.identity().cluster_id != watched_id_ ||
+            store.revision() < watch.start_revision - 1 ||
+            watch.start_revision < store.compact_revision()) {
           return WatchNotice{.kind = WatchNotice::Kind::compacted};
         }
-        WatchNotice notice{.events = store.events(watch_, watch_.start_revision, store.revision())};
-        watch_.start_revision = store.revision() + 1;
+        WatchNotice notice{.events = store.events(watch, watch.start_revision, store.revision())};
+        watch.start_revision = store.revision() + 1;
         for (Event& event : notice.events) {
           const auto before =
               store.get({.key = event.kv.key, .revision = event.kv.mod_revision - 1});
@@ -103,9 +104,6 @@ class RigLink final : public mirror::Link {
   }
 
  private:
-  static Error no_space() {
-    return {Errc::resource_exhausted, "mvcc: database space exceeded", ErrorReason::store_full};
-  }
   Error silence(Errc code) { return {rig_.is_stopped() ? Errc::cancelled : code, "no answer"}; }
 
   // Returns whether the message arrives in time.
@@ -114,8 +112,7 @@ class RigLink final : public mirror::Link {
     // What was sent takes its time on the link, also if nobody waits for it any more.
     busy_until_ = std::max(busy_until_, rig_.now()) + std::chrono::ceil<Duration>(sending);
     const Duration time = rig_.world.between(1ms, 30ms) + (busy_until_ - rig_.now());
-    const bool is_lost =
-        rig_.now() < side_.away_until || rig_.world.chance(side_.lost_of_1000, 1000);
+    const bool is_lost = side_.server.away() || rig_.world.chance(side_.lost_of_1000, 1000);
     const bool arrives = !is_lost && rig_.now() + time <= deadline;
     side_.bytes += bytes;
     rig_.pause(arrives ? time : deadline - rig_.now());
@@ -131,11 +128,8 @@ class RigLink final : public mirror::Link {
       return Error{Errc::invalid_argument, "too many operations in txn request",
                    ErrorReason::too_many_operations};
     }
-    const auto is_put = [](const Op& op) { return std::holds_alternative<Put>(op); };
-    if (rig_.now() < side_.full_until && std::ranges::any_of(txn.success, is_put))
-      return no_space();
     const Texts before = rig_.on_write ? side_.texts() : Texts();
-    Result<TxnResult> done = side_.store.txn(txn);
+    Result<TxnResult> done = side_.store().txn(txn);
     if (rig_.on_write) rig_.on_write(before, side_.texts());
     if (!travel(0, deadline)) return silence(Errc::unknown_outcome);
     return done;
@@ -145,7 +139,7 @@ class RigLink final : public mirror::Link {
   MirrorSide& side_;
   std::uint64_t heard_ = 0;
   std::uint64_t watched_id_ = 0;
-  Watch watch_{};
+  std::optional<Watch> watch_{};
   Instant busy_until_{};
 };
 
@@ -153,71 +147,65 @@ class RigLink final : public mirror::Link {
 class WatchedDirectory final : public mirror::MirrorTarget {
  public:
   WatchedDirectory(MirrorRig& rig, bool replaces)
-      : rig_(rig), target_(rig, rig.directory, replaces) {}
+      : rig_(rig), target_(make_directory_target(rig, rig.directory, replaces)) {}
 
   Result<mirror::MirrorState> open(const mirror::MirrorOrigin& origin) override {
-    return target_.open(origin);
+    return target_->open(origin);
   }
   Result<mirror::CopiedKeys> list(const mirror::Progress& progress) override {
-    return target_.list(progress);
+    return target_->list(progress);
   }
   Result<mirror::Written> write(std::span<const mirror::Change> changes,
                                 const mirror::MirrorState& state) override {
     rig_.pause(20ms);
-    if (rig_.now() < rig_.target.full_until) return errno_error("cannot write", ENOSPC);
+    if (rig_.target.is_full()) return errno_error("cannot write", ENOSPC);
     const Texts before = rig_.copy();
-    Result<mirror::Written> written = target_.write(changes, state);
+    Result<mirror::Written> written = target_->write(changes, state);
     if (rig_.on_write) rig_.on_write(before, rig_.copy());
     return written;
   }
-  Result<void> check(bool counts) override { return target_.check(counts); }
+  Result<void> check(bool counts) override { return target_->check(counts); }
   std::size_t changes_max() const override { return 3; }
   void settle(const std::string& name, const mirror::CopiedKey& copied) override {
-    target_.settle(name, copied);
+    target_->settle(name, copied);
   }
 
  private:
   MirrorRig& rig_;
-  mirror::DirectoryTarget target_;
+  std::unique_ptr<mirror::MirrorTarget> target_;
 };
 
 }  // namespace
 
+void MirrorSide::fill(Duration length) {
+  full_until = std::max(full_until, server.world().now() + length);
+  fill_store(server, length);
+}
+
 void MirrorSide::put(const std::string& name, const std::string& value, LeaseId lease) {
   Txn txn;
   txn.success.emplace_back(Put{.key = "p/" + name, .value = value, .lease = lease});
-  store.txn(txn).value();
+  store().txn(txn).value();
 }
 
 void MirrorSide::erase(const std::string& name) {
   Txn txn;
   txn.success.emplace_back(Delete{.key = "p/" + name});
-  store.txn(txn).value();
+  store().txn(txn).value();
 }
 
 void MirrorSide::advance(int revisions) {
   Txn txn;
   txn.success.emplace_back(Put{.key = "other"});
-  for (int i = 0; i < revisions; ++i) store.txn(txn).value();
+  for (int i = 0; i < revisions; ++i) store().txn(txn).value();
 }
 
 Texts MirrorSide::texts() const {
   Texts texts;
-  for (const auto& [key, kv] : store.keys()) {
+  for (const auto& [key, kv] : store().keys()) {
     if (key.starts_with("p/")) texts[key.substr(2)] = kv.value;
   }
   return texts;
-}
-
-MirrorRig::MirrorRig(std::uint64_t seed) : world(seed) {
-  expire_leases();
-}
-
-void MirrorRig::expire_leases() {
-  for (const auto& [id, expires_at] : std::map(target.store.leases())) {
-    if (expires_at <= world.now()) target.store.revoke(id).value();
-  }
-  world.after(1s, [this] { expire_leases(); });
 }
 
 void MirrorRig::pass(Duration time) {
@@ -240,17 +228,13 @@ Result<void> MirrorRig::run(Duration time, bool once, bool replaces) {
   signal_at_ = world.now() + time;
   RigLink from(*this, source);
   RigLink to(*this, target);
-  mirror::Peer source_peer(from, *this, {"the source", "p/", 5s, once});
-  mirror::Peer target_peer(to, *this, {"--to", "p/", 5s, once});
-  mirror::ClusterTarget cluster(target_peer, source_peer,
-                                {"p/", replaces, !once, world.random().below(1ULL << 62) + 1});
-  WatchedDirectory files(*this, replaces);
-  mirror::MirrorTarget* const chosen =
-      directory.empty() ? static_cast<mirror::MirrorTarget*>(&cluster) : &files;
-  mirror::Copier copier(source_peer, *chosen, {"p/", once, replaces});
-  source_peer.while_waiting = [chosen] { chosen->keep_leases(); };
-  target_peer.while_waiting = [&copier] { copier.drop_watch(); };
-  Result<void> ended = copier.run();
+  const mirror::Options options{
+      .prefix = "p/", .dest_prefix = "p/", .once = once, .replaces = replaces};
+  mirror::Peer peer(from, *this, "the source", options.prefix, options);
+  const auto destination = directory.empty()
+                               ? make_cluster_target(to, peer, options, below(1ULL << 62) + 1)
+                               : std::make_unique<WatchedDirectory>(*this, replaces);
+  Result<void> ended = mirror::Copier(peer, *destination, options).run();
   if (!ended && ended.error().code == Errc::cancelled) return {};
   if (!ended) warn("Error: " + ended.error().message);
   return ended;

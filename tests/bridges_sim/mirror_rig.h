@@ -10,8 +10,7 @@
 
 #include "conclave/mirror/copier.h"
 
-#include "tests/support/simulated/model_store.h"
-#include "tests/support/simulated/sim_world.h"
+#include "tests/recipes_sim/simulation.h"
 
 namespace conclave::sim {
 
@@ -19,16 +18,18 @@ using Texts = std::map<std::string, std::string>;
 
 // A store as a mirror finds it, with the link that leads there.
 struct MirrorSide {
-  ModelStore store{};
-  std::uint64_t id = 1;
-  Instant away_until{};
-  Instant full_until{};  // it takes deletes, but no puts
+  ModelServer& server;
+  Instant full_until{};  // a directory has no store that could tell
   double bytes_per_s = 1e9;
   std::size_t request_bytes_max = 1'572'864;
   std::size_t operations_max = 128;
   std::uint64_t lost_of_1000 = 0;  // requests, and as many answers
   std::size_t bytes = 0;           // that have gone over the link
 
+  ModelStore& store() const { return server.store(); }
+  // For this long it takes deletes, but no puts.
+  void fill(Duration length);
+  bool is_full() const { return server.world().now() < full_until; }
   // Names are without the prefix "p/".
   void put(const std::string& name, const std::string& value, LeaseId lease = 0);
   void erase(const std::string& name);
@@ -39,13 +40,13 @@ struct MirrorSide {
 
 // A real mirror of the prefix "p/", on two models of a store and virtual time. A blocking call lets
 // the world's events happen until its answer is due.
-class MirrorRig final : public mirror::Process {
+class MirrorRig : public Simulation, public mirror::Process {
  public:
-  explicit MirrorRig(std::uint64_t seed = 1);
+  explicit MirrorRig(std::uint64_t seed = 1) : Simulation(seed) {}
 
-  World world;
-  MirrorSide source{};
-  MirrorSide target{};
+  ModelServer target_server{world};
+  MirrorSide source{server};
+  MirrorSide target{target_server};
   std::filesystem::path directory{};  // if not empty, it is the target
   std::string said{};
   // Gets the copy before and after each of the mirror's writes.
@@ -67,8 +68,6 @@ class MirrorRig final : public mirror::Process {
   void inform(const std::string& line) override { warn(line); }
 
  private:
-  void expire_leases();
-
   Instant signal_at_{};
 };
 

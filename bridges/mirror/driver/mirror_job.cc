@@ -2,11 +2,12 @@
 
 #include <chrono>
 #include <cstdint>
-#include <random>
 #include <utility>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/mirror/cluster_target.h"
+#include "conclave/mirror/copier.h"
 #include "conclave/mirror/directory_target.h"
 #include "conclave/session/await.h"
 
@@ -41,14 +42,11 @@ class ClientLink final : public Link {
   Result<LeaseInfo> lease_info(LeaseId id, Duration timeout) override {
     return client_.lease_info(id, false, within(timeout));
   }
-  void watch(const std::optional<Watch>& watch) override {
-    watcher_.reset();
-    if (watch) watcher_.emplace(client_.watch(*watch));
-  }
-  Result<WatchNotice> next(Duration timeout) override {
-    if (!watcher_) return Error{Errc::unavailable, "there is no watch"};
+  Result<WatchNotice> next(const Watch& watch, Duration timeout) override {
+    if (!watcher_) watcher_.emplace(client_.watch(watch));
     return watcher_->next(stop_, within(timeout).timeout);
   }
+  void stop_watch() override { watcher_.reset(); }
 
  private:
   CallOptions within(Duration timeout) const {
@@ -79,23 +77,17 @@ class RealProcess final : public Process {
   bool quiet_;
 };
 
-std::uint64_t random_nonce() {
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
-}
-
 }  // namespace
 
 Result<void> run_job(const JobOptions& options, Client& source,
                      const std::function<void(const std::string&)>& tell,
                      const std::stop_token& stop) {
-  const auto& [prefix, once, replaces] = options.copier;
+  const Options& copy = options.copy;
   RealProcess process(stop, tell, options.quiet);
   ClientLink source_link(source, stop);
-  Peer from(source_link, process, {"the source", prefix, options.timeout, once});
+  Peer from(source_link, process, "the source", copy.prefix, copy);
   if (!options.destination) {
-    DirectoryTarget target(process, options.to, replaces);
-    return Copier(from, target, options.copier).run();
+    return Copier(from, *make_directory_target(process, options.to, copy.replaces), copy).run();
   }
   Result<Client> destination = Client::connect(*options.destination);
   if (!destination && options.to.find(':') != std::string::npos) return destination.error();
@@ -106,12 +98,8 @@ Result<void> run_job(const JobOptions& options, Client& source,
                                              options.to + "/"};
   }
   ClientLink destination_link(*destination, stop);
-  Peer to(destination_link, process, {"--to", options.dest_prefix, options.timeout, once});
-  ClusterTarget target(to, from, {options.dest_prefix, replaces, !once, random_nonce()});
-  Copier copier(from, target, options.copier);
-  from.while_waiting = [&target] { target.keep_leases(); };
-  to.while_waiting = [&copier] { copier.drop_watch(); };
-  return copier.run();
+  return Copier(from, *make_cluster_target(destination_link, from, copy, random_seed()), copy)
+      .run();
 }
 
 }  // namespace conclave::mirror

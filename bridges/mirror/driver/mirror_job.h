@@ -5,19 +5,16 @@
 #include <stop_token>
 #include <string>
 
-#include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/client/client.h"
-#include "conclave/mirror/copier.h"
+#include "conclave/mirror/peer.h"
 
 namespace conclave::mirror {
 
 struct JobOptions {
-  CopierOptions copier{};
+  Options copy{};
   std::string to{};                            // a directory, or the text of the endpoints
   std::optional<ClientOptions> destination{};  // nullopt: `to` is a directory
-  std::string dest_prefix{};                   // in the destination cluster
-  Duration timeout{};                          // of a small request
   bool quiet = false;
 };
 

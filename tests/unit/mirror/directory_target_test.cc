@@ -47,7 +47,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
   // A new mirror.
   Result<MirrorState> open(const MirrorOrigin& origin = {7, ""}, bool replaces = false) {
     origin_ = origin;
-    target_ = std::make_unique<DirectoryTarget>(*this, root_, replaces);
+    target_ = make_directory_target(*this, root_, replaces);
     Result<MirrorState> state = target_->open(origin);
     if (state) copy_ = target_->list([](auto, auto) {}).value();
     return state;
@@ -76,7 +76,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
   CopiedKeys copy_;
   const test::FreshDirectory directory_ = test::FreshDirectory::in_memory();
   const fs::path root_ = fs::path(directory_.path()) / "copy";
-  std::unique_ptr<DirectoryTarget> target_;
+  std::unique_ptr<MirrorTarget> target_;
   std::int64_t revision_ = 0;
 };
 
@@ -205,10 +205,10 @@ TEST_F(DirectoryTargetTest, AnEmptyFolderIsInNobodysWay) {
 
 TEST_F(DirectoryTargetTest, HasOneMirrorAtATime) {
   ASSERT_TRUE(open());
-  DirectoryTarget second(*this, root_);
-  EXPECT_EQ(second.open({}).error().code, Errc::refused);
+  const auto second = make_directory_target(*this, root_, /*replaces=*/false);
+  EXPECT_EQ(second->open({}).error().code, Errc::refused);
   target_.reset();
-  EXPECT_TRUE(second.open({}));
+  EXPECT_TRUE(second->open({}));
 }
 
 TEST_F(DirectoryTargetTest, AnyKeysInAnyOrder) {
