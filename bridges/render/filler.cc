@@ -1,10 +1,10 @@
 #include <algorithm>
-#include <cctype>
 #include <optional>
 #include <vector>
 
 #include <nlohmann/json.hpp>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/render/template_part.h"
 
 namespace conclave::render {
@@ -14,11 +14,6 @@ using Part = Template::Part;
 
 std::string json_string(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
-std::string in_small_letters(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
 }
 
 class Filler {
@@ -246,13 +241,13 @@ class Filler {
       std::ranges::sort(names);
     }
     std::map<std::string, int> spellings;
-    for (const std::string& name : names) ++spellings[in_small_letters(name)];
+    for (const std::string& name : names) ++spellings[lower_cased(name)];
     std::vector<Datum> all;
     all.reserve(names.size());
     for (const std::string& name : names) {
       all.push_back({.shape = Shape::service,
                      .text = name,
-                     .has_case_collision = spellings[in_small_letters(name)] > 1});
+                     .has_case_collision = spellings[lower_cased(name)] > 1});
     }
     return all;
   }

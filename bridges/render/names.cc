@@ -4,7 +4,7 @@
 #include <array>
 #include <numeric>
 
-#include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::render {
 namespace {
@@ -27,12 +27,8 @@ std::string label(std::string_view text, bool (*is_plain)(char)) {
   for (std::size_t i = 0; i < text.size(); ++i) {
     const bool is_last = i + 1 == text.size();
     const bool plain_dot = text[i] == '.' && (is_last ? i > 0 : is_plain(text[i + 1]));
-    if (is_plain(text[i]) || plain_dot) {
-      out += text[i];
-    } else {
-      const std::string digits = hex(static_cast<unsigned char>(text[i]));
-      out += ".." + std::string(2 - digits.size(), '0') + digits;
-    }
+    out += is_plain(text[i]) || plain_dot ? std::string(1, text[i])
+                                          : ".." + hex_encoded(text.substr(i, 1));
   }
   return out;
 }

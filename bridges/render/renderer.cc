@@ -113,12 +113,10 @@ Result<void> Renderer::write(const Filled& filled, const std::optional<std::stri
   }
   if (old == filled.text) {
     const Record fresh = record_of(filled);
-    if (record.digests.contains(*fresh.digests.begin()) && record.had == fresh.had &&
-        record.lists == fresh.lists) {
-      return {};
-    }
+    const bool is_recorded = record.digests.contains(*fresh.digests.begin()) &&
+                             record.had == fresh.had && record.lists == fresh.lists;
     // Without the record, the worst is one copy too many.
-    static_cast<void>(file_.write_record(fresh.encode()));
+    if (!is_recorded) static_cast<void>(file_.write_record(fresh.encode()));
     return {};
   }
   if (Result<void> good = file_.prepare(filled.text, true); !good) return good;
@@ -136,7 +134,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
                                const Record& record) {
   Record next = record_of(filled);
   Result<void> good;
-  if (old && step_for(filled.text, old, record) == Step::save_and_replace) {
+  if (old && needs_backup(filled.text, old, record)) {
     good = save(*old);
   } else if (old) {
     next.digests.insert(digest_of(*old));

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/render/planted_bugs.h"
 #include "conclave/session/fields.h"
 
@@ -64,9 +64,7 @@ Record Record::decode(std::string_view text) {
   const auto fields = session::Fields::decode(text);
   if (!fields) return record;
   for (const auto& [number, digits] : fields->below("digest.")) {
-    Digest digest = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), digest, 16);
-    record.digests.insert(digest);
+    record.digests.insert(leading_integer<Digest>(digits, 16));
   }
   for (const auto& [number, name] : fields->below("had.")) record.had.insert(name);
   for (const auto& [number, name] : fields->below("lacked.")) record.lacked.insert(name);
@@ -161,12 +159,10 @@ Result<void> check_template(const Template& text, const std::optional<std::strin
                    ", and the file would lose its text; if that is meant, remove the file first"};
 }
 
-Step step_for(const std::string& text, const std::optional<std::string>& old,
-              const Record& record) {
-  if (old == text) return Step::keep;
-  if (!old || old->empty() || record.digests.contains(digest_of(*old))) return Step::replace;
-  if (CONCLAVE_PLANTED(trust_any_record) && !record.digests.empty()) return Step::replace;
-  return Step::save_and_replace;
+bool needs_backup(const std::string& text, const std::optional<std::string>& old,
+                  const Record& record) {
+  if (CONCLAVE_PLANTED(trust_any_record) && !record.digests.empty()) return false;
+  return old && !old->empty() && *old != text && !record.digests.contains(digest_of(*old));
 }
 
 Reload after_exec(Reload before, const Result<void>& outcome) {

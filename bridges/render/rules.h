@@ -73,14 +73,10 @@ Result<void> check_lists(const Filled& filled, const std::optional<std::string>&
 Result<void> check_template(const Template& text, const std::optional<std::string>& old,
                             const Values& values = {});
 
-enum class Step : std::uint8_t { keep, replace, save_and_replace };
-
-//   the old file                                          step
-//   has the new text                                      keep
-//   is absent or empty                                    replace
-//   has a text that the record names                      replace
-//   has any other text                                    save_and_replace
-Step step_for(const std::string& text, const std::optional<std::string>& old, const Record& record);
+// Whether a copy of the old file is saved before `text` replaces it. That is so unless the file is
+// absent or empty, has the new text already, or has a text that the record names.
+bool needs_backup(const std::string& text, const std::optional<std::string>& old,
+                  const Record& record);
 
 // A gateway that hangs keeps the request of an --exec that was ended. When it goes on, it may load
 // that one's older file last, as Caddy does. So the next success is not trusted.

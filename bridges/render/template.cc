@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <cassert>
-#include <charconv>
 #include <optional>
 #include <vector>
 
 #include <kainjow/mustache.hpp>
 
+#include "conclave/base/text/input.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/render/template_part.h"
 
 // The library parses. It would also fill in, but it takes a wrong name for an empty text, and needs
@@ -196,7 +197,7 @@ Result<Template> Template::parse(std::string_view text, Data data) {
     return Error{Errc::invalid_argument, "it is in UTF-16; save it as UTF-8"};
   }
   // Editors add this mark unasked, and gateways take it for a part of the first word.
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   Reader reader(text, data);
   mustache::context<std::string> no_data;
   mustache::context_internal<std::string> context(no_data);
@@ -206,12 +207,8 @@ Result<Template> Template::parse(std::string_view text, Data data) {
   if (!error.empty()) {
     // Each of the library's messages ends with " at " and the number of a byte.
     const std::size_t at = std::min(error.rfind(" at "), error.size() - 4);
-    std::size_t position = 0;
-    std::from_chars(error.data() + at + 4, error.data() + error.size(), position);
-    error.resize(at);
-    std::ranges::replace_if(
-        error, [](unsigned char c) { return c < 0x20; }, ' ');
-    return wrong_at(reader.line_of(position), error);
+    const auto position = leading_integer<std::size_t>(error.substr(at + 4));
+    return wrong_at(reader.line_of(position), error.substr(0, at));
   }
   auto root = std::make_shared<Part>();
   if (Result<void> good = reader.read(parsed, *root); !good) return good.error();

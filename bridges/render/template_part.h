@@ -24,15 +24,15 @@ struct Template::Part {
   bool looks_outside = false;
 };
 
-inline Error wrong_at(int line, const std::string& what) {
+// `what` may quote the template, whose line ends must not get into the message.
+inline Error wrong_at(int line, std::string what) {
+  std::ranges::replace_if(
+      what, [](unsigned char c) { return c < 0x20; }, ' ');
   return {Errc::invalid_argument, "line " + std::to_string(line) + ": " + what};
 }
 
 inline std::string tag_text(const Template::Part& part) {
-  std::string name = part.text.substr(0, 60);
-  std::ranges::replace_if(
-      name, [](unsigned char c) { return c < 0x20; }, ' ');
-  return "\"" + name + "\"";
+  return "\"" + part.text.substr(0, 60) + "\"";
 }
 
 }  // namespace conclave::render

@@ -60,11 +60,8 @@ int run_render(const Invocation& invocation) {
   if (arguments.is_set("show")) return print(render::read_template(arguments.operands.at(0)));
   auto options = render_flags(arguments);
   if (!options) return fail(options.error());
-  auto job = render::RenderJob::prepare(std::move(*options), invocation.command_line, say);
-  if (!job) return fail(job.error());
-  return run_until_signal(arguments, [&job](Client& client, const std::stop_token& stop) {
-    return job->run(client, stop);
-  });
+  auto job = render::prepare_job(std::move(*options), invocation.command_line, say);
+  return job ? run_until_signal(arguments, *job) : fail(job.error());
 }
 
 }  // namespace conclave::cli

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -13,48 +12,100 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/base/random.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/following/directory_core.h"
+#include "conclave/render/followed_keys.h"
 #include "conclave/render/planted_bugs.h"
 #include "conclave/render/renderer.h"
 
+#include "tests/recipes_sim/recipe_process.h"
 #include "tests/recipes_sim/seeds.h"
+#include "tests/recipes_sim/store_faults.h"
 
 namespace conclave::sim {
 namespace {
+
+using namespace std::chrono_literals;
 
 constexpr char kServicesTemplate[] =
     "{{#services}}{{name}}:{{#available}} {{address}}{{/available}}\n{{/services}}";
 constexpr char kKeysTemplate[] =
     "user={{value.k0}}\npassword={{value.k1}}\n{{#value.k2}}more={{value.k2}}\n{{/value.k2}}";
 
+constexpr char kPrefix[] = "config/";
+
+// One run of `render`, which follows either the keys or the registry.
+class RenderProcess final : public RecipeProcess {
+ public:
+  RenderProcess(ModelServer& server, bool has_keys, int& sessions_lost)
+      : RecipeProcess(server, draw_weather(server.world()), false, sessions_lost) {
+    if (has_keys) {
+      const auto collect = [this](machine::FollowUpdate update) {
+        keys_.collect(std::move(update));
+      };
+      follower_.emplace(client_, machine::FollowOptions::of_prefix(kPrefix), collect).start();
+      return;
+    }
+    registry::DirectoryConfig config;
+    config.keep.keep_for = world_.chance(1, 2) ? 0s : 5s;
+    directory_ = std::make_shared<registry::DirectoryCore>(client_, config);
+    executor_.post([this] { directory_->start(); });
+  }
+
+  // nullopt: the store has not answered yet.
+  std::optional<render::RenderInput> input() {
+    if (directory_) {
+      const auto view = directory_->view();
+      return view ? std::optional(render::RenderInput{.view = view}) : std::nullopt;
+    }
+    has_loaded_ = has_loaded_ || keys_.has_changes();
+    keys_.apply();
+    return has_loaded_ ? std::optional(render::RenderInput{.keys = &keys_.values}) : std::nullopt;
+  }
+
+  std::optional<render::Renderer> renderer;
+
+ private:
+  render::FollowedKeys keys_{kPrefix};
+  bool has_loaded_ = false;
+  std::optional<machine::AsyncFollower> follower_;
+  std::shared_ptr<registry::DirectoryCore> directory_;
+};
+
 // The store has the keys k0 to k5. For services, each is an instance of s0 or s1 at a host of that
 // name. The gateway refuses a file with a host that has no address.
-class RenderRun final : public render::OutputFile, public render::Resolver {
+class RenderSimulation final : public Simulation,
+                               public render::OutputFile,
+                               public render::Resolver {
  public:
-  explicit RenderRun(std::uint64_t seed)
-      : random_(seed), has_keys_(random_.chance(1, 2)), checks_installed_(random_.chance(1, 2)) {}
+  explicit RenderSimulation(std::uint64_t seed)
+      : Simulation(seed), has_keys_(world.chance(1, 2)), checks_installed_(world.chance(1, 2)) {}
 
-  std::vector<std::string> violations;
   std::string said;
 
   void run() {
-    if (random_.chance(1, 2)) edit_by_hand();
+    if (world.chance(1, 2)) edit_by_hand();
+    restart();
     for (int i = 0; i < 150; ++i) {
       happen();
-      if (!is_away_) seen_ = store_;
-      if (!is_away_ || renderer_) take_round();
+      advance(world.between(10ms, 1s));
+      take_round();
     }
-    is_calm_ = true;
+    ending = true;
+    processes_.back()->heal();
+    advance(10s);
     // Whatever has gone before, a new instance or value must reach the gateway.
+    const std::string value = new_value();
     for (const char* name : {"k0", "k1"}) {
-      store_[name] = new_value();
+      put(name, value);
       dead_.erase(name);
     }
-    seen_ = store_;
+    // A follower may need some probes to notice a restored store.
+    advance(1min);
     for (int i = 0; i < 2; ++i) take_round();
-    const std::string wanted = has_keys_ ? "user=" + store_["k0"] + "\n" : " k0:" + store_["k0"];
+    const std::string wanted = has_keys_ ? "user=" + value + "\n" : " k0:" + value;
     if (loaded_.find(wanted) == std::string::npos || loaded_ != file_) {
-      violations.push_back("the gateway has \"" + loaded_ + "\" without " + wanted);
+      fail("the gateway has \"" + loaded_ + "\" without " + wanted);
     }
   }
 
@@ -116,14 +167,14 @@ class RenderRun final : public render::OutputFile, public render::Resolver {
   }
   bool has_reload_mark() override { return has_mark_; }
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override {
-    if (afresh || is_calm_ || random_.chance(1, 2)) known_dead_ = dead_;
+    if (afresh || ending || world.chance(1, 2)) known_dead_ = dead_;
     std::set<std::string> out = hosts;
     std::erase_if(out, [this](const std::string& host) { return !known_dead_.contains(host); });
     return out;
   }
 
  private:
-  bool unlucky(std::uint64_t one_in) { return !is_calm_ && random_.chance(1, one_in); }
+  bool unlucky(std::uint64_t one_in) { return !ending && world.chance(1, one_in); }
   std::string new_value() { return std::to_string(++values_); }
   void edit_by_hand() {
     file_ = "by hand " + new_value() + "\n";
@@ -146,21 +197,42 @@ class RenderRun final : public render::OutputFile, public render::Resolver {
     return {};
   }
 
+  static std::string service_of(const std::string& name) { return name < "k3" ? "s0" : "s1"; }
+  std::string key_of(const std::string& name) const {
+    return has_keys_ ? kPrefix + name : registry::instance_key(service_of(name), name);
+  }
+  void put(const std::string& name, const std::string& value) {
+    const Instance instance{.address = name + ":" + value};
+    apply(Put{.key = key_of(name), .value = has_keys_ ? value : registry::encode(instance, {})});
+  }
+
+  void restart() {
+    if (!processes_.empty()) processes_.back()->executor().crash();
+    processes_.push_back(std::make_unique<RenderProcess>(server, has_keys_, sessions_lost_));
+  }
+
   void happen() {
-    const std::string name = "k" + std::to_string(random_.below(6));
-    const std::uint64_t kind = random_.below(30);
-    if (kind < 12 && !is_full_) store_[name] = new_value();
-    if (kind >= 12 && kind < 17) store_.erase(name);
-    if (kind == 17) is_away_ = !is_away_;
-    if (kind == 18) is_full_ = !is_full_;
-    if (kind == 19) backup_ = store_;
-    if (kind == 20) store_ = backup_;
-    if (kind == 21) store_.clear();
+    RenderProcess& process = *processes_.back();
+    const std::string name = "k" + std::to_string(below(6));
+    const std::uint64_t kind = below(31);
+    if (kind < 12) put(name, new_value());
+    if (kind < 6) dead_.erase(name);
+    if (kind >= 12 && kind < 17) apply(Delete{.key = key_of(name)});
+    if (kind == 17) server.go_away(world.between(1s, 8s));
+    if (kind == 18) fill_store(server, world.between(1s, 8s));
+    if (kind == 19) back_up_or_restore(/*same_id=*/world.chance(1, 2));
+    if (kind == 20) compact();
+    if (kind == 21) wipe_store(server, /*same_id=*/world.chance(1, 2));
     if (kind == 22) edit_by_hand();
-    if (kind == 23) renderer_.reset();
-    if (kind == 24 && renderer_) renderer_->set_template(parsed());
-    if (kind == 25) dead_.erase(name);
-    if (kind >= 26 && !store_.contains(name)) dead_.insert(name);
+    if (kind == 23) restart();
+    if (kind == 24 && process.renderer) process.renderer->set_template(parsed());
+    // A host may lose its address while its instance is still announced, and others change.
+    if (kind == 25) {
+      dead_.insert(name);
+      put("k" + std::to_string(below(6)), new_value());
+    }
+    if (kind == 26) process.strike();
+    if (kind >= 27 && server.store().find(key_of(name)) == nullptr) dead_.insert(name);
   }
 
   render::Template parsed() const {
@@ -170,39 +242,28 @@ class RenderRun final : public render::OutputFile, public render::Resolver {
         .value();
   }
 
-  std::shared_ptr<const DirectoryView> view() const {
-    std::map<std::string, std::vector<InstancePointer>> instances;
-    for (const auto& [name, port] : seen_) {
-      instances[name < "k3" ? "s0" : "s1"].push_back(std::make_shared<const KnownInstance>(
-          KnownInstance{.instance = {.id = name, .address = (name + ":").append(port)}}));
-    }
-    DirectoryView::Services services;
-    for (auto& [name, list] : instances) {
-      services[name] = std::make_shared<const ServiceView>(std::move(list));
-    }
-    return std::make_shared<const DirectoryView>(1, std::move(services),
-                                                 std::vector<std::string>());
-  }
-
   void take_round() {
-    if (!renderer_) {
-      renderer_ = std::make_unique<render::Renderer>(
-          parsed(), *this, *this, render::RendererOptions{.path = "FILE", .min = 1});
+    RenderProcess& process = *processes_.back();
+    const std::optional<render::RenderInput> input = process.input();
+    if (!input) return;
+    if (!process.renderer) {
+      process.renderer.emplace(parsed(), *this, *this,
+                               render::RendererOptions{.path = "FILE", .min = 1});
     }
+    is_input_empty_ = has_keys_ ? input->keys->empty() : input->view->services().empty();
     had_no_space_ = false;
     const bool was_late = late_.has_value();
-    const render::Round round = renderer_->round(has_keys_ ? render::RenderInput{.keys = &seen_}
-                                                           : render::RenderInput{.view = view()});
+    const render::Round round = process.renderer->round(*input);
     const bool repeats = was_late && round.next_within <= std::chrono::seconds(1);
     for (const std::string& line : round.lines) said += line + "\n";
     if (std::exchange(is_killed_, false)) {
-      renderer_.reset();
+      restart();
     } else if (round.outcome && loaded_ != file_ && !repeats) {
-      violations.emplace_back("a round has succeeded, and the gateway has another file");
+      fail("a round has succeeded, and the gateway has another file");
     } else if (is_unchecked_ && !had_no_space_ && !is_accepted(file_.value_or(""))) {
-      violations.emplace_back("a file stays that --check-installed has never accepted");
+      fail("a file stays that --check-installed has never accepted");
     } else if (is_owed() && !was_late && !late_ && !had_no_space_) {
-      violations.emplace_back("a reload that has failed is not repeated");
+      fail("a reload that has failed is not repeated");
     }
   }
 
@@ -217,7 +278,7 @@ class RenderRun final : public render::OutputFile, public render::Resolver {
   void judge() {
     const std::string old = file_.value_or("");
     if (old.starts_with("by hand") && !saved_.contains(old)) {
-      violations.push_back("there is no copy of " + old);
+      fail("there is no copy of " + old);
     }
     if (is_putting_back_) return;
     for (const std::string line : {"user=", "password="}) {
@@ -225,27 +286,22 @@ class RenderRun final : public render::OutputFile, public render::Resolver {
         return text.find(line + "\n") != std::string::npos;
       };
       if (old.find(line) != std::string::npos && !lacks(old) && lacks(prepared_)) {
-        violations.push_back("the file loses its " + line);
+        fail("the file loses its " + line);
       }
     }
-    if (seen_.empty() && (has_keys_ || prepared_.empty())) violations.emplace_back("below --min");
+    if (is_input_empty_ && (has_keys_ || prepared_.empty())) fail("below --min");
   }
 
-  Random random_;
   const bool has_keys_;
   const bool checks_installed_;
-  bool is_calm_ = false;
   int values_ = 0;
 
-  render::Values store_;
-  render::Values backup_;
-  render::Values seen_;  // by the process
-  bool is_away_ = false;
-  bool is_full_ = false;
   std::set<std::string> dead_;
   std::set<std::string> known_dead_;
 
-  std::unique_ptr<render::Renderer> renderer_;
+  std::vector<std::unique_ptr<RenderProcess>> processes_;  // only the last one runs
+  int sessions_lost_ = 0;
+  bool is_input_empty_ = false;  // in this round
   bool is_killed_ = false;
   std::optional<std::string> file_;
   std::string record_;
@@ -268,9 +324,9 @@ std::vector<std::string> render_messages() {
 }
 
 SimReport run_render(std::uint64_t seed) {
-  RenderRun run(seed);
-  run.run();
-  return report_of_output(run.violations, run.said, render_messages());
+  RenderSimulation simulation(seed);
+  simulation.run();
+  return report_of_output(simulation.report.violations, simulation.said, render_messages());
 }
 
 TEST(RenderSimulation, HoldsUnderFaults) {

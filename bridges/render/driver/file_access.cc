@@ -1,7 +1,6 @@
 #include "conclave/render/driver/file_access.h"
 
 #include <cerrno>
-#include <charconv>
 #include <system_error>
 #include <vector>
 
@@ -13,16 +12,10 @@
 
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::render {
 namespace {
-
-std::optional<unsigned> whole_number_in(std::string_view text, int base) {
-  unsigned number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
-}
 
 // By name with getpwnam_r() or getgrnam_r(), or else as a number.
 template <class Entry, class Find>
@@ -32,7 +25,7 @@ std::optional<unsigned> account_id(const std::string& name, Find find, unsigned 
   Entry entry{};
   Entry* found = nullptr;
   find(name.c_str(), &entry, room.data(), room.size(), &found);
-  return found != nullptr ? std::optional(entry.*id) : whole_number_in(name, 10);
+  return found != nullptr ? std::optional(entry.*id) : parse_integer<unsigned>(name);
 }
 
 }  // namespace
@@ -42,7 +35,7 @@ Result<FileAccess> FileAccess::parse(const std::optional<std::string>& owner,
   const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
   FileAccess access;
   if (mode) {
-    access.mode = whole_number_in(*mode, 8);
+    access.mode = parse_integer<unsigned>(*mode, 8);
     if (!access.mode || *access.mode > 0777) {
       return wrong("--mode takes three octal digits, as 640, not " + *mode);
     }

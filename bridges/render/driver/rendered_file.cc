@@ -24,27 +24,11 @@
 namespace conclave::render {
 namespace {
 
+namespace fs = std::filesystem;
+
 Error cannot_write(const std::string& path) {
   const int error = errno;
   return errno_error("cannot write " + path, error);
-}
-
-// `too_long`: the error for a line that is ended after `timeout`.
-Result<void> run_shell_line(GuardedCommand& line, const char* flag, const std::string& file,
-                            Errc too_long, std::chrono::milliseconds timeout,
-                            const std::stop_token& stop) {
-  const Instant deadline = timeout.count() > 0 ? BootClock::now() + timeout : Instant::max();
-  const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop, deadline);
-  const std::string what(flag);
-  if (stop.stop_requested()) return Error{Errc::cancelled, what + " was interrupted"};
-  if (!end.started) return Error{Errc::refused, what + " cannot be run"};
-  if (BootClock::now() >= deadline) {
-    return Error{too_long, what + " took longer than --exec-timeout, and was ended"};
-  }
-  if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) return {};
-  const int status =
-      WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : 128 + WTERMSIG(end.wait_status);
-  return Error{Errc::refused, what + " has ended with " + std::to_string(status)};
 }
 
 Result<void> write_in_place(const std::string& path, std::string_view text,
@@ -54,7 +38,7 @@ Result<void> write_in_place(const std::string& path, std::string_view text,
   };
   UniqueFd file = open_now();
   // The FIFO has no reader yet. A blocking open() would not return when a stop is requested.
-  while (!file.valid() && errno == ENXIO && std::filesystem::is_fifo(path)) {
+  while (!file.valid() && errno == ENXIO && fs::is_fifo(path)) {
     if (!sleep_for(std::chrono::milliseconds(50), stop)) {
       return Error{Errc::cancelled, "interrupted"};
     }
@@ -65,7 +49,7 @@ Result<void> write_in_place(const std::string& path, std::string_view text,
   return {};
 }
 
-bool is_mount_point(const std::filesystem::path& path) {
+bool is_mount_point(const fs::path& path) {
   struct statx there {};
   return ::statx(AT_FDCWD, path.c_str(), 0, 0, &there) == 0 &&
          (there.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
@@ -85,7 +69,7 @@ Result<void> overwrite(const std::string& path, std::string_view text) {
   return {};
 }
 
-bool is_private_folder(const std::filesystem::path& path) {
+bool is_private_folder(const fs::path& path) {
   struct stat there {};
   return ::lstat(path.c_str(), &there) == 0 && S_ISDIR(there.st_mode) &&
          there.st_uid == ::geteuid() && (there.st_mode & 077) == 0;
@@ -93,12 +77,12 @@ bool is_private_folder(const std::filesystem::path& path) {
 
 // The same folder for each run, so that the next one finds the record. The inode tells apart the
 // files that containers with a common /tmp have at one path.
-Result<std::filesystem::path> spare_folder_for(const std::filesystem::path& mount_point) {
+Result<fs::path> spare_folder_for(const fs::path& mount_point) {
   struct stat file {};
   if (::stat(mount_point.c_str(), &file) != 0) return cannot_write(mount_point);
   std::error_code unknown;
   const Digest digest = digest_of(std::to_string(file.st_ino) + mount_point.string());
-  std::string folder = std::filesystem::temp_directory_path(unknown) /
+  std::string folder = fs::temp_directory_path(unknown) /
                        ("conclave-render-" + std::to_string(::geteuid()) + "-" + hex(digest));
   if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return cannot_write(folder);
   if (!is_private_folder(folder)) {
@@ -106,7 +90,7 @@ Result<std::filesystem::path> spare_folder_for(const std::filesystem::path& moun
     folder += "-XXXXXX";
     if (::mkdtemp(folder.data()) == nullptr) return cannot_write(folder);
   }
-  return std::filesystem::path(folder);
+  return fs::path(folder);
 }
 
 constexpr char kRecordEnding[] = ".conclave";
@@ -114,198 +98,233 @@ constexpr char kRecordEnding[] = ".conclave";
 constexpr char kFallbackEnding[] = ".conclave-fallback";
 constexpr char kReloadEnding[] = ".conclave-reload";
 
-}  // namespace
+class RenderedFile final : public OutputFile {
+ public:
+  RenderedFile(std::string path, const FileOptions& options, std::stop_token stop)
+      : path_(std::move(path)),
+        access_(options.access),
+        timeout_(options.exec_timeout),
+        stop_(std::move(stop)) {}
 
-Result<std::unique_ptr<RenderedFile>> RenderedFile::open(const FileOptions& options,
-                                                         std::span<char> command_line) {
-  const std::string& path = options.path;
-  // Absolute, because the shell lines get this path and may change their directory.
-  std::error_code unknown;  // the path then stays relative
-  const auto whole = std::filesystem::absolute(path, unknown);
-  auto file = std::make_unique<RenderedFile>(unknown ? path : whole.string());
-  const Result<FilePlace> place = find_place(file->path_);
-  if (!place) return place.error();
-  file->place_ = *place;
-  file->access_ = options.access;
-  if (place->in_place && (!options.checks.empty() || !options.installed_checks.empty())) {
-    return Error{Errc::invalid_argument,
-                 "--check needs a file that can be replaced, and " + path + " is none"};
+  Result<void> open(const FileOptions& options, std::span<char> command_line) {
+    const Result<FilePlace> place = find_place(path_);
+    if (!place) return place.error();
+    place_ = *place;
+    if (place->in_place && (!options.checks.empty() || !options.installed_checks.empty())) {
+      return Error{Errc::invalid_argument,
+                   "--check needs a file that can be replaced, and " + options.path + " is none"};
+    }
+    // An unwritable path is fatal only at startup. Later, `render` retries failed writes.
+    if (Result<void> good = check_writable(); !good) return good.error();
+    for (const auto& [texts, lines] : {std::pair(&options.checks, &checks_),
+                                       std::pair(&options.installed_checks, &installed_checks_),
+                                       std::pair(&options.exec, &exec_)}) {
+      for (const std::string& text : *texts) {
+        auto prepared = prepare_repeated({"/bin/sh", "-c", text}, command_line);
+        if (!prepared) return prepared.error();
+        lines->push_back(std::move(*prepared));
+      }
+    }
+    return {};
   }
-  // An unwritable path is fatal only at startup. Later, `render` retries failed writes.
-  if (Result<void> good = file->check_writable(); !good) return good.error();
-  file->timeout_ = options.exec_timeout;
-  for (const auto& [texts, lines] : {std::pair(&options.checks, &file->checks_),
-                                     std::pair(&options.installed_checks, &file->installed_checks_),
-                                     std::pair(&options.exec, &file->exec_)}) {
-    for (const std::string& text : *texts) {
-      auto prepared = prepare_repeated({"/bin/sh", "-c", text}, command_line);
-      if (!prepared) return prepared.error();
-      lines->push_back(std::move(*prepared));
+
+  Result<std::optional<std::string>> read() override {
+    // A symbolic link may have changed since the last call.
+    const Result<FilePlace> place = find_place(path_);
+    if (!place) return place.error();
+    place_ = *place;
+    if (place_.in_place) return written_;
+    // Old files in /tmp are cleared away on many machines.
+    if (!spare_.empty() && !is_private_folder(spare_)) {
+      const Result<fs::path> folder = spare_folder_for(place_.path);
+      if (!folder) return folder.error();
+      spare_ = *folder;
+    }
+    Result<std::string> text = read_file(place_.path);
+    if (text) return std::optional(std::move(*text));
+    if (text.error().code == Errc::not_found) return std::optional<std::string>();
+    return text.error();
+  }
+
+  std::string read_record() override {
+    if (place_.in_place) return record_;
+    const Result<std::string> text = read_file(beside(kRecordEnding));
+    return text ? *text : "";
+  }
+
+  Result<void> write_record(const std::string& text) override {
+    record_ = text;
+    return place_.in_place ? Result<void>() : put_beside(beside(kRecordEnding), text);
+  }
+
+  Result<std::string> save(const std::string& text) override {
+    for (int number = 1;; ++number) {
+      const fs::path copy = beside(".saved-" + std::to_string(number));
+      std::error_code unknown;
+      if (!fs::exists(fs::symlink_status(copy, unknown))) {
+        if (Result<void> good = put_beside(copy, text); !good) return good.error();
+        return copy.string();
+      }
+      if (const auto there = read_file(copy); there && *there == text) return copy.string();
     }
   }
-  return file;
-}
 
-Result<void> RenderedFile::check_writable() {
-  if (!place_.in_place && !is_mount_point(place_.path)) return check_replaceable(place_.path);
-  if (::access(place_.path.c_str(), W_OK) != 0) return cannot_write(path_);
-  if (place_.in_place || check_replaceable(place_.path)) return {};
-  const Result<std::filesystem::path> folder = spare_folder_for(place_.path);
-  if (!folder) return folder.error();
-  spare_ = *folder;
-  return {};
-}
-
-std::filesystem::path RenderedFile::beside(const std::string& ending) const {
-  return (spare_.empty() ? place_.path.parent_path() : spare_) /
-         ("." + place_.path.filename().string() + ending);
-}
-
-Result<void> RenderedFile::write_alike(const std::filesystem::path& path,
-                                       const std::string& text) const {
-  if (std::error_code unknown;
-      access_.is_given() && !std::filesystem::exists(place_.path, unknown)) {
-    return access_.create(path, text);
+  std::optional<std::string> read_fallback() override {
+    if (place_.in_place) return std::nullopt;
+    Result<std::string> text = read_file(beside(kFallbackEnding));
+    return text ? std::optional(*std::move(text)) : std::nullopt;
   }
-  Result<void> written = write_successor(path, place_.path, text);
-  if (written || !is_mount_point(place_.path)) return written;
-  // A mount point keeps its owner anyway, who may be another user.
-  const UniqueFd own(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  return own.valid() ? write_synced(path, text) : written;
-}
 
-Result<void> RenderedFile::put_beside(const std::filesystem::path& path,
-                                      const std::string& text) const {
-  const std::filesystem::path part = successor_path(path.parent_path() / "part");
-  Result<void> good = write_alike(part, text);
-  if (good) good = rename_over(part, path);
-  std::error_code ignored;
-  if (!good) std::filesystem::remove(part, ignored);
-  return good;
-}
+  Result<void> write_fallback(const std::string& text) override {
+    return installed_checks_.empty() ? Result<void>() : put_beside(beside(kFallbackEnding), text);
+  }
 
-Result<std::optional<std::string>> RenderedFile::read() {
-  // A symbolic link may have changed since the last call.
-  const Result<FilePlace> place = find_place(path_);
-  if (!place) return place.error();
-  place_ = *place;
-  if (place_.in_place) return written_;
-  // Old files in /tmp are cleared away on many machines.
-  if (!spare_.empty() && !is_private_folder(spare_)) {
-    const Result<std::filesystem::path> folder = spare_folder_for(place_.path);
+  void remove_fallback() override {
+    std::error_code ignored;
+    if (!place_.in_place) fs::remove(beside(kFallbackEnding), ignored);
+  }
+
+  Result<void> prepare(const std::string& text, bool checks) override {
+    prepared_ = text;
+    if (place_.in_place) return {};
+    fresh_ = successor_path(spare_.empty() ? place_.path : spare_ / place_.path.filename());
+    Result<void> good = write_alike(fresh_, text);
+    if (good && checks) good = run(checks_, "--check", fresh_, Errc::refused);
+    if (!good) discard();
+    return good;
+  }
+
+  Result<void> install() override {
+    Result<void> good;
+    if (place_.in_place) {
+      good = write_in_place(path_, prepared_, stop_);
+      if (good) written_ = prepared_;
+    } else if (std::rename(fresh_.c_str(), place_.path.c_str()) != 0) {
+      const bool is_mounted = errno == EBUSY || !spare_.empty();
+      good = is_mounted ? overwrite(place_.path, prepared_) : cannot_write(place_.path);
+    }
+    discard();
+    return good;
+  }
+
+  void discard() override {
+    std::error_code ignored;
+    if (!fresh_.empty()) fs::remove(std::exchange(fresh_, {}), ignored);
+    prepared_ = std::string();
+  }
+
+  Result<void> remove() override {
+    if (::unlink(place_.path.c_str()) != 0) return cannot_write(place_.path);
+    return {};
+  }
+
+  Result<void> check_installed() override {
+    return run(installed_checks_, "--check-installed", path_, Errc::refused);
+  }
+
+  Result<void> exec() override { return run(exec_, "--exec", path_, Errc::timed_out); }
+
+  // An empty file: it fits on a full disk, and is not synced, since no request outlasts the machine.
+  void mark_reload(bool is_open) override {
+    if (place_.in_place || exec_.empty()) return;
+    const fs::path mark = beside(kReloadEnding);
+    if (is_open) {
+      const UniqueFd made(::open(mark.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    } else {
+      ::unlink(mark.c_str());
+    }
+  }
+
+  bool has_reload_mark() override {
+    std::error_code unknown;
+    return !place_.in_place && !exec_.empty() && fs::exists(beside(kReloadEnding), unknown);
+  }
+
+ private:
+  Result<void> check_writable() {
+    if (!place_.in_place && !is_mount_point(place_.path)) return check_replaceable(place_.path);
+    if (::access(place_.path.c_str(), W_OK) != 0) return cannot_write(path_);
+    if (place_.in_place || check_replaceable(place_.path)) return {};
+    const Result<fs::path> folder = spare_folder_for(place_.path);
     if (!folder) return folder.error();
     spare_ = *folder;
+    return {};
   }
-  Result<std::string> text = read_file(place_.path);
-  if (text) return std::optional(std::move(*text));
-  if (text.error().code == Errc::not_found) return std::optional<std::string>();
-  return text.error();
-}
 
-std::string RenderedFile::read_record() {
-  if (place_.in_place) return record_;
-  const Result<std::string> text = read_file(beside(kRecordEnding));
-  return text ? *text : "";
-}
+  // The file's hidden neighbour with this ending.
+  fs::path beside(const std::string& ending) const {
+    return (spare_.empty() ? place_.path.parent_path() : spare_) /
+           ("." + place_.path.filename().string() + ending);
+  }
 
-Result<void> RenderedFile::write_record(const std::string& text) {
-  record_ = text;
-  return place_.in_place ? Result<void>() : put_beside(beside(kRecordEnding), text);
-}
-
-Result<std::string> RenderedFile::save(const std::string& text) {
-  for (int number = 1;; ++number) {
-    const std::filesystem::path copy = beside(".saved-" + std::to_string(number));
-    std::error_code unknown;
-    if (!std::filesystem::exists(std::filesystem::symlink_status(copy, unknown))) {
-      if (Result<void> good = put_beside(copy, text); !good) return good.error();
-      return copy.string();
+  // Writes a file that only those can read who can read the rendered one.
+  Result<void> write_alike(const fs::path& path, const std::string& text) const {
+    if (std::error_code unknown; access_.is_given() && !fs::exists(place_.path, unknown)) {
+      return access_.create(path, text);
     }
-    if (const auto there = read_file(copy); there && *there == text) return copy.string();
+    Result<void> written = write_successor(path, place_.path, text);
+    if (written || !is_mount_point(place_.path)) return written;
+    // A mount point keeps its owner anyway, who may be another user.
+    const UniqueFd own(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    return own.valid() ? write_synced(path, text) : written;
   }
-}
 
-std::optional<std::string> RenderedFile::read_fallback() {
-  if (place_.in_place) return std::nullopt;
-  Result<std::string> text = read_file(beside(kFallbackEnding));
-  return text ? std::optional(*std::move(text)) : std::nullopt;
-}
-
-Result<void> RenderedFile::write_fallback(const std::string& text) {
-  return installed_checks_.empty() ? Result<void>() : put_beside(beside(kFallbackEnding), text);
-}
-
-void RenderedFile::remove_fallback() {
-  std::error_code ignored;
-  if (!place_.in_place) std::filesystem::remove(beside(kFallbackEnding), ignored);
-}
-
-Result<void> RenderedFile::prepare(const std::string& text, bool checks) {
-  prepared_ = text;
-  if (place_.in_place) return {};
-  fresh_ = successor_path(spare_.empty() ? place_.path : spare_ / place_.path.filename());
-  Result<void> good = write_alike(fresh_, text);
-  if (good && checks) good = run(checks_, "--check", fresh_, Errc::refused);
-  if (!good) discard();
-  return good;
-}
-
-Result<void> RenderedFile::install() {
-  Result<void> good;
-  if (place_.in_place) {
-    good = write_in_place(path_, prepared_, stop_);
-    if (good) written_ = prepared_;
-  } else if (std::rename(fresh_.c_str(), place_.path.c_str()) != 0) {
-    const bool is_mounted = errno == EBUSY || !spare_.empty();
-    good = is_mounted ? overwrite(place_.path, prepared_) : cannot_write(place_.path);
+  Result<void> put_beside(const fs::path& path, const std::string& text) const {
+    const fs::path part = successor_path(path.parent_path() / "part");
+    Result<void> good = write_alike(part, text);
+    if (good) good = rename_over(part, path);
+    std::error_code ignored;
+    if (!good) fs::remove(part, ignored);
+    return good;
   }
-  discard();
-  return good;
-}
 
-void RenderedFile::discard() {
-  std::error_code ignored;
-  if (!fresh_.empty()) std::filesystem::remove(std::exchange(fresh_, {}), ignored);
-  prepared_ = std::string();
-}
-
-Result<void> RenderedFile::remove() {
-  if (::unlink(place_.path.c_str()) != 0) return cannot_write(place_.path);
-  return {};
-}
-
-Result<void> RenderedFile::run(std::vector<GuardedCommand>& lines, const char* flag,
-                               const std::string& file, Errc too_long) {
-  for (GuardedCommand& line : lines) {
-    Result<void> good = run_shell_line(line, flag, file, too_long, timeout_, stop_);
-    if (!good) return good;
+  // Runs the lines in their order, until one fails. `too_long`: the error for a line that is ended
+  // after --exec-timeout.
+  Result<void> run(std::vector<GuardedCommand>& lines, const std::string& flag,
+                   const std::string& file, Errc too_long) {
+    for (GuardedCommand& line : lines) {
+      const Instant deadline = timeout_.count() > 0 ? BootClock::now() + timeout_ : Instant::max();
+      const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop_, deadline);
+      if (stop_.stop_requested()) return Error{Errc::cancelled, flag + " was interrupted"};
+      if (!end.started) return Error{Errc::refused, flag + " cannot be run"};
+      if (BootClock::now() >= deadline) {
+        return Error{too_long, flag + " took longer than --exec-timeout, and was ended"};
+      }
+      const int status = WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status)
+                                                    : 128 + WTERMSIG(end.wait_status);
+      if (status != 0)
+        return Error{Errc::refused, flag + " has ended with " + std::to_string(status)};
+    }
+    return {};
   }
-  return {};
-}
 
-Result<void> RenderedFile::check_installed() {
-  return run(installed_checks_, "--check-installed", path_, Errc::refused);
-}
+  const std::string path_;
+  const FileAccess access_;
+  const std::chrono::milliseconds timeout_;  // of each shell line; 0: none
+  const std::stop_token stop_;
+  FilePlace place_{};       // as of the last read()
+  fs::path spare_{};        // the temporary folder, if there is one
+  fs::path fresh_{};        // the prepared file
+  std::string prepared_{};  // its text
+  std::vector<GuardedCommand> checks_{};
+  std::vector<GuardedCommand> installed_checks_{};
+  std::vector<GuardedCommand> exec_{};
+  // For a FIFO or a device.
+  std::optional<std::string> written_{};
+  std::string record_{};
+};
 
-Result<void> RenderedFile::exec() {
-  return run(exec_, "--exec", path_, Errc::timed_out);
-}
+}  // namespace
 
-// An empty file: it fits on a full disk, and is not synced, since no request outlasts the machine.
-void RenderedFile::mark_reload(bool is_open) {
-  if (place_.in_place || exec_.empty()) return;
-  const std::filesystem::path mark = beside(kReloadEnding);
-  if (is_open) {
-    const UniqueFd made(::open(mark.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  } else {
-    ::unlink(mark.c_str());
-  }
-}
-
-bool RenderedFile::has_reload_mark() {
-  std::error_code unknown;
-  return !place_.in_place && !exec_.empty() &&
-         std::filesystem::exists(beside(kReloadEnding), unknown);
+Result<std::unique_ptr<OutputFile>> open_file(const FileOptions& options,
+                                              std::span<char> command_line, std::stop_token stop) {
+  // Absolute, because the shell lines get this path and may change their directory.
+  std::error_code unknown;  // the path then stays relative
+  const fs::path whole = fs::absolute(options.path, unknown);
+  auto file = std::make_unique<RenderedFile>(unknown ? options.path : whole.string(), options,
+                                             std::move(stop));
+  if (Result<void> opened = file->open(options, command_line); !opened) return opened.error();
+  return std::unique_ptr<OutputFile>(std::move(file));
 }
 
 }  // namespace conclave::render

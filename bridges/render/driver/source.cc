@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <set>
-#include <variant>
 
 #include "conclave/base/os/stop.h"
 #include "conclave/machine/actions.h"
@@ -48,11 +47,11 @@ Result<void> Source::open_services(const std::stop_token& stop) {
 }
 
 Result<void> Source::read_keys(const std::stop_token& stop) {
-  const auto range = machine::FollowOptions::of_prefix(options_.prefix.value_or(""));
+  const auto range = machine::FollowOptions::of_prefix(keys_.prefix);
   auto found = client_.get({.key = range.key, .range_end = range.range_end}, {.stop = stop});
   if (!found) return found.error();
-  collect(machine::Loaded{.kvs = std::move(found->kvs)});
-  apply_pending();
+  keys_.collect(machine::Loaded{.kvs = std::move(found->kvs)});
+  apply_changes();
   return {};
 }
 
@@ -66,19 +65,21 @@ std::pair<std::optional<Error>, bool> Source::until_news(const std::stop_token& 
   wait(news.get_token());
   lock.lock();
   news_ = {};
-  return {pending_.problem, pending_.has_keys()};
+  return {keys_.problem, keys_.has_changes()};
 }
 
 Result<void> Source::follow_keys(const std::stop_token& stop) {
-  follower_
-      .emplace(client_, machine::FollowOptions::of_prefix(options_.prefix.value_or("")),
-               [this](machine::FollowUpdate update) { collect(std::move(update)); })
-      .start();
+  const auto collect = [this](machine::FollowUpdate update) {
+    const std::lock_guard lock(mutex_);
+    keys_.collect(std::move(update));
+    news_.request_stop();
+  };
+  follower_.emplace(client_, machine::FollowOptions::of_prefix(keys_.prefix), collect).start();
   for (bool is_told = false; !stop.stop_requested();) {
     const auto [problem, has_keys] =
         until_news(stop, [](const std::stop_token& news) { sleep_for(Duration::max(), news); });
     if (has_keys) {
-      apply_pending();
+      apply_changes();
       return {};
     }
     if (!problem) continue;
@@ -88,43 +89,16 @@ Result<void> Source::follow_keys(const std::stop_token& stop) {
   return Error{Errc::cancelled, "interrupted"};
 }
 
-void Source::collect(machine::FollowUpdate update) {
-  const std::size_t prefix_size = options_.prefix.value_or("").size();
+void Source::apply_changes() {
   const std::lock_guard lock(mutex_);
-  if (auto* const loaded = std::get_if<machine::Loaded>(&update)) {
-    pending_.replaces_all = true;
-    pending_.changes.clear();
-    for (KeyValue& kv : loaded->kvs)
-      pending_.changes[kv.key.substr(prefix_size)] = std::move(kv.value);
-  } else if (auto* const advanced = std::get_if<machine::Advanced>(&update)) {
-    for (Event& event : advanced->events) {
-      std::optional<std::string>& value = pending_.changes[event.kv.key.substr(prefix_size)];
-      value.reset();
-      if (event.type == Event::Type::put) value = std::move(event.kv.value);
-    }
-  } else {
-    pending_.problem = std::move(std::get<machine::Reachability>(update).problem);
-  }
-  news_.request_stop();
-}
-
-void Source::apply_pending() {
-  const std::lock_guard lock(mutex_);
-  if (std::exchange(pending_.replaces_all, false)) keys_.clear();
-  for (auto& [name, value] : std::exchange(pending_.changes, {})) {
-    if (value) {
-      keys_[name] = std::move(*value);
-    } else {
-      keys_.erase(name);
-    }
-  }
+  keys_.apply();
 }
 
 RenderInput Source::input() const {
   RenderInput input{.services = options_.services,
                     .view = view_,
-                    .prefix = options_.prefix.value_or(""),
-                    .keys = options_.prefix ? &keys_ : nullptr,
+                    .prefix = keys_.prefix,
+                    .keys = options_.prefix ? &keys_.values : nullptr,
                     .selection = options_.selection};
   if (options_.services.empty()) return input;
   // The other services must cost a round nothing.
@@ -167,7 +141,7 @@ void Source::wait(const std::stop_token& stop, Instant deadline) {
     }
     if (!has_keys) continue;
     sleep_for(options_.directory.publish_interval, stop);
-    apply_pending();
+    apply_changes();
     has_changed = true;
   }
 }

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -15,6 +14,7 @@
 #include "conclave/machine/blocking_follower.h"
 #include "conclave/registry/directory.h"
 #include "conclave/registry/following/outage_report.h"
+#include "conclave/render/followed_keys.h"
 #include "conclave/render/template.h"
 
 namespace conclave::render {
@@ -45,21 +45,10 @@ class Source {
   void wait(const std::stop_token& stop, Instant deadline);
 
  private:
-  // What the follower has reported since it was last applied to `keys_`.
-  struct Pending {
-    bool replaces_all = false;
-    std::map<std::string, std::optional<std::string>> changes{};  // nullopt: deleted
-    std::optional<Error> problem{};  // stays until the store answers again
-
-    bool has_keys() const { return replaces_all || !changes.empty(); }
-  };
-
   Result<void> open_services(const std::stop_token& stop);
   Result<void> read_keys(const std::stop_token& stop);
   Result<void> follow_keys(const std::stop_token& stop);
-  // Runs on the client's executor.
-  void collect(machine::FollowUpdate update);
-  void apply_pending();
+  void apply_changes();
   // Blocks until the follower has news, or until `wait` returns by itself. Returns the follower's
   // problem, and whether it has keys.
   template <class Wait>
@@ -75,12 +64,12 @@ class Source {
   std::shared_ptr<const DirectoryView> view_;
   std::optional<DirectoryReporter> reporter_;
 
-  Values keys_;
   bool has_reported_problem_ = false;
   std::mutex mutex_;
-  Pending pending_;        // under mutex_
+  // Under mutex_, except for reading its values, which only this object's own thread changes.
+  FollowedKeys keys_{options_.prefix.value_or("")};
   std::stop_source news_;  // under mutex_; stopped when the follower reports something
-  std::optional<machine::AsyncFollower> follower_;  // last, since it calls collect()
+  std::optional<machine::AsyncFollower> follower_;  // last, since it uses the members above
 };
 
 }  // namespace conclave::render

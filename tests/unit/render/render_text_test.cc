@@ -388,12 +388,12 @@ TEST(RenderRules, AHoleThatBeginsALineIsKnownByTheEndOfIt) {
 
 TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
   const Record record{.digests = {digest_of("own")}};
-  EXPECT_EQ(step_for("new", "new", {}), Step::keep);
-  EXPECT_EQ(step_for("new", std::nullopt, {}), Step::replace);
-  EXPECT_EQ(step_for("new", "", {}), Step::replace);
-  EXPECT_EQ(step_for("new", "own", record), Step::replace);
-  EXPECT_EQ(step_for("new", "own, edited", record), Step::save_and_replace);
-  EXPECT_EQ(step_for("new", "own", {}), Step::save_and_replace);
+  EXPECT_FALSE(needs_backup("new", "new", {}));
+  EXPECT_FALSE(needs_backup("new", std::nullopt, {}));
+  EXPECT_FALSE(needs_backup("new", "", {}));
+  EXPECT_FALSE(needs_backup("new", "own", record));
+  EXPECT_TRUE(needs_backup("new", "own, edited", record));
+  EXPECT_TRUE(needs_backup("new", "own", {}));
 }
 
 TEST(RenderRules, TheFirstSuccessAfterAnEndedReloadIsNotTrusted) {
