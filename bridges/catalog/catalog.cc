@@ -49,7 +49,6 @@ bool Catalog::show_service(const std::string& name, std::uint64_t index) {
   Service& service = services_[name];
   Rows rows;
   rows.reserve(shown->instances().size());
-  std::set<std::string_view> tags;
   auto old = service.rows->begin();
   for (const InstancePointer& known : shown->instances()) {
     while (old != service.rows->end() && (*old)->known != known &&
@@ -61,11 +60,10 @@ bool Catalog::show_service(const std::string& name, std::uint64_t index) {
                          ((*old)->known == known || ((*old)->known->instance == known->instance &&
                                                      (*old)->known->decided == known->decided));
     rows.push_back(is_same ? *old : std::make_shared<Row>(Row{known, index}));
-    tags.insert(known->instance.tags.begin(), known->instance.tags.end());
   }
   const bool differs = rows != *service.rows;
   if (differs) {
-    auto entry = std::make_shared<const std::string>("," + service_entry(name, tags));
+    auto entry = entry_of(name, rows, {});
     if (rows.empty()) removal_index_ = index;
     service = {std::make_shared<const Rows>(std::move(rows)), std::move(entry), index};
   }
@@ -116,8 +114,13 @@ std::shared_ptr<const http::Body> Catalog::body_of(const Query& query) {
     append_instances(one->second, query, *body);
   } else {
     for (const auto& [name, service] : services_) {
-      is_list ? append_instances(service, query, *body)
-              : append_service(name, service, query, *body);
+      if (is_list) {
+        append_instances(service, query, *body);
+      } else if (auto entry =
+                     is_narrowed(query) ? entry_of(name, *service.rows, query) : service.entry) {
+        append_element(*body, *entry);
+        body->keep(std::move(entry));
+      }
     }
   }
   body->append(is_list ? "]" : "}");
@@ -140,22 +143,17 @@ void Catalog::append_instances(const Service& service, const Query& query, http:
   }
 }
 
-void Catalog::append_service(const std::string& name, const Service& service, const Query& query,
-                             http::Body& body) {
-  std::shared_ptr<const std::string> entry = service.entry;
-  if (is_narrowed(query)) {
-    std::set<std::string_view> tags;
-    bool has_any = false;
-    for (const std::shared_ptr<Row>& row : *service.rows) {
-      if (!is_selected(*row->known, query)) continue;
-      has_any = true;
-      tags.insert(row->known->instance.tags.begin(), row->known->instance.tags.end());
-    }
-    if (!has_any) return;
-    entry = std::make_shared<const std::string>("," + service_entry(name, tags));
+std::shared_ptr<const std::string> Catalog::entry_of(const std::string& name, const Rows& rows,
+                                                     const Query& query) {
+  const bool takes_all = !is_narrowed(query);
+  std::set<std::string_view> tags;
+  bool has_any = false;
+  for (const std::shared_ptr<Row>& row : rows) {
+    if (!takes_all && !is_selected(*row->known, query)) continue;
+    has_any = true;
+    tags.insert(row->known->instance.tags.begin(), row->known->instance.tags.end());
   }
-  append_element(body, *entry);
-  body.keep(std::move(entry));
+  return has_any ? std::make_shared<const std::string>("," + service_entry(name, tags)) : nullptr;
 }
 
 }  // namespace conclave::catalog

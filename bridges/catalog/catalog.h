@@ -61,8 +61,9 @@ class Catalog {
   bool show_service(const std::string& name, std::uint64_t index);
   std::shared_ptr<const http::Body> body_of(const Query& query);
   void append_instances(const Service& service, const Query& query, http::Body& body) const;
-  static void append_service(const std::string& name, const Service& service, const Query& query,
-                             http::Body& body);
+  // For the list of services; nullptr: the query selects none of the rows.
+  static std::shared_ptr<const std::string> entry_of(const std::string& name, const Rows& rows,
+                                                     const Query& query);
 
   CatalogOptions options_;
   std::shared_ptr<const DirectoryView> view_ = std::make_shared<const DirectoryView>(

@@ -8,6 +8,7 @@
 #include <ldns/ldns.h>
 
 #include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/split.h"
 #include "conclave/registry/other_forms.h"
 
 namespace conclave::dns {
@@ -32,13 +33,9 @@ constexpr std::chrono::seconds kTargetGrace(5);
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
 using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
 
-std::vector<std::string> labels_of(const std::string& domain) {
+std::vector<std::string> labels_of(std::string_view domain) {
   std::vector<std::string> labels;
-  for (std::size_t begin = 0; begin < domain.size();) {
-    const std::size_t end = std::min(domain.find('.', begin), domain.size());
-    labels.push_back(lower_cased(domain.substr(begin, end - begin)));
-    begin = end + 1;
-  }
+  while (!domain.empty()) labels.push_back(lower_cased(take_until(domain, '.')));
   return labels;
 }
 

@@ -296,7 +296,8 @@ std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
     subscription.is_due = false;
     subscription.nonce = std::to_string(++stream.responses);
     ++counts_.responses.at(static_cast<std::size_t>(type));
-    response = encode_head(type, body->version, subscription.nonce) + body->resources;
+    response = encode_head(type, version_of(body->count, body->digest), subscription.nonce) +
+               body->resources;
     stream.unread_bytes = response->size();
     stream.waits_since = now;
     unread_bytes_ += stream.unread_bytes;
@@ -311,13 +312,11 @@ std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
   const bool has_all = type == Type::cluster && subscription.wants_all;
   if (has_all && clusters_.size() < stream.earlier_clusters) return std::nullopt;
   Body body;
-  std::size_t count = 0;
-  Digest digest = 0;
   for (const std::string& name : subscription.names) {
     if (has_all && clusters_.has(name)) continue;
     body.resources += encode_resource(type, name);
-    ++count;
-    digest += digest_of(name);
+    ++body.count;
+    body.digest += digest_of(name);
   }
   const std::size_t bytes = body.resources.size() + (has_all ? clusters_.all().bytes.size() : 0);
   stream.is_waiting = !may_send(stream, bytes);
@@ -325,13 +324,12 @@ std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
   if (has_all) {
     stream.earlier_clusters = 0;
     body.resources += clusters_.all().bytes;
-    count += clusters_.size();
-    digest += clusters_.all().digest;
+    body.count += clusters_.size();
+    body.digest += clusters_.all().digest;
     // The clusters may differ from those of an earlier stream, and then need their assignments.
     Subscription& assignments = stream.of(Type::assignment);
     if (subscription.nonce.empty()) assignments.unsent = assignments.names;
   }
-  body.version = version_of(count, digest);
   return body;
 }
 
@@ -350,8 +348,6 @@ const Encoded* Ads::assignment_with_leaving(const Stream& stream, const std::str
 std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
   Subscription& subscription = stream.of(type);
   Body body;
-  std::size_t count = 0;
-  Digest digest = 0;
   auto name = subscription.unsent.begin();
   while (name != subscription.unsent.end() && body.resources.size() < kResponseBytesEnough) {
     if (holds_back(stream, type, *name)) {
@@ -370,20 +366,19 @@ std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
       encoded = &route;
     }
     if (!may_send(stream, body.resources.size() + encoded->bytes.size())) {
-      stream.is_waiting = count == 0;
+      stream.is_waiting = body.count == 0;
       break;
     }
     body.resources += encoded->bytes;
-    digest += encoded->digest;
-    ++count;
+    body.digest += encoded->digest;
+    ++body.count;
     if (type == Type::assignment) {
       stream.earlier_assignments.erase(*name);
       if (!stream.is_grpc) stream.held[*name] = assignments_.endpoints(*name);
     }
     name = leaving != nullptr ? std::next(name) : subscription.unsent.erase(name);
   }
-  if (count == 0 && !(subscription.is_due && subscription.unsent.empty())) return std::nullopt;
-  body.version = version_of(count, digest);
+  if (body.count == 0 && !(subscription.is_due && subscription.unsent.empty())) return std::nullopt;
   return body;
 }
 

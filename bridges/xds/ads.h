@@ -143,7 +143,8 @@ class Ads {
   };
   struct Body {
     std::string resources{};
-    std::string version{};
+    std::size_t count = 0;
+    Digest digest = 0;
   };
 
   Result<void> handle(StreamId id, Stream& stream, const wire::DiscoveryRequest& request);

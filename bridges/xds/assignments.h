@@ -19,8 +19,6 @@ namespace conclave::xds {
 struct Lookup {
   std::string host;
   bool is_first = false;  // clients may be waiting for it
-
-  friend bool operator==(const Lookup&, const Lookup&) = default;
 };
 
 // The endpoints of the services that clients follow. A client rejects a whole assignment for one
