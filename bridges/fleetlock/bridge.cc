@@ -63,7 +63,8 @@ class Bridge {
       poll_over.request_stop();
     };
     reply.on_gone(end);
-    // Such a client gets an answer, but no long poll: if it has left, it would take a permit unaware.
+    // Such a client gets an answer, but no long poll: if it has left, it would take a permit
+    // unaware.
     reply.on_half_close([poll_over]() mutable { poll_over.request_stop(); });
     reply.after(kAnswerTimeMax, [end, reply]() mutable {
       end();

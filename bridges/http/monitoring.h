@@ -16,7 +16,7 @@ struct OperatorLog {
 
 struct Health {
   // Whether clients should come here. A bridge that serves its last view says yes: a balancer
-  // would otherwise take out all bridges at once when the store is away.
+  // would otherwise take out all bridges at once when the store is unreachable.
   bool serves = true;
   std::string reason{};  // what is wrong, also if it serves
 };

@@ -36,7 +36,7 @@ bool exceeds_limit(const Error& error) {
 
 class ClusterTarget final : public MirrorTarget {
  public:
-  ClusterTarget(Link& link, Peer& source, const Options& options, std::uint64_t nonce)
+  ClusterTarget(Link& link, Cluster& source, const Options& options, std::uint64_t nonce)
       : target_(link, source.process(), "--to", options.dest_prefix, options),
         source_(source),
         options_(options),
@@ -51,7 +51,7 @@ class ClusterTarget final : public MirrorTarget {
   std::int64_t listed_at() const override { return listed_at_; }
 
   Result<MirrorState> open(const MirrorOrigin& origin) override {
-    Result<MirrorState> state = state_to_begin_with(origin);
+    Result<MirrorState> state = initial_state(origin);
     if (!state) return state;
     // This write changes the state key, which fences off any earlier mirror.
     Result<void> taken = commit(*state);
@@ -83,26 +83,26 @@ class ClusterTarget final : public MirrorTarget {
     return copy;
   }
 
-  Result<Written> write(std::span<const Change> changes, const MirrorState& wanted) override {
+  Result<WriteResult> write(std::span<const Change> changes, const MirrorState& wanted) override {
     MirrorState state = wanted;
-    if (state.many_others) {
-      if (Result<void> listed = store_many_others(state.many_others); !listed)
+    if (state.foreign_list) {
+      if (Result<void> listed = store_foreign_list(state.foreign_list); !listed)
         return listed.error();
     }
-    if (state.many_others && state.many_others != state_.many_others) {
-      state.many_others.reset();
+    if (state.foreign_list && state.foreign_list != state_.foreign_list) {
+      state.foreign_list.reset();
       state.listed_at = 0;
     }
-    state.many_others_digest = state.many_others ? state_.many_others_digest : 0;
-    Result<Written> written = write_together(changes, state);
+    state.foreign_list_digest = state.foreign_list ? state_.foreign_list_digest : 0;
+    Result<WriteResult> written = write_together(changes, state);
     if (!written && exceeds_limit(written.error()) && changes.size() == 1) {
       written = write_alone(changes.front(), state);
     }
-    if (written && written->outcome == Written::Outcome::done) {
+    if (written && written->outcome == WriteResult::Outcome::done) {
       for (const Change& change : changes) {
         keys_ += (change.value ? 1 : 0) - (change.expected ? 1 : 0);
       }
-      if (has_list_ && !state.many_others) remove_many_others();
+      if (has_list_ && !state.foreign_list) remove_foreign_list();
     }
     if (written || changes.empty()) return written;
     const Error& error = written.error();
@@ -113,13 +113,13 @@ class ClusterTarget final : public MirrorTarget {
     }
     if (!exceeds_limit(error)) return written;
     const bool too_many = error.reason == ErrorReason::too_many_operations;
-    return Written{too_many ? Written::Outcome::too_many : Written::Outcome::too_large};
+    return WriteResult{too_many ? WriteResult::Outcome::too_many : WriteResult::Outcome::too_large};
   }
 
   Result<void> check(bool counts) override {
     const Result<GetResult> got = target_.get({.key = state_key_});
     if (!got) return got.error();
-    if (got->kvs.empty() || got->kvs.front().value != stored_) return why_not_ours(got->kvs);
+    if (got->kvs.empty() || got->kvs.front().value != stored_) return ownership_error(got->kvs);
     if (!counts) return {};
     const Result<std::int64_t> keys = count_keys();
     if (!keys) return keys.error();
@@ -128,18 +128,18 @@ class ClusterTarget final : public MirrorTarget {
                  "--to has " + std::to_string(*keys) + " keys instead of " + std::to_string(keys_)};
   }
 
-  // Cluster ids cannot tell a circle, since different clusters may have the same id. Nor can a state
+  // Cluster ids cannot tell a cycle, since different clusters may have the same id. Nor can a state
   // by itself, since its mirror may have ended long ago.
-  Result<void> check_circle() override {
+  Result<void> check_cycle() override {
     const Result<std::vector<MirrorState>> states = upstream_states();
     if (!states) return states.error();
     const bool is_same_cluster = std::ranges::any_of(
         *states, [this](const MirrorState& state) { return state.nonce() == nonce_; });
-    if (!options_.once) via_ = upstream_of(*states);
-    if (!is_same_cluster && !via_.contains(nonce_)) {
-      return tells_via_ && via_ != state_.via ? commit(state_) : Result<void>();
+    if (!options_.once) upstream_ = upstream_of(*states);
+    if (!is_same_cluster && !upstream_.contains(nonce_)) {
+      return publishes_upstream_ && upstream_ != state_.upstream ? commit(state_) : Result<void>();
     }
-    if (is_same_cluster || (is_first_mirror_ && !tells_via_)) {
+    if (is_same_cluster || (is_first_mirror_ && !publishes_upstream_)) {
       // Or a later mirror would mistake the keys there for a copy.
       Txn forget;
       forget.compares.push_back(value_is(state_key_, stored_.value_or("")));
@@ -156,7 +156,7 @@ class ClusterTarget final : public MirrorTarget {
                  "round for ever: stop that one first, or choose another --dest-prefix"};
   }
 
-  void keep_leases() override {
+  void renew_leases() override {
     const Instant now = target_.process().now();
     for (auto lease = renewals_.begin(); lease != renewals_.end();) {
       if (lease->second <= now) {
@@ -173,13 +173,14 @@ class ClusterTarget final : public MirrorTarget {
   }
 
  private:
-  Result<MirrorState> state_to_begin_with(const MirrorOrigin& origin) {
+  Result<MirrorState> initial_state(const MirrorOrigin& origin) {
     const Result<GetResult> got = target_.get({.key = state_key_});
     if (!got) return got.error();
-    if (was_open_ && why_not_ours(got->kvs).code == Errc::refused) return why_not_ours(got->kvs);
+    if (was_open_ && ownership_error(got->kvs).code == Errc::refused)
+      return ownership_error(got->kvs);
     MirrorState state = state_;
     state.listed_at = 0;  // a target that has lost the state may use its revisions again
-    state.many_others_digest = 0;
+    state.foreign_list_digest = 0;
     offered_.reset();
     stored_.reset();
     found_at_ = got->kvs.empty() ? got->revision : got->kvs.front().mod_revision;
@@ -187,7 +188,7 @@ class ClusterTarget final : public MirrorTarget {
       stored_ = got->kvs.front().value;
       state = MirrorState::decode(got->kvs.front().value);
       if (!state.own_sum && state.written_at == 0) state.written_at = got->kvs.front().mod_revision;
-      if (Result<void> read = read_many_others(state); !read) return read.error();
+      if (Result<void> read = read_foreign_list(state); !read) return read.error();
     }
     const std::string where =
         options_.dest_prefix.empty() ? "--to" : "--to, below " + options_.dest_prefix + ",";
@@ -211,15 +212,15 @@ class ClusterTarget final : public MirrorTarget {
     return state;
   }
 
-  Result<void> read_many_others(MirrorState& state) {
-    if (state.many_others_digest == 0) return {};
-    const Result<GetResult> got = target_.get({.key = list_key_}, Peer::Size::large);
+  Result<void> read_foreign_list(MirrorState& state) {
+    if (state.foreign_list_digest == 0) return {};
+    const Result<GetResult> got = target_.get({.key = list_key_}, Cluster::Size::large);
     if (!got && got.error().reason != ErrorReason::missing_right) return got.error();
     has_list_ = got && !got->kvs.empty();
-    if (has_list_ && digest_of(got->kvs.front().value) == state.many_others_digest) {
-      state.many_others = std::make_shared<std::set<Digest>>(digests_in(got->kvs.front().value));
+    if (has_list_ && digest_of(got->kvs.front().value) == state.foreign_list_digest) {
+      state.foreign_list = std::make_shared<std::set<Digest>>(digests_in(got->kvs.front().value));
     } else {
-      state.many_others_digest = 0;
+      state.foreign_list_digest = 0;
       state.listed_at = 0;
     }
     return {};
@@ -227,13 +228,13 @@ class ClusterTarget final : public MirrorTarget {
 
   // The list goes with the state as it is stored, which stays true with it. So it needs no room in
   // the transaction of the changes.
-  Result<void> store_many_others(const std::shared_ptr<const std::set<Digest>>& others) {
-    if (others == offered_) return {};
-    const std::string text = text_of_digests(*others);
+  Result<void> store_foreign_list(const std::shared_ptr<const std::set<Digest>>& foreign) {
+    if (foreign == offered_) return {};
+    const std::string text = text_of_digests(*foreign);
     MirrorState state = state_;
-    state.many_others = others;
-    state.many_others_digest = digest_of(text);
-    if (state.many_others_digest != state_.many_others_digest) {
+    state.foreign_list = foreign;
+    state.foreign_list_digest = digest_of(text);
+    if (state.foreign_list_digest != state_.foreign_list_digest) {
       Txn txn;
       txn.success.emplace_back(Put{.key = list_key_, .value = text});
       const auto stored = commit(std::move(txn), state);
@@ -244,33 +245,33 @@ class ClusterTarget final : public MirrorTarget {
             exceeds_limit(stored.error()) || stored.error().reason == ErrorReason::missing_right ||
             (code == Errc::resource_exhausted && !machine::is_store_full(stored.error()));
         if (!is_refused) return stored.error();
-        offered_ = others;
+        offered_ = foreign;
         return {};
       }
     }
     has_list_ = true;
-    state_.many_others = offered_ = others;
+    state_.foreign_list = offered_ = foreign;
     return {};
   }
 
   // No state names the list any more, so it does no harm if this fails.
-  void remove_many_others() {
+  void remove_foreign_list() {
     Txn txn;
     txn.success.emplace_back(Delete{.key = list_key_});
     has_list_ = !commit(std::move(txn), state_);
   }
 
-  // A mirror that closes a circle is the one to end. So it copies nothing, and passes on no nonces of
-  // others, until its own has had the time to come back.
+  // A mirror that closes a cycle is the one to end. So it copies nothing, and passes on no nonces
+  // of others, until its own has had the time to come back.
   Result<void> wait_for_own_nonce() {
     Process& process = source_.process();
     const Instant end = process.now() + kNonceRoundTrip;
-    Result<void> good = check_circle();
-    while (good && !tells_via_ && !via_.empty() && process.now() < end) {
+    Result<void> good = check_cycle();
+    while (good && !publishes_upstream_ && !upstream_.empty() && process.now() < end) {
       process.pause(std::chrono::milliseconds(200));
-      good = check_circle();
+      good = check_cycle();
     }
-    tells_via_ = true;
+    publishes_upstream_ = true;
     return good;
   }
 
@@ -284,7 +285,8 @@ class ClusterTarget final : public MirrorTarget {
     }
     if (!may_read_states_) {
       // Only this mirror's own state then, and only at the start.
-      if (tells_via_ || !overlap(prefix, options_.dest_prefix)) return std::vector<MirrorState>();
+      if (publishes_upstream_ || !overlap(prefix, options_.dest_prefix))
+        return std::vector<MirrorState>();
       got = source_.get({.key = state_key_});
       if (!got && got.error().reason == ErrorReason::missing_right) got = GetResult();
     }
@@ -306,7 +308,7 @@ class ClusterTarget final : public MirrorTarget {
       counts.success.emplace_back(std::move(range));
       if (!std::string_view(kMirrorStates).starts_with(options_.dest_prefix)) break;
     }
-    const Result<TxnResult> got = target_.txn(counts, Peer::Size::large);
+    const Result<TxnResult> got = target_.txn(counts, Cluster::Size::large);
     if (!got) return got.error();
     const auto count = [&got](std::size_t i) { return std::get<GetResult>(got->results[i]).count; };
     return count(0) - (got->results.size() > 1 ? count(1) : 0);
@@ -321,7 +323,7 @@ class ClusterTarget final : public MirrorTarget {
     return {digest_of(kv.value), kv.mod_revision, author, kv.lease != 0};
   }
 
-  Error why_not_ours(const std::vector<KeyValue>& state) const {
+  Error ownership_error(const std::vector<KeyValue>& state) const {
     if (state.empty()) return {Errc::mismatch, "--to has lost the copy"};
     const bool is_later = state.front().mod_revision > stored_at_;
     if (is_later && MirrorState::decode(state.front().value).nonce() != nonce_) {
@@ -335,9 +337,9 @@ class ClusterTarget final : public MirrorTarget {
   Result<std::optional<std::int64_t>> commit(Txn txn, MirrorState state) {
     state.writer = hex(nonce_) + "-" + std::to_string(++transactions_);
     state.follows = !options_.once;
-    state.via = tells_via_ ? via_ : std::set<std::uint64_t>();
+    state.upstream = publishes_upstream_ ? upstream_ : std::set<std::uint64_t>();
     const std::string text = state.encode();
-    const Peer::Size size = txn.success.empty() ? Peer::Size::small : Peer::Size::large;
+    const Cluster::Size size = txn.success.empty() ? Cluster::Size::small : Cluster::Size::large;
     txn.compares.push_back(stored_ ? value_is(state_key_, *stored_) : absent(state_key_));
     txn.success.emplace_back(Put{.key = state_key_, .value = text});
     txn.failure.emplace_back(Get{.key = state_key_});
@@ -346,12 +348,12 @@ class ClusterTarget final : public MirrorTarget {
     std::int64_t revision = answer->revision;
     if (!answer->succeeded) {
       const std::vector<KeyValue>& present = std::get<GetResult>(answer->results.at(0)).kvs;
-      if (present.empty()) return why_not_ours(present);
+      if (present.empty()) return ownership_error(present);
       if (present.front().value == stored_) return std::optional<std::int64_t>();
       if (present.front().value != text) {
         // The mirror that is being taken over has just written once more.
         if (!was_open_) return Error{Errc::mismatch, ""};
-        return why_not_ours(present);
+        return ownership_error(present);
       }
       // An earlier attempt has succeeded, and its answer was lost.
       revision = present.front().mod_revision;
@@ -371,7 +373,7 @@ class ClusterTarget final : public MirrorTarget {
     Txn txn;
     for (const Change& change : changes) {
       const std::string key = options_.dest_prefix + change.name;
-      txn.compares.push_back(modified_at(key, change.expected ? change.expected->stamp : 0));
+      txn.compares.push_back(modified_at(key, change.expected ? change.expected->revision : 0));
       if (!change.value) {
         txn.success.emplace_back(Delete{.key = key});
         continue;
@@ -385,52 +387,53 @@ class ClusterTarget final : public MirrorTarget {
     return txn;
   }
 
-  Result<Written> write_together(std::span<const Change> changes, const MirrorState& state) {
+  Result<WriteResult> write_together(std::span<const Change> changes, const MirrorState& state) {
     Result<Txn> txn = txn_of(changes);
     if (!txn) return txn.error();
     const auto done = commit(std::move(*txn), state);
     if (!done) return done.error();
     const std::optional<std::int64_t> revision = *done;
     if (!revision) return reread(changes);
-    return Written{.stamp = *revision};
+    return WriteResult{.revision = *revision};
   }
 
   // For a key that fills a request by itself. The state follows it; if the mirror ends between the
   // two, the next one finds a key that equals the source's.
-  Result<Written> write_alone(const Change& change, const MirrorState& state) {
+  Result<WriteResult> write_alone(const Change& change, const MirrorState& state) {
     const Result<Txn> txn = txn_of({&change, 1});
     if (!txn) return txn.error();
     if (Result<void> ours = check(false); !ours) return ours.error();
-    const Result<TxnResult> answer = target_.txn(*txn, Peer::Size::large);
-    Written written;
+    const Result<TxnResult> answer = target_.txn(*txn, Cluster::Size::large);
+    WriteResult written;
     if (answer) {
       // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
       if (!answer->succeeded) return reread({&change, 1});
-      written.stamp = answer->revision;
+      written.revision = answer->revision;
     } else {
       if (!exceeds_limit(answer.error()) || !change.value) return answer.error();
       // Not even the compare fits. A plain put is no larger than the one that the source has taken.
-      Result<Written> seen = reread({&change, 1});
+      Result<WriteResult> seen = reread({&change, 1});
       if (!seen || !seen->found.empty()) return seen;
-      const Result<PutResult> put = target_.call(Peer::Size::large, [&](Duration timeout) {
+      const Result<PutResult> put = target_.call(Cluster::Size::large, [&](Duration timeout) {
         return target_.link().put(std::get<Put>(txn->success.front()), timeout);
       });
       if (!put) return put.error();
-      written.stamp = put->revision;
+      written.revision = put->revision;
     }
     if (Result<void> stored = commit(state); !stored) return stored.error();
     return written;
   }
 
-  Result<Written> reread(std::span<const Change> changes) {
-    Written written{Written::Outcome::unexpected};
+  Result<WriteResult> reread(std::span<const Change> changes) {
+    WriteResult written{WriteResult::Outcome::unexpected};
     for (const Change& change : changes) {
-      const auto got = target_.get({.key = options_.dest_prefix + change.name}, Peer::Size::large);
+      const auto got =
+          target_.get({.key = options_.dest_prefix + change.name}, Cluster::Size::large);
       if (!got) return got.error();
-      const std::int64_t stamp = got->kvs.empty() ? 0 : got->kvs.front().mod_revision;
-      if (stamp == (change.expected ? change.expected->stamp : 0)) continue;
+      const std::int64_t revision = got->kvs.empty() ? 0 : got->kvs.front().mod_revision;
+      if (revision == (change.expected ? change.expected->revision : 0)) continue;
       std::optional<CopiedKey>& found = written.found[change.name];
-      if (stamp != 0) found = copied_key_of(got->kvs.front(), Author::other);
+      if (revision != 0) found = copied_key_of(got->kvs.front(), Author::other);
       keys_ += (found ? 1 : 0) - (change.expected ? 1 : 0);
     }
     return written;
@@ -446,23 +449,23 @@ class ClusterTarget final : public MirrorTarget {
   }
 
   Result<void> grant(LeaseId lease) {
-    const Result<Grant> granted = target_.call(Peer::Size::small, [&](Duration timeout) {
+    const Result<Grant> granted = target_.call(Cluster::Size::small, [&](Duration timeout) {
       return target_.link().grant(lease, std::chrono::seconds(lease & kTtlBits), timeout);
     });
     if (!granted && granted.error().reason != ErrorReason::lease_exists) {
       return granted.error();
     }
     renewals_[lease] = Instant();
-    keep_leases();
+    renew_leases();
     return {};
   }
 
-  Peer target_;
-  Peer& source_;
+  Cluster target_;
+  Cluster& source_;
   const Options options_;
   const std::uint64_t nonce_;
   const std::string state_key_ = kMirrorStates + session::encode_part(options_.dest_prefix);
-  // The key of MirrorState::many_others.
+  // The key of MirrorState::foreign_list.
   const std::string list_key_ = kMirrorLists + session::encode_part(options_.dest_prefix);
   std::shared_ptr<const std::set<Digest>> offered_{};  // to the target, which may have refused it
   bool has_list_ = false;                              // list_key_ may exist
@@ -477,14 +480,14 @@ class ClusterTarget final : public MirrorTarget {
   std::int64_t keys_ = 0;  // that the copy should have
   std::map<LeaseId, Instant> renewals_{};
   bool may_read_states_ = true;  // all of the source's
-  std::set<std::uint64_t> via_{};
-  bool tells_via_ = false;
+  std::set<std::uint64_t> upstream_{};
+  bool publishes_upstream_ = false;
 };
 
 }  // namespace
 
-std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Peer& source, const Options& options,
-                                                  std::uint64_t nonce) {
+std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Cluster& source,
+                                                  const Options& options, std::uint64_t nonce) {
   return std::make_unique<ClusterTarget>(link, source, options, nonce);
 }
 

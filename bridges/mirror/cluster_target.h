@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "conclave/mirror/peer.h"
+#include "conclave/mirror/cluster.h"
 #include "conclave/mirror/target.h"
 
 namespace conclave::mirror {
@@ -16,7 +16,7 @@ namespace conclave::mirror {
 // the next mirror knows it, too.
 //
 // `nonce` must differ for each mirror. `link` and `source` must outlive the target.
-std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Peer& source, const Options& options,
-                                                  std::uint64_t nonce);
+std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Cluster& source,
+                                                  const Options& options, std::uint64_t nonce);
 
 }  // namespace conclave::mirror

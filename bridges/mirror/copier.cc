@@ -18,8 +18,8 @@ constexpr std::size_t kRequestBytes = 1'500'000;
 // When so much waits in memory, the watch pauses until it is copied.
 constexpr std::size_t kBacklogBytes = 32'000'000;
 constexpr std::size_t kOverheadBytes = 100;  // of a change or an event, besides key and value
-// Of MirrorState::behind: twice the puts that one revision of an etcd usually can have.
-constexpr std::size_t kBehindMax = 256;
+// Of MirrorState::pending: twice the puts that one revision of an etcd usually can have.
+constexpr std::size_t kPendingMax = 256;
 // The state is written with each change, so it has few witnesses. They matter only after a
 // pause, which is the rule with --once, and the exception otherwise.
 constexpr std::size_t kWitnessesOfOnce = 64;
@@ -34,18 +34,18 @@ Error mismatch_error(const std::string& why) {
 
 }  // namespace
 
-Copier::Copier(Peer& source, MirrorTarget& target, Options options)
+Copier::Copier(Cluster& source, MirrorTarget& target, Options options)
     : source_(source),
       process_(source.process()),
       target_(target),
       options_(std::move(options)),
       changes_max_(target.changes_max()),
       bytes_max_(kRequestBytes) {
-  source.while_waiting = [&target] { target.keep_leases(); };
+  source.while_waiting = [&target] { target.renew_leases(); };
 }
 
 Result<void> Copier::run() {
-  for (std::string told;;) {
+  for (std::string reported;;) {
     const std::int64_t revision_before = state_.point.revision;
     Result<void> done = compare();
     if (done && options_.once) break;
@@ -54,24 +54,24 @@ Result<void> Copier::run() {
     if (process_.is_stopped()) return interrupted();
     const Error& error = done.error();
     // A disk that is full may have room later. Other errors at the start point to a wrong path.
-    const bool may_pass = error.code == Errc::io &&
-                          (has_compared_ || error.reason == ErrorReason::disk_full) &&
-                          !options_.once;
-    if (error.code != Errc::mismatch && !may_pass) return done;
-    if (!may_pass || state_.point.revision != revision_before) told.clear();
-    if (!error.message.empty() && std::exchange(told, error.message) != error.message) {
-      process_.warn(error.message + (may_pass ? "; trying again" : "; comparing all keys"));
+    const bool is_transient = error.code == Errc::io &&
+                              (has_compared_ || error.reason == ErrorReason::disk_full) &&
+                              !options_.once;
+    if (error.code != Errc::mismatch && !is_transient) return done;
+    if (!is_transient || state_.point.revision != revision_before) reported.clear();
+    if (!error.message.empty() && std::exchange(reported, error.message) != error.message) {
+      process_.warn(error.message + (is_transient ? "; trying again" : "; comparing all keys"));
     }
-    if (!error.message.empty()) process_.pause(may_pass ? kCountInterval : kProbeInterval / 5);
+    if (!error.message.empty()) process_.pause(is_transient ? kCountInterval : kProbeInterval / 5);
   }
   const auto is_in_source = [this](const std::string& name) {
-    return known_.find(name) != nullptr;
+    return source_keys_.find(name) != nullptr;
   };
   const auto lacking =
       std::ssize(too_large_.names) + std::ranges::count_if(left_.names, is_in_source);
   if (lacking > 0) {
     return Error{Errc::refused, "the copy lacks " + std::to_string(lacking) + " of " +
-                                    std::to_string(known_.keys().size()) + " keys"};
+                                    std::to_string(source_keys_.keys().size()) + " keys"};
   }
   const std::size_t kept = kept_.names.size();
   if (kept == 0) return {};
@@ -108,8 +108,8 @@ Result<void> Copier::compare() {
                        past != nullptr && is_copy_of(*past);
   std::vector<Intent> intents =
       replays ? intents_for(*past, past, *history) : intents_for(*now, past, *history);
-  known_ = replays && stored ? std::move(*stored) : std::move(*now);
-  known_.drop_values();
+  source_keys_ = replays && stored ? std::move(*stored) : std::move(*now);
+  source_keys_.drop_values();
   for (Differences* each : {&kept_, &left_, &too_large_}) each->names.clear();
   if (Result<void> done = carry_out(std::move(intents)); !done) return done;
 
@@ -118,11 +118,12 @@ Result<void> Copier::compare() {
   count_interval_ =
       std::clamp<Duration>((process_.now() - begun) * 10, kCountInterval, std::chrono::minutes(1));
   count_at_ = process_.now() + count_interval_;
-  const std::string revision = "revision " + std::to_string(known_.revision());
+  const std::string revision = "revision " + std::to_string(source_keys_.revision());
   const bool has_all = left_.names.empty() && too_large_.names.empty();
-  process_.inform(replays ? "goes on from " + revision
-                          : (has_all ? "has all " : "has compared ") +
-                                std::to_string(known_.keys().size()) + " keys of " + revision);
+  process_.inform(replays
+                      ? "goes on from " + revision
+                      : (has_all ? "has all " : "has compared ") +
+                            std::to_string(source_keys_.keys().size()) + " keys of " + revision);
   return {};
 }
 
@@ -144,13 +145,13 @@ Result<History> Copier::classify_copy(const Snapshot& now, const Snapshot* past)
   // A target that was restored meanwhile has listed keys to which the state does not belong.
   if (Result<void> same = target_.check(false); !same) return same.error();
   CopiedKeys copy = *listed;
-  attribute(copy, state_, now, past, ledger_.keys());
-  Result<History> history = judge_history(state_, now, past, copy);
+  attribute(copy, state_, now, past, manifest_.keys());
+  Result<History> history = classify_history(state_, now, past, copy);
   if (!history && !options_.replaces) return history;
-  ledger_ = Ledger(target_.listed_at());
+  manifest_ = Manifest(target_.listed_at());
   for (const auto& [name, copied] : copy) {
-    ledger_.set(name, copied);
-    if (listed->at(name).author != copied.author) target_.settle(name, copied);
+    manifest_.set(name, copied);
+    if (listed->at(name).author != copied.author) target_.set_author(name, copied);
   }
   if (history) return history;
   state_.point = {};
@@ -162,8 +163,8 @@ std::vector<Copier::Intent> Copier::intents_for(const Snapshot& keys, const Snap
   std::vector<Intent> intents;
   const bool is_witnessed = history == History::witnessed;
   const std::set<Digest> unproven =
-      is_witnessed ? unwitnessed(state_, keys, ledger_.keys()) : std::set<Digest>();
-  for (const auto& [name, copied] : ledger_.keys()) {
+      is_witnessed ? unwitnessed(state_, keys, manifest_.keys()) : std::set<Digest>();
+  for (const auto& [name, copied] : manifest_.keys()) {
     if (keys.find(name) != nullptr) continue;
     const bool was_there = past != nullptr && past->find(name) != nullptr;
     // A key with a lease was never meant to outlive its owner.
@@ -188,10 +189,11 @@ bool Copier::is_copy_of(const Snapshot& past) const {
 // Returns only with an error.
 Result<void> Copier::follow() {
   for (Instant probe_at = process_.now() + kProbeInterval;;) {
-    Result<std::vector<Event>> events = gather(std::max(probe_at - process_.now(), Duration()));
+    Result<std::vector<Event>> events =
+        receive_events(std::max(probe_at - process_.now(), Duration()));
     if (!events) return events.error();
     if (!events->empty()) {
-      if (Result<void> taken = take(std::move(*events)); !taken) return taken;
+      if (Result<void> taken = apply_events(std::move(*events)); !taken) return taken;
     }
     if (process_.now() < probe_at) continue;
     if (Result<void> good = probe(); !good) return good;
@@ -200,13 +202,13 @@ Result<void> Copier::follow() {
 }
 
 // Returns all events that have come, of whole revisions; it waits for the first.
-Result<std::vector<Event>> Copier::gather(Duration timeout) {
+Result<std::vector<Event>> Copier::receive_events(Duration timeout) {
   const Get range = range_of(options_.prefix);
   const Watch watch{.key = range.key,
                     .range_end = range.range_end,
-                    .start_revision = known_.revision() + 1,
+                    .start_revision = source_keys_.revision() + 1,
                     .prev_kv = true,
-                    .seen_revision = known_.revision()};
+                    .seen_revision = source_keys_.revision()};
   std::vector<Event> events;
   for (std::size_t bytes = 0; bytes < kBacklogBytes; timeout = {}) {
     Result<WatchNotice> notice = source_.link().next(watch, timeout);
@@ -228,9 +230,9 @@ Result<std::vector<Event>> Copier::gather(Duration timeout) {
   return events;
 }
 
-Result<void> Copier::take(std::vector<Event> events) {
+Result<void> Copier::apply_events(std::vector<Event> events) {
   Result<void> good = check_source(events.front().kv.mod_revision - 1, events);
-  if (good) good = target_.check_circle();
+  if (good) good = target_.check_cycle();
   if (!good) return good;
   source_mismatched_ = false;
   std::map<std::string, Intent> step;
@@ -248,29 +250,29 @@ Result<void> Copier::take(std::vector<Event> events) {
       if (Result<void> done = carry_out(std::move(intents)); !done) return done;
     }
     for (; first != last; ++first) {
-      known_.advance_to(first->kv.mod_revision);
+      source_keys_.advance_to(first->kv.mod_revision);
       if (!is_copied(first->kv.key)) continue;
       const std::string name = first->kv.key.substr(options_.prefix.size());
-      if (!known_.leads_to(name, *first)) {
+      if (!source_keys_.leads_to(name, *first)) {
         return mismatch_error("a change in the source does not fit the keys that were copied");
       }
       // If a key comes and goes within the step, what the copy has of that name is an older one.
       const Intent fresh{
-          .name = name, .was_deleted = known_.find(name) != nullptr, .is_event = true};
+          .name = name, .was_deleted = source_keys_.find(name) != nullptr, .is_event = true};
       Intent& intent = step.try_emplace(name, fresh).first->second;
       intent.wanted.reset();
       if (first->type == Event::Type::put) intent.wanted = source_key_of(first->kv);
-      known_.set(name, intent.wanted);
+      source_keys_.set(name, intent.wanted);
     }
   }
   return {};
 }
 
 // A watch goes on by itself if the source was wiped or restored and has the revision again by the
-// time that the client reaches it. So the mirror asks for the youngest key, as it was at
+// time that the client reaches it. So the mirror asks for the newest key, as it was at
 // `revision`; `next` are the events since.
 Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> next) {
-  const std::string* const name = known_.youngest();
+  const std::string* const name = source_keys_.newest();
   Get get = source_.probe();
   if (name != nullptr) get = {.key = options_.prefix + *name, .keys_only = true};
   get.revision = revision;
@@ -284,7 +286,7 @@ Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> 
   if (!got) return got.error().reason == ErrorReason::future_revision ? other : got.error();
   if (source_.link().cluster_id() != state_.origin.cluster_id) return other;
   if (name == nullptr) return {};
-  const SourceKey& key = known_.keys().at(*name);
+  const SourceKey& key = source_keys_.keys().at(*name);
   const bool is_same = !got->kvs.empty() && got->kvs.front().create_revision == key.created &&
                        (is_compacted || got->kvs.front().mod_revision == key.modified);
   const auto is_deletion = [&](const Event& event) {
@@ -296,21 +298,21 @@ Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> 
 
 // A watch is silent when nothing changes, but also when a side is unreachable or has lost its keys.
 Result<void> Copier::probe() {
-  Result<void> good = check_source(known_.revision(), {});
-  // The deletion of the youngest key may be on its way, so one mismatch is not enough.
+  Result<void> good = check_source(source_keys_.revision(), {});
+  // The deletion of the newest key may be on its way, so one mismatch is not enough.
   const bool mismatches = !good && good.error().code == Errc::mismatch;
   if (!std::exchange(source_mismatched_, mismatches) && mismatches) good = {};
   if (!good) return good;
-  target_.keep_leases();
+  target_.renew_leases();
   if (CONCLAVE_PLANTED(never_look_at_target)) return {};
   const bool counts = process_.now() >= count_at_;
   if (counts) count_at_ = process_.now() + count_interval_;
   good = target_.check(counts);
-  return good ? target_.check_circle() : good;
+  return good ? target_.check_cycle() : good;
 }
 
 Action Copier::action_of(const Intent& intent) const {
-  const std::optional<CopiedKey> copied = ledger_.find(intent.name);
+  const std::optional<CopiedKey> copied = manifest_.find(intent.name);
   KeyCase key{.in_source = intent.wanted.has_value(), .was_deleted = intent.was_deleted};
   if (!copied) return action_for(key);
   key.in_copy = true;
@@ -326,16 +328,16 @@ Result<void> Copier::carry_out(std::vector<Intent> intents) {
   // next one knows all keys that it may find.
   std::ranges::stable_partition(intents, [](const Intent& intent) { return !intent.wanted; });
   progress_at_ = std::max(progress_at_, process_.now() + kProgressInterval / 5);
-  const Progress tell = progress("has copied");
+  const Progress report_progress = progress("has copied");
   std::span<const Intent> rest = intents;
   do {
     if (process_.is_stopped()) return interrupted();
     const Result<std::size_t> settled = write_some(rest);
     if (!settled) return settled.error();
     rest = rest.subspan(*settled);
-    if (!rest.empty()) tell(std::ssize(intents) - std::ssize(rest), std::ssize(intents));
+    if (!rest.empty()) report_progress(std::ssize(intents) - std::ssize(rest), std::ssize(intents));
   } while (!rest.empty());
-  target_.keep_leases();
+  target_.renew_leases();
   for (Differences* each : {&kept_, &left_, &too_large_}) each->report(process_, options_.prefix);
   return {};
 }
@@ -356,55 +358,55 @@ Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
       changes.push_back(std::move(*change));
       bytes += more;
     }
-    note(intent, action);
+    record_action(intent, action);
   }
   MirrorState state = state_;
   const bool has_deleted = count == intents.size() || intents[count].wanted;
-  if (has_deleted) state.point = known_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
+  if (has_deleted) state.point = source_keys_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
   // Until all deletions are dealt with, the keys that the last run has kept stay on record.
   state.record_kept(kept_.names, options_.once ? kKeptMaxOfOnce : kKeptMax,
                     /*forgets_earlier=*/has_deleted);
   state.is_complete = count == intents.size() && too_large_.names.empty();
-  record_behind(intents.subspan(count), state);
-  const Result<Written> written = write(changes, state);
+  record_pending(intents.subspan(count), state);
+  const Result<WriteResult> written = write(changes, state);
   if (!written) return written.error();
-  if (written->outcome == Written::Outcome::done) return count;
-  if (written->outcome == Written::Outcome::unexpected) return std::size_t{0};
+  if (written->outcome == WriteResult::Outcome::done) return count;
+  if (written->outcome == WriteResult::Outcome::unexpected) return std::size_t{0};
   if (changes.size() > 1) {
-    if (written->outcome == Written::Outcome::too_many) changes_max_ = changes.size() / 2;
-    if (written->outcome == Written::Outcome::too_large) bytes_max_ = bytes / 2;
+    if (written->outcome == WriteResult::Outcome::too_many) changes_max_ = changes.size() / 2;
+    if (written->outcome == WriteResult::Outcome::too_large) bytes_max_ = bytes / 2;
     return std::size_t{0};
   }
   const std::string& name = changes.front().name;
   too_large_.add(name);
   state.is_complete = false;
-  ledger_.record_as_behind(name, state);
-  const Result<Written> without = write({}, state);
+  manifest_.record_as_pending(name, state);
+  const Result<WriteResult> without = write({}, state);
   return without ? Result<std::size_t>(count) : without.error();
 }
 
 // The state names a revision at which the source no longer has the copy's values of these keys.
-void Copier::record_behind(std::span<const Intent> rest, MirrorState& state) const {
-  state.behind.clear();
-  for (const Intent& intent : rest.first(std::min(rest.size(), kBehindMax))) {
-    if (intent.wanted) ledger_.record_as_behind(intent.name, state);
+void Copier::record_pending(std::span<const Intent> rest, MirrorState& state) const {
+  state.pending.clear();
+  for (const Intent& intent : rest.first(std::min(rest.size(), kPendingMax))) {
+    if (intent.wanted) manifest_.record_as_pending(intent.name, state);
   }
   for (const std::string& name : too_large_.names) {
-    if (state.behind.size() >= kBehindMax) break;
-    ledger_.record_as_behind(name, state);
+    if (state.pending.size() >= kPendingMax) break;
+    manifest_.record_as_pending(name, state);
   }
 }
 
-void Copier::note(const Intent& intent, Action action) {
+void Copier::record_action(const Intent& intent, Action action) {
   too_large_.names.erase(intent.name);
   action == Action::keep ? kept_.add(intent.name) : kept_.remove(intent.name);
   action == Action::leave ? left_.add(intent.name) : left_.remove(intent.name);
-  std::optional<CopiedKey> copied = ledger_.find(intent.name);
+  std::optional<CopiedKey> copied = manifest_.find(intent.name);
   if (action != Action::none || !copied || copied->author == Author::mirror) return;
   // Who undoes a change in the copy gives the key back to the mirror.
   copied->author = Author::mirror;
-  ledger_.set(intent.name, copied);
-  target_.settle(intent.name, *copied);
+  manifest_.set(intent.name, copied);
+  target_.set_author(intent.name, *copied);
 }
 
 // Nothing renews the leases after --once, so copies would vanish while their originals live on.
@@ -415,18 +417,18 @@ bool Copier::needs_lease(const Intent& intent) const {
 }
 
 Result<Change> Copier::change_of(const Intent& intent) {
-  Change change{.name = intent.name, .expected = ledger_.find(intent.name)};
+  Change change{.name = intent.name, .expected = manifest_.find(intent.name)};
   if (!intent.wanted) return change;
   change.value = intent.wanted->value;
   const LeaseId lease = intent.wanted->lease;
   if (!needs_lease(intent)) return change;
-  if (!std::exchange(has_told_of_leases_, true)) {
+  if (!std::exchange(has_reported_leases_, true)) {
     process_.inform("keys with a lease, such as " + key_text(options_.prefix + intent.name) +
                     ", get one in the copy, too; they expire there once no mirror runs");
   }
   if (!ttls_.contains(lease)) {
-    if (ttls_.size() > known_.keys().size()) ttls_.clear();
-    const Result<LeaseInfo> info = source_.call(Peer::Size::small, [&](Duration timeout) {
+    if (ttls_.size() > source_keys_.keys().size()) ttls_.clear();
+    const Result<LeaseInfo> info = source_.call(Cluster::Size::small, [&](Duration timeout) {
       return source_.link().lease_info(lease, timeout);
     });
     const bool is_unknown = !info && (info.error().code == Errc::not_found ||
@@ -440,38 +442,38 @@ Result<Change> Copier::change_of(const Intent& intent) {
   return change;
 }
 
-// Keeps the ledger in step with the target.
-Result<Written> Copier::write(std::span<const Change> changes, const MirrorState& state) {
-  const auto enter = [&](std::int64_t stamp) {
+// Keeps the manifest in step with the target.
+Result<WriteResult> Copier::write(std::span<const Change> changes, const MirrorState& state) {
+  const auto enter = [&](std::int64_t revision) {
     for (const Change& change : changes) {
       std::optional<CopiedKey> copied;
       if (change.value) {
         copied =
-            CopiedKey{digest_of(*change.value), stamp, Author::mirror, change.ttl.count() != 0};
+            CopiedKey{digest_of(*change.value), revision, Author::mirror, change.ttl.count() != 0};
       }
-      ledger_.set(change.name, copied);
+      manifest_.set(change.name, copied);
     }
   };
   enter(0);
   MirrorState next = state;
-  ledger_.record_in(next);
+  manifest_.record_in(next);
   next.written_at = 0;
-  Result<Written> written = target_.write(changes, next);
-  if (written && written->outcome == Written::Outcome::done) {
-    enter(written->stamp);
+  Result<WriteResult> written = target_.write(changes, next);
+  if (written && written->outcome == WriteResult::Outcome::done) {
+    enter(written->revision);
     state_ = std::move(next);
     return written;
   }
-  for (const Change& change : changes) ledger_.set(change.name, change.expected);
+  for (const Change& change : changes) manifest_.set(change.name, change.expected);
   if (written) {
-    for (const auto& [name, copied] : written->found) ledger_.set(name, copied);
+    for (const auto& [name, copied] : written->found) manifest_.set(name, copied);
   }
   return written;
 }
 
 Progress Copier::progress(const char* doing) {
   return [this, doing](std::int64_t done, std::int64_t all) {
-    target_.keep_leases();
+    target_.renew_leases();
     if (process_.now() < progress_at_) return;
     progress_at_ = process_.now() + kProgressInterval;
     process_.inform(std::string(doing) + " " + std::to_string(done) + " of " + std::to_string(all) +

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "conclave/mirror/cluster.h"
 #include "conclave/mirror/differences.h"
 #include "conclave/mirror/keys.h"
-#include "conclave/mirror/peer.h"
 #include "conclave/mirror/rules.h"
 #include "conclave/mirror/target.h"
 
@@ -24,11 +24,11 @@ namespace conclave::mirror {
 class Copier {
  public:
   // `source` and `target` must outlive it.
-  Copier(Peer& source, MirrorTarget& target, Options options);
+  Copier(Cluster& source, MirrorTarget& target, Options options);
 
   // Blocks until a signal (cancelled) or, with `once`, until the copy is made. Errors: refused: the
-  // copy would come to harm, or with `once` it differs from the source; those of the peers and the
-  // target.
+  // copy would come to harm, or with `once` it differs from the source; those of the clusters and
+  // the target.
   Result<void> run();
 
  private:
@@ -48,32 +48,32 @@ class Copier {
   bool is_copy_of(const Snapshot& past) const;
 
   Result<void> follow();
-  Result<std::vector<Event>> gather(Duration timeout);
-  Result<void> take(std::vector<Event> events);
+  Result<std::vector<Event>> receive_events(Duration timeout);
+  Result<void> apply_events(std::vector<Event> events);
   Result<void> check_source(std::int64_t revision, std::span<const Event> next);
   Result<void> probe();
 
   Action action_of(const Intent& intent) const;
-  // Brings the copy to `known_`.
+  // Brings the copy to `source_keys_`.
   Result<void> carry_out(std::vector<Intent> intents);
   // Returns how many of the intents are settled.
   Result<std::size_t> write_some(std::span<const Intent> intents);
-  void record_behind(std::span<const Intent> rest, MirrorState& state) const;
-  void note(const Intent& intent, Action action);
+  void record_pending(std::span<const Intent> rest, MirrorState& state) const;
+  void record_action(const Intent& intent, Action action);
   bool needs_lease(const Intent& intent) const;
   Result<Change> change_of(const Intent& intent);
-  Result<Written> write(std::span<const Change> changes, const MirrorState& state);
+  Result<WriteResult> write(std::span<const Change> changes, const MirrorState& state);
 
   Progress progress(const char* doing);
 
-  Peer& source_;
+  Cluster& source_;
   Process& process_;
   MirrorTarget& target_;
   const Options options_;
 
   MirrorState state_{};  // as the target has it
-  Snapshot known_{};
-  Ledger ledger_{};
+  Snapshot source_keys_{};
+  Manifest manifest_{};
   bool has_compared_ = false;
   bool source_mismatched_ = false;
   Instant count_at_{};
@@ -83,7 +83,7 @@ class Copier {
   std::size_t changes_max_;  // of one write
   std::size_t bytes_max_;
   std::map<LeaseId, std::chrono::seconds> ttls_{};
-  bool has_told_of_leases_ = false;
+  bool has_reported_leases_ = false;
 
   Differences kept_{
       "kept, since the source has lost it and its history does not show a deletion (--replace "

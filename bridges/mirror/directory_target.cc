@@ -104,11 +104,11 @@ class DirectoryTarget final : public MirrorTarget {
     });
   }
 
-  void settle(const std::string& name, const CopiedKey& copied) override {
+  void set_author(const std::string& name, const CopiedKey& copied) override {
     record(name, copied.author == Author::mirror ? copied.digest : 0);
   }
 
-  Result<Written> write(std::span<const Change> changes, const MirrorState& state) override {
+  Result<WriteResult> write(std::span<const Change> changes, const MirrorState& state) override {
     if (Result<void> there = check(false); !there) return there.error();
     return catching(root_, [&] { return change_files(changes, state); });
   }
@@ -163,7 +163,7 @@ class DirectoryTarget final : public MirrorTarget {
     // If the list is gone, this process still knows what it has written.
     if (*names) records_ = decode_records(names->value_or(""));
     // Without the list, the files of a copy that has keys would all count as those of others.
-    Result<void> good = clear_up(/*knows_own=*/names->has_value() || state.own_sum == Digest{0});
+    Result<void> good = clean_up(/*knows_own=*/names->has_value() || state.own_sum == Digest{0});
     stored_ = state.encode();
     if (good && *text != stored_) good = replace_file(root_ / kState, stored_);
     if (good) good = store_records(true);
@@ -173,7 +173,7 @@ class DirectoryTarget final : public MirrorTarget {
   }
 
   // Removes what a mirror leaves if it ends in the middle of a change.
-  Result<void> clear_up(bool knows_own) {
+  Result<void> clean_up(bool knows_own) {
     std::set<std::string> own;
     for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
     std::erase_if(records_, [&](const auto& record) {
@@ -208,7 +208,7 @@ class DirectoryTarget final : public MirrorTarget {
   }
 
   // False if a link, or a file of others, lies where the key needs a folder.
-  bool is_way_clear(const std::string& name) const {
+  bool has_usable_parents(const std::string& name) const {
     if (place_of(name).parent_path() == root_ / kLong) return true;
     for (std::size_t slash = name.find('/'); slash != std::string::npos;
          slash = name.find('/', slash + 1)) {
@@ -223,7 +223,7 @@ class DirectoryTarget final : public MirrorTarget {
 
   Result<std::optional<CopiedKey>> probe_at(const std::string& name) const {
     const std::optional<CopiedKey> unmanaged = CopiedKey{.author = Author::unmanaged};
-    if (!is_way_clear(name)) return unmanaged;
+    if (!has_usable_parents(name)) return unmanaged;
     const fs::path file = file_of(name);
     const fs::file_type type = type_of(file);
     if (type == fs::file_type::not_found) return std::optional<CopiedKey>();
@@ -246,8 +246,8 @@ class DirectoryTarget final : public MirrorTarget {
     });
   }
 
-  Result<Written> change_files(std::span<const Change> changes, const MirrorState& state) {
-    Written written;
+  Result<WriteResult> change_files(std::span<const Change> changes, const MirrorState& state) {
+    WriteResult written;
     for (const Change& change : changes) {
       const auto found = probe_at(change.name);
       if (!found) return found.error();
@@ -257,7 +257,7 @@ class DirectoryTarget final : public MirrorTarget {
       if (!is_expected) written.found[change.name] = copied;
     }
     if (!written.found.empty()) {
-      written.outcome = Written::Outcome::unexpected;
+      written.outcome = WriteResult::Outcome::unexpected;
       return written;
     }
     // Values are recorded before their files exist, so that a crash leaves none that looks foreign.

@@ -6,7 +6,7 @@ namespace conclave::mirror {
 namespace {
 
 // The state is written with each change, so it has to stay small.
-constexpr std::size_t kOthersMax = 64;
+constexpr std::size_t kForeignMax = 64;
 
 Digest fingerprint_of(const std::string& name, const SourceKey& key) {
   std::string bytes = name;
@@ -30,10 +30,10 @@ SourceKey source_key_of(KeyValue kv) {
 
 Snapshot::Snapshot(std::int64_t revision, SourceKeys keys)
     : revision_(revision), keys_(std::move(keys)) {
-  for (const auto& [name, key] : keys_) note(name, key);
+  for (const auto& [name, key] : keys_) index(name, key);
 }
 
-void Snapshot::note(const std::string& name, const SourceKey& key) {
+void Snapshot::index(const std::string& name, const SourceKey& key) {
   fingerprint_ += fingerprint_of(name, key);
   if (key.lease == 0) by_create_revision_.emplace(key.created, name);
 }
@@ -43,7 +43,7 @@ const SourceKey* Snapshot::find(const std::string& name) const {
   return found == keys_.end() ? nullptr : &found->second;
 }
 
-const std::string* Snapshot::youngest() const {
+const std::string* Snapshot::newest() const {
   return by_create_revision_.empty() ? nullptr : &by_create_revision_.rbegin()->second;
 }
 
@@ -76,7 +76,7 @@ void Snapshot::set(const std::string& name, const std::optional<SourceKey>& key)
   }
   if (!key) return;
   keys_.emplace(name, *key).first->second.value.reset();
-  note(name, *key);
+  index(name, *key);
 }
 
 void Snapshot::drop_values() {
@@ -92,7 +92,7 @@ bool is_recipe_key(std::string_view key, LeaseId lease) {
          last.find("+elect-") != last.npos;
 }
 
-Digest share_of(std::string_view name, const CopiedKey& copied) {
+Digest summand_of(std::string_view name, const CopiedKey& copied) {
   // A key with a lease may vanish while no mirror runs.
   if (copied.is_leased) return 0;
   std::string bytes(name);
@@ -100,53 +100,53 @@ Digest share_of(std::string_view name, const CopiedKey& copied) {
   return digest_of(bytes);
 }
 
-std::optional<CopiedKey> Ledger::find(const std::string& name) const {
+std::optional<CopiedKey> Manifest::find(const std::string& name) const {
   const auto found = keys_.find(name);
   if (found == keys_.end()) return std::nullopt;
   return found->second;
 }
 
-void Ledger::set(const std::string& name, const std::optional<CopiedKey>& copied) {
-  const bool is_of_others = copied && copied->author != Author::mirror;
-  if (many_others_ && others_.contains(digest_of(name)) != is_of_others) others_changed_ = true;
+void Manifest::set(const std::string& name, const std::optional<CopiedKey>& copied) {
+  const bool is_foreign = copied && copied->author != Author::mirror;
+  if (foreign_list_ && foreign_.contains(digest_of(name)) != is_foreign) foreign_changed_ = true;
   if (const auto old = keys_.extract(name)) {
     if (old.mapped().author == Author::mirror) {
-      own_sum_ -= share_of(name, old.mapped());
+      own_sum_ -= summand_of(name, old.mapped());
     } else {
-      others_.erase(digest_of(name));
+      foreign_.erase(digest_of(name));
     }
   }
   if (!copied) return;
   keys_.emplace(name, *copied);
   if (copied->author == Author::mirror) {
-    own_sum_ += share_of(name, *copied);
+    own_sum_ += summand_of(name, *copied);
   } else {
-    others_.insert(digest_of(name));
+    foreign_.insert(digest_of(name));
   }
 }
 
-void Ledger::record_in(MirrorState& state) {
-  const bool are_many = others_.size() > kOthersMax;
+void Manifest::record_in(MirrorState& state) {
+  const bool are_many = foreign_.size() > kForeignMax;
   // A long list is not renewed for each step of a long change. The old one gives no key of others
-  // to the mirror, since those that it lacks are younger than listed_at.
+  // to the mirror, since those that it lacks are newer than listed_at.
   if (!are_many) {
-    many_others_.reset();
-  } else if (!many_others_ || (others_changed_ && state.is_complete)) {
-    many_others_ = std::make_shared<const std::set<Digest>>(others_);
-    others_changed_ = false;
+    foreign_list_.reset();
+  } else if (!foreign_list_ || (foreign_changed_ && state.is_complete)) {
+    foreign_list_ = std::make_shared<const std::set<Digest>>(foreign_);
+    foreign_changed_ = false;
   }
   state.own_sum = own_sum_;
-  state.others = are_many ? std::set<Digest>() : others_;
-  state.many_others = many_others_;
+  state.foreign = are_many ? std::set<Digest>() : foreign_;
+  state.foreign_list = foreign_list_;
   state.listed_at = listed_at_;
 }
 
-void Ledger::record_as_behind(const std::string& name, MirrorState& state) const {
+void Manifest::record_as_pending(const std::string& name, MirrorState& state) const {
   const std::optional<CopiedKey> copied = find(name);
   if (!copied || copied->author != Author::mirror || copied->is_leased) return;
   // The target may refuse a list of many others, without which listed_at says nothing.
-  if (copied->stamp > listed_at_ || others_.size() > kOthersMax) {
-    state.behind.insert(share_of(name, *copied));
+  if (copied->revision > listed_at_ || foreign_.size() > kForeignMax) {
+    state.pending.insert(summand_of(name, *copied));
   }
 }
 

@@ -39,7 +39,7 @@ class Snapshot {
   const SourceKey* find(const std::string& name) const;
   std::int64_t revision() const { return revision_; }
   // The name of the key without a lease that was created last; nullptr: there is none.
-  const std::string* youngest() const;
+  const std::string* newest() const;
   SourcePoint point(std::size_t witnesses_max = 0) const;
 
   // Whether the event can follow these keys. If not, it is of another history.
@@ -50,7 +50,7 @@ class Snapshot {
   void drop_values();
 
  private:
-  void note(const std::string& name, const SourceKey& key);
+  void index(const std::string& name, const SourceKey& key);
 
   std::int64_t revision_ = 0;
   SourceKeys keys_{};
@@ -69,42 +69,42 @@ enum class Author : std::uint8_t {
 
 // A key of the copy.
 struct CopiedKey {
-  Digest digest = 0;       // of the value
-  std::int64_t stamp = 0;  // in a cluster, the revision of the last write
+  Digest digest = 0;          // of the value
+  std::int64_t revision = 0;  // of the last write; 0 in a directory
   Author author = Author::unknown;
   bool is_leased = false;
 };
 using CopiedKeys = std::map<std::string, CopiedKey>;
 
 // The keys of the copy, with what MirrorState records of them.
-class Ledger {
+class Manifest {
  public:
-  Ledger() = default;
-  // It is to get all keys that the target had at this stamp.
-  explicit Ledger(std::int64_t listed_at) : listed_at_(listed_at) {}
+  Manifest() = default;
+  // The caller then adds all keys that the target had at the revision `listed_at`.
+  explicit Manifest(std::int64_t listed_at) : listed_at_(listed_at) {}
 
   const CopiedKeys& keys() const { return keys_; }
   std::optional<CopiedKey> find(const std::string& name) const;
   // nullopt: the key is gone.
   void set(const std::string& name, const std::optional<CopiedKey>& copied);
   void record_in(MirrorState& state);
-  // Adds a key whose change is still to come to MirrorState::behind, if it needs that.
-  void record_as_behind(const std::string& name, MirrorState& state) const;
+  // Adds a key whose change is still to come to MirrorState::pending, if it needs that.
+  void record_as_pending(const std::string& name, MirrorState& state) const;
 
  private:
   std::int64_t listed_at_ = 0;
   CopiedKeys keys_{};
   Digest own_sum_ = 0;
-  std::set<Digest> others_{};
-  std::shared_ptr<const std::set<Digest>> many_others_{};  // a copy of them
-  bool others_changed_ = false;                            // since that copy
+  std::set<Digest> foreign_{};
+  std::shared_ptr<const std::set<Digest>> foreign_list_{};  // a copy of them
+  bool foreign_changed_ = false;                            // since that copy
 };
 
 // Whether a key with this lease belongs to a lock, an election or another recipe, of Conclave or of
 // etcd's clients.
 bool is_recipe_key(std::string_view key, LeaseId lease);
 
-// The share of one key in MirrorState::own_sum.
-Digest share_of(std::string_view name, const CopiedKey& copied);
+// What one key adds to MirrorState::own_sum.
+Digest summand_of(std::string_view name, const CopiedKey& copied);
 
 }  // namespace conclave::mirror

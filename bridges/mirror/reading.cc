@@ -46,7 +46,7 @@ std::vector<std::pair<std::string, std::string>> runs_without_values(const Sourc
 }
 
 // After an error, `keys` has what was read until then.
-Result<void> read_into(SourceKeys& keys, Peer& source, const std::string& prefix, Get& range,
+Result<void> read_into(SourceKeys& keys, Cluster& source, const std::string& prefix, Get& range,
                        const SourceKeys& known, const Progress& progress) {
   const auto with_value = [&](KeyValue& kv) {
     if (!is_copied(kv.key)) return;
@@ -78,17 +78,17 @@ bool is_copied(const std::string& key) {
   return !key.starts_with(kMirrorStates);
 }
 
-Result<void> read_pages(Peer& peer, Get& range, bool at_one_revision, const Progress& progress,
-                        const std::function<void(KeyValue&)>& take) {
+Result<void> read_pages(Cluster& cluster, Get& range, bool at_one_revision,
+                        const Progress& progress, const std::function<void(KeyValue&)>& take) {
   Get page = range;
   page.limit = kFirstPageKeys;
   for (std::int64_t done = 0;;) {
     Instant sent_at;
     bool is_repeated = false;
-    Result<GetResult> got = peer.call(Peer::Size::large, [&](Duration timeout) {
+    Result<GetResult> got = cluster.call(Cluster::Size::large, [&](Duration timeout) {
       if (std::exchange(is_repeated, true)) page.limit = (page.limit + 7) / 8;
-      sent_at = peer.process().now();
-      return peer.link().get(page, timeout);
+      sent_at = cluster.process().now();
+      return cluster.link().get(page, timeout);
     });
     // The store's own limit for an answer.
     if (!got && got.error().code == Errc::resource_exhausted && page.limit > 1) {
@@ -100,8 +100,8 @@ Result<void> read_pages(Peer& peer, Get& range, bool at_one_revision, const Prog
     const bool is_last = !got->more || got->kvs.empty();
     if (!is_last) {
       page.key = got->kvs.back().key + '\0';
-      page.limit =
-          next_limit(*got, peer.process().now() - sent_at, std::min(kPageTime, peer.timeout() / 4));
+      page.limit = next_limit(*got, cluster.process().now() - sent_at,
+                              std::min(kPageTime, cluster.timeout() / 4));
     }
     for (KeyValue& kv : got->kvs) take(kv);
     progress(done + std::ssize(got->kvs), done + got->count);
@@ -110,7 +110,7 @@ Result<void> read_pages(Peer& peer, Get& range, bool at_one_revision, const Prog
   }
 }
 
-Result<Snapshot> read_source(Peer& source, const std::string& prefix, std::int64_t revision,
+Result<Snapshot> read_source(Cluster& source, const std::string& prefix, std::int64_t revision,
                              const SourceKeys& known, const Progress& progress) {
   SourceKeys earlier;
   for (;;) {

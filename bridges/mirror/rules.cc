@@ -24,7 +24,7 @@ bool is_unchanged(const std::string& name, const SourceKey& key, const SourcePoi
          copied->second.digest == key.digest;
 }
 
-// The create revision of the youngest witness that the source still has; 0: it has none. Another
+// The create revision of the newest witness that the source still has; 0: it has none. Another
 // history may give a name the same revision by chance. Many witnesses would multiply that chance,
 // so all but the first must also have their values.
 std::int64_t witnessed_revision(const SourcePoint& point, const Snapshot& now,
@@ -54,16 +54,16 @@ bool shows_no_restore(const SourcePoint& point, const Snapshot& now, const Copie
 bool adds_up(const CopiedKeys& copy, const MirrorState& state, const Snapshot& now) {
   Digest sum = 0;
   for (const auto& [name, copied] : copy) {
-    const bool counts = copied.author == Author::unknown && !state.is_of_others(name);
-    if (counts) sum += share_of(name, copied);
+    const bool counts = copied.author == Author::unknown && !state.is_foreign(name);
+    if (counts) sum += summand_of(name, copied);
   }
   if (state.own_sum == sum) return true;
   // Where others have deleted or overwritten a key, the source may still know what was there.
   for (const auto& [name, key] : now.keys()) {
     const auto copied = copy.find(name);
     const bool is_lost = copied == copy.end() || copied->second.author == Author::other;
-    if (is_lost && key.modified <= state.point.revision && !state.is_of_others(name)) {
-      sum += share_of(name, {.digest = key.digest, .is_leased = key.lease != 0});
+    if (is_lost && key.modified <= state.point.revision && !state.is_foreign(name)) {
+      sum += summand_of(name, {.digest = key.digest, .is_leased = key.lease != 0});
     }
   }
   return state.own_sum == sum;
@@ -71,8 +71,8 @@ bool adds_up(const CopiedKeys& copy, const MirrorState& state, const Snapshot& n
 
 }  // namespace
 
-Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
-                              const CopiedKeys& copy) {
+Result<History> classify_history(const MirrorState& state, const Snapshot& now,
+                                 const Snapshot* past, const CopiedKeys& copy) {
   const SourcePoint& point = state.point;
   const std::string revision = std::to_string(point.revision);
   if (now.revision() < point.revision) {
@@ -123,10 +123,10 @@ void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
     if (before != remembered.end() && before->second.digest == copied.digest) {
       return before->second.author == Author::mirror;
     }
-    if (state.is_of_others(name)) return false;
+    if (state.is_foreign(name)) return false;
     if (copied.author == Author::unknown && is_untouched) return true;
-    if (copied.stamp != 0 && copied.stamp <= state.listed_at) return true;
-    if (state.behind.contains(share_of(name, copied))) return true;
+    if (copied.revision != 0 && copied.revision <= state.listed_at) return true;
+    if (state.pending.contains(summand_of(name, copied))) return true;
     if (past != nullptr) {
       const SourceKey* const then = past->find(name);
       return then != nullptr && then->digest == copied.digest;
@@ -151,10 +151,10 @@ Action action_for(const KeyCase& key) {
 
 std::set<std::uint64_t> upstream_of(std::span<const MirrorState> upstream_states) {
   std::set<std::uint64_t> nonces;
-  for (const MirrorState& upstream : upstream_states) {
-    if (!upstream.follows) continue;
-    nonces.insert(upstream.nonce());
-    nonces.insert(upstream.via.begin(), upstream.via.end());
+  for (const MirrorState& state : upstream_states) {
+    if (!state.follows) continue;
+    nonces.insert(state.nonce());
+    nonces.insert(state.upstream.begin(), state.upstream.end());
   }
   return nonces;
 }

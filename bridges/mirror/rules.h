@@ -34,11 +34,11 @@ enum class History : std::uint8_t {
 //   compacted; an earlier release recorded too few witnesses,      witnessed
 //     and there is no sign of a wipe or a restore
 //   compacted; anything else                                       unknown
-Result<History> judge_history(const MirrorState& state, const Snapshot& now, const Snapshot* past,
-                              const CopiedKeys& copy);
+Result<History> classify_history(const MirrorState& state, const Snapshot& now,
+                                 const Snapshot* past, const CopiedKeys& copy);
 
 // Where the history is witnessed, a key that the source lacks was deleted, unless its name is among
-// these: it is younger than every witness that has survived, so a backup may lack it, or an earlier
+// these: it is newer than every witness that has survived, so a backup may lack it, or an earlier
 // run has kept it.
 std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const CopiedKeys& copy);
 
@@ -49,7 +49,7 @@ std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, cons
 //   is as this process has left it (`remembered`)                  as remembered
 //   is among the state's others                                    other
 //   adds up to the state's sum, together with the rest             mirror
-//   is unchanged since a mirror has listed it, or is `behind`      mirror
+//   is unchanged since a mirror has listed it, or is `pending`     mirror
 //   has the value that the source had at the copy's revision       mirror
 //   is probably a mirror's, and the source cannot tell             mirror, unless the source has
 //                                                                  not changed it and it differs
@@ -86,7 +86,7 @@ enum class Action : std::uint8_t {
 Action action_for(const KeyCase& key);
 
 // The nonces of all mirrors through which keys reach a source, given the states of those that write
-// to it. A mirror that finds its own nonce among them is part of a circle.
+// to it. A mirror that finds its own nonce among them is part of a cycle.
 std::set<std::uint64_t> upstream_of(std::span<const MirrorState> upstream_states);
 
 }  // namespace conclave::mirror

@@ -54,9 +54,9 @@ std::uint64_t MirrorState::nonce() const {
   return from_hex(writer);
 }
 
-bool MirrorState::is_of_others(std::string_view name) const {
+bool MirrorState::is_foreign(std::string_view name) const {
   const Digest digest = digest_of(name);
-  return others.contains(digest) || (many_others && many_others->contains(digest));
+  return foreign.contains(digest) || (foreign_list && foreign_list->contains(digest));
 }
 
 void MirrorState::record_kept(const std::set<std::string>& names, std::size_t names_max,
@@ -93,15 +93,15 @@ std::string MirrorState::encode() const {
   set_digests(fields, "kept", kept);
   set_unless_0("has_kept", has_kept ? 1 : 0);
   if (own_sum) fields.set("own_sum", hex(*own_sum));
-  set_digests(fields, "others", others);
-  if (many_others_digest != 0) fields.set("many_others", hex(many_others_digest));
+  set_digests(fields, "others", foreign);
+  if (foreign_list_digest != 0) fields.set("many_others", hex(foreign_list_digest));
   // Under another name, or a mirror that does not know the list would take its keys for its own.
-  set_unless_0(many_others_digest != 0 ? "many_listed_at" : "listed_at", listed_at);
-  set_digests(fields, "behind", behind);
+  set_unless_0(foreign_list_digest != 0 ? "many_listed_at" : "listed_at", listed_at);
+  set_digests(fields, "behind", pending);
   set_unless_0("written_at", written_at);
   if (!writer.empty()) fields.set("writer", writer);
   set_unless_0("follows", follows ? 1 : 0);
-  set_digests(fields, "via", via);
+  set_digests(fields, "via", upstream);
   return fields.encode();
 }
 
@@ -126,14 +126,14 @@ MirrorState MirrorState::decode(std::string_view text) {
   state.kept = digests_in(fields.text("kept"));
   state.has_kept = number("has_kept") != 0;
   if (fields.has("own_sum")) state.own_sum = from_hex(fields.text("own_sum"));
-  state.others = digests_in(fields.text("others"));
-  state.many_others_digest = from_hex(fields.text("many_others"));
-  state.listed_at = number(state.many_others_digest != 0 ? "many_listed_at" : "listed_at");
-  state.behind = digests_in(fields.text("behind"));
+  state.foreign = digests_in(fields.text("others"));
+  state.foreign_list_digest = from_hex(fields.text("many_others"));
+  state.listed_at = number(state.foreign_list_digest != 0 ? "many_listed_at" : "listed_at");
+  state.pending = digests_in(fields.text("behind"));
   state.written_at = number("written_at");
   state.writer = fields.text("writer");
   state.follows = number("follows") != 0;
-  state.via = digests_in(fields.text("via"));
+  state.upstream = digests_in(fields.text("via"));
   return state;
 }
 

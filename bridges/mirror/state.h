@@ -37,9 +37,9 @@ struct Witness {
 struct SourcePoint {
   std::int64_t revision = 0;            // 0: none
   std::optional<Digest> fingerprint{};  // of all keys: names, revisions and values
-  // The keys without a lease that were created last, the youngest first.
+  // The keys without a lease that were created last, the newest first.
   std::vector<Witness> witnesses{};
-  // Release 0.1 recorded no witness, and release 0.2 only the youngest.
+  // Release 0.1 recorded no witness, and release 0.2 only the newest.
   bool lacks_witnesses = false;
 };
 
@@ -54,24 +54,24 @@ struct MirrorState {
 
   // The sum over the names and values that mirrors have written, and the names of the other keys.
   std::optional<Digest> own_sum{};
-  std::set<Digest> others{};
+  std::set<Digest> foreign{};
   // The state is written with each change, so it has no room for many names. These have a key of
   // their own, and the state has only the digest of its value; 0: there is no such key.
-  std::shared_ptr<const std::set<Digest>> many_others{};
-  Digest many_others_digest = 0;
+  std::shared_ptr<const std::set<Digest>> foreign_list{};
+  Digest foreign_list_digest = 0;
   // If the sum does not add up, these tell own keys whose values are older than `point`: a key that
-  // is unchanged since this revision of the target, and not among `others`, is a mirror's;
+  // is unchanged since this revision of the target, and not among `foreign`, is a mirror's;
   std::int64_t listed_at = 0;
-  std::set<Digest> behind{};  // and so is a younger one whose share of the sum is here
+  std::set<Digest> pending{};  // and so is a newer one whose summand is here
   // Without own_sum: the target's revision at which the last mirror has written.
   std::int64_t written_at = 0;
 
-  std::string writer{};    // the mirror's nonce, and the number of its transaction
-  bool follows = false;    // that mirror copies later changes, too
-  std::set<Digest> via{};  // the nonces of the mirrors through which keys come to its source
+  std::string writer{};         // the mirror's nonce, and the number of its transaction
+  bool follows = false;         // that mirror copies later changes, too
+  std::set<Digest> upstream{};  // the nonces of the mirrors through which keys come to its source
 
   std::uint64_t nonce() const;
-  bool is_of_others(std::string_view name) const;
+  bool is_foreign(std::string_view name) const;
   // Of more than `names_max` names it records only that there are some.
   void record_kept(const std::set<std::string>& names, std::size_t names_max, bool forgets_earlier);
   std::string encode() const;

@@ -23,7 +23,7 @@ struct Change {
   std::optional<CopiedKey> expected{};         // what the copy must have; nullopt: nothing
 };
 
-struct Written {
+struct WriteResult {
   enum class Outcome : std::uint8_t {
     done,
     // After the following, nothing was changed.
@@ -32,14 +32,14 @@ struct Written {
     too_large,   // or fewer bytes
   };
   Outcome outcome = Outcome::done;
-  std::int64_t stamp = 0;  // for CopiedKey::stamp
+  std::int64_t revision = 0;  // for CopiedKey::revision
   std::map<std::string, std::optional<CopiedKey>> found{};
 };
 
 // The destination of a mirror. It decides nothing about keys.
 //
 // Errors of all functions: mismatch: the copy is not as the mirror has left it, and open() has to
-// be called again; refused: another mirror has taken over; those of Peer::call(), or io.
+// be called again; refused: another mirror has taken over; those of Cluster::call(), or io.
 class MirrorTarget {
  public:
   virtual ~MirrorTarget() = default;
@@ -48,10 +48,10 @@ class MirrorTarget {
   // has keys or files that are no copy of the same origin; it is left unchanged.
   virtual Result<MirrorState> open(const MirrorOrigin& origin) = 0;
   virtual Result<CopiedKeys> list(const Progress& progress) = 0;
-  // list() has seen every write up to this CopiedKey::stamp; 0: the target has no stamps.
+  // list() has seen every write up to this CopiedKey::revision; 0: the target has no revisions.
   virtual std::int64_t listed_at() const { return 0; }
   // Makes the changes, if all keys are as expected, and stores the state.
-  virtual Result<Written> write(std::span<const Change> changes, const MirrorState& state) = 0;
+  virtual Result<WriteResult> write(std::span<const Change> changes, const MirrorState& state) = 0;
   // Looks whether the state is still there and, if `counts`, as many keys as there should be.
   virtual Result<void> check(bool counts) = 0;
 
@@ -59,11 +59,11 @@ class MirrorTarget {
   virtual std::size_t changes_max() const = 0;
   virtual bool has_leases() const { return false; }
   // Renews those that are due. Waits for one timeout at most.
-  virtual void keep_leases() {}
+  virtual void renew_leases() {}
   // Errors: refused: what the mirror writes comes back to its source.
-  virtual Result<void> check_circle() { return {}; }
+  virtual Result<void> check_cycle() { return {}; }
   // Tells the target who has written a key whose author it did not know.
-  virtual void settle(const std::string& /*name*/, const CopiedKey& /*copied*/) {}
+  virtual void set_author(const std::string& /*name*/, const CopiedKey& /*copied*/) {}
 };
 
 }  // namespace conclave::mirror

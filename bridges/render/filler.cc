@@ -24,7 +24,7 @@ class Filler {
   }
 
   Result<Filled> fill(const Part& root) {
-    const Datum all{.shape = Shape::root};
+    const Value all{.type = Type::root};
     write_within(root, all);
     end_line("");
     if (error_) return *error_;
@@ -32,20 +32,20 @@ class Filler {
   }
 
  private:
-  void write_within(const Part& section, const Datum& datum) {
-    around_.push_back(&datum);
+  void write_within(const Part& section, const Value& value) {
+    scopes_.push_back(&value);
     write(section.parts);
-    around_.pop_back();
+    scopes_.pop_back();
   }
 
   // Writes a service, or copies what it has written the last time.
-  void write_service(const Part& section, const Datum& service) {
+  void write_service(const Part& section, const Value& service) {
     std::string& text = filled_.text;
     const std::size_t begin = text.size();
     // end_line() may remove blanks that stand before the service's text, or note a missing value.
     const bool begins_line = line_begin_ == begin;
     const bool stands_alone =
-        missing_on_line_.empty() && !section.looks_outside && around_.size() == 1 &&
+        missing_on_line_.empty() && !section.uses_outer_scope && scopes_.size() == 1 &&
         (begins_line || text.find_first_not_of(" \t", line_begin_) != std::string::npos);
     if (fragments_ == nullptr || !stands_alone) return write_within(section, service);
     Template::Fragment fragment{input_.view->service(service.text)};
@@ -97,46 +97,46 @@ class Filler {
   }
 
   // `asked`: the name of the value in its object.
-  Datum find(const Part& part, std::string* asked = nullptr) const {
-    if (part.text == ".") return *around_.back();
-    for (auto frame = around_.rbegin(); frame != around_.rend(); ++frame) {
-      const Datum& owner = **frame;
-      Datum found;
-      if (owner.shape == Shape::object) {
+  Value find(const Part& part, std::string* asked = nullptr) const {
+    if (part.text == ".") return *scopes_.back();
+    for (auto frame = scopes_.rbegin(); frame != scopes_.rend(); ++frame) {
+      const Value& owner = **frame;
+      Value found;
+      if (owner.type == Type::object) {
         found = member_of(owner, part.text);
         if (asked != nullptr && owner.values == input_.keys) *asked = owner.text + part.text;
       }
       for (const Field* field : part.fields) {
-        if (field->owner != owner.shape) continue;
+        if (field->owner != owner.type) continue;
         found = field->of(input_, owner);
         if (part.member.empty()) continue;
         if (asked != nullptr && field->name == "value") *asked = part.member;
         found = member_of(found, part.member);
       }
-      if (found.shape != Shape::absent) return found;
+      if (found.type != Type::absent) return found;
     }
     return {};
   }
 
   // Whether the name is one of an object's, such as those of the metadata.
   bool may_be_absent(const Part& part) const {
-    const auto has_it = [&part](const Datum* owner) {
-      return owner->shape == Shape::object ||
-             std::ranges::find(part.fields, owner->shape, &Field::owner) != part.fields.end();
+    const auto has_it = [&part](const Value* owner) {
+      return owner->type == Type::object ||
+             std::ranges::find(part.fields, owner->type, &Field::owner) != part.fields.end();
     };
-    return std::ranges::any_of(around_, has_it);
+    return std::ranges::any_of(scopes_, has_it);
   }
 
   void write_variable(const Part& part) {
     std::string key;
-    const Datum found = find(part, &key);
-    if (found.shape == Shape::text || found.shape == Shape::tag) {
-      if (!key.empty() && found.values == input_.keys) filled_.had.insert(std::move(key));
+    const Value found = find(part, &key);
+    if (found.type == Type::text || found.type == Type::tag) {
+      if (!key.empty() && found.values == input_.keys) filled_.present_keys.insert(std::move(key));
       filled_.text += part.is_json ? json_string(found.text) : found.text;
       return;
     }
     if (!key.empty()) {
-      const auto [missing, is_new] = filled_.lacked.try_emplace(
+      const auto [missing, is_new] = filled_.missing_keys.try_emplace(
           key,
           MissingValue{.template_line = part.line, .before = filled_.text.substr(line_begin_)});
       if (is_new) missing_on_line_.push_back(&missing->second);
@@ -147,20 +147,20 @@ class Filler {
   }
 
   void write_section(const Part& part) {
-    const Datum found = find(part);
-    if (found.shape == Shape::absent && !may_be_absent(part)) {
+    const Value found = find(part);
+    if (found.type == Type::absent && !may_be_absent(part)) {
       return fail(part, "there is no name " + tag_text(part) + " here");
     }
-    if (found.shape == Shape::service && !is_selected(found.text)) {
+    if (found.type == Type::service && !is_selected(found.text)) {
       return fail(part, tag_text(part) + " is not among those of --service");
     }
     note_list(found);
     bool is_empty = true;
-    for_each_item(found, [&](const Datum& item) {
+    for_each_item(found, [&](const Value& item) {
       is_empty = false;
       if (part.kind == Part::Kind::inverted) return false;
       line_has_section_ = true;
-      if (item.shape == Shape::service) {
+      if (item.type == Type::service) {
         write_service(part, item);
       } else {
         write_within(part, item);
@@ -178,19 +178,19 @@ class Filler {
     return input_.services.empty() || std::ranges::count(input_.services, service) > 0;
   }
 
-  void note_list(const Datum& list) {
+  void note_list(const Value& list) {
     const auto note_service = [this](const std::string& name) {
       filled_.lists["instance of " + name + input_.selection] =
           !input_.view->service(name)->instances().empty();
     };
-    if (list.shape == Shape::keys && input_.keys == nullptr) {
+    if (list.type == Type::keys && input_.keys == nullptr) {
       filled_.lists["--prefix for the keys"] = false;
-    } else if (list.shape == Shape::keys) {
+    } else if (list.type == Type::keys) {
       filled_.lists["key that begins with \"" + input_.prefix + "\""] = !input_.keys->empty();
     }
     if (!input_.view) return;
-    if (list.shape == Shape::service) note_service(list.text);
-    if (list.shape != Shape::services) return;
+    if (list.type == Type::service) note_service(list.text);
+    if (list.type != Type::services) return;
     for (const std::string& name : input_.services) note_service(name);
     if (input_.services.empty() && !input_.selection.empty()) {
       filled_.lists["instance" + input_.selection] = !input_.view->services().empty();
@@ -199,41 +199,41 @@ class Filler {
 
   // Ends when `visit` returns false.
   template <class Visit>
-  void for_each_item(const Datum& list, const Visit& visit) const {
-    const auto each = [&visit](const auto& items, const auto& datum_of) {
+  void for_each_item(const Value& list, const Visit& visit) const {
+    const auto each = [&visit](const auto& items, const auto& value_of) {
       std::size_t count = 0;
       for (const auto& item : items) {
-        Datum datum = datum_of(item);
-        datum.is_first = count == 0;
-        datum.is_last = ++count == items.size();
-        if (!visit(datum)) return;
+        Value value = value_of(item);
+        value.is_first = count == 0;
+        value.is_last = ++count == items.size();
+        if (!visit(value)) return;
       }
     };
     const auto instance_of = [](const InstancePointer& known) {
-      return Datum{.shape = Shape::instance, .known = known.get()};
+      return Value{.type = Type::instance, .known = known.get()};
     };
-    if (list.shape == Shape::services) {
-      each(services(), [](const Datum& service) { return service; });
-    } else if (list.shape == Shape::instances) {
+    if (list.type == Type::services) {
+      each(services(), [](const Value& service) { return service; });
+    } else if (list.type == Type::instances) {
       each(list.instances, instance_of);
-    } else if (list.shape == Shape::shares) {
+    } else if (list.type == Type::shares) {
       each(repeated_by_weight(list.instances), instance_of);
-    } else if (list.shape == Shape::tags) {
+    } else if (list.type == Type::tags) {
       each(list.known->instance.tags,
-           [](const std::string& tag) { return Datum{.shape = Shape::tag, .text = tag}; });
-    } else if (list.shape == Shape::keys) {
+           [](const std::string& tag) { return Value{.type = Type::tag, .text = tag}; });
+    } else if (list.type == Type::keys) {
       if (input_.keys == nullptr) return;
       each(*input_.keys, [](const auto& key) {
-        return Datum{.shape = Shape::key, .text = key.first, .value = &key.second};
+        return Value{.type = Type::key, .text = key.first, .value = &key.second};
       });
-    } else if (list.shape == Shape::service) {
+    } else if (list.type == Type::service) {
       if (input_.view) visit(list);
-    } else if (list.shape != Shape::absent && list.shape != Shape::no && !list.is_unset) {
+    } else if (list.type != Type::absent && list.type != Type::no && !list.is_unset) {
       visit(list);
     }
   }
 
-  std::vector<Datum> services() const {
+  std::vector<Value> services() const {
     if (!input_.view) return {};
     std::vector<std::string> names = input_.services;
     if (names.empty()) {
@@ -242,10 +242,10 @@ class Filler {
     }
     std::map<std::string, int> spellings;
     for (const std::string& name : names) ++spellings[lower_cased(name)];
-    std::vector<Datum> all;
+    std::vector<Value> all;
     all.reserve(names.size());
     for (const std::string& name : names) {
-      all.push_back({.shape = Shape::service,
+      all.push_back({.type = Type::service,
                      .text = name,
                      .has_case_collision = spellings[lower_cased(name)] > 1});
     }
@@ -253,13 +253,13 @@ class Filler {
   }
 
   void fail(const Part& part, const std::string& what) {
-    if (!error_) error_ = wrong_at(part.line, what);
+    if (!error_) error_ = error_at(part.line, what);
   }
 
   const RenderInput& input_;
   Template::Fragments* const fragments_;
   Template::Fragments old_fragments_;
-  std::vector<const Datum*> around_;
+  std::vector<const Value*> scopes_;
   Filled filled_;
   std::size_t line_begin_ = 0;
   bool line_has_section_ = false;

@@ -33,100 +33,100 @@ std::string label(std::string_view text, bool (*is_plain)(char)) {
   return out;
 }
 
-Datum text(std::string text) {
-  return {.shape = Shape::text, .text = std::move(text)};
+Value text(std::string text) {
+  return {.type = Type::text, .text = std::move(text)};
 }
-Datum optional_text(const std::string& text) {
-  return {.shape = Shape::text, .text = text, .is_unset = text.empty()};
+Value optional_text(const std::string& text) {
+  return {.type = Type::text, .text = text, .is_unset = text.empty()};
 }
-Datum object(const Values* values) {
-  return {.shape = Shape::object, .values = values};
+Value object(const Values* values) {
+  return {.type = Type::object, .values = values};
 }
-Datum list(Shape shape) {
-  return {.shape = shape};
+Value list(Type type) {
+  return {.type = type};
 }
-Datum list(std::span<const InstancePointer> instances, Shape shape = Shape::instances) {
-  return {.shape = shape, .instances = instances};
+Value list(std::span<const InstancePointer> instances, Type type = Type::instances) {
+  return {.type = type, .instances = instances};
 }
-Datum flag(bool is_set) {
-  return {.shape = is_set ? Shape::flag : Shape::no};
+Value flag(bool is_set) {
+  return {.type = is_set ? Type::flag : Type::no};
 }
 bool weights_differ(std::span<const InstancePointer> instances) {
   return std::ranges::any_of(instances, [&](const InstancePointer& known) {
     return known->instance.weight != instances.front()->instance.weight;
   });
 }
-HostPort host_port(const Datum& of) {
+HostPort host_port(const Value& of) {
   return parse_host_port(of.known->instance.address).value();
 }
 
 using In = const RenderInput&;
-using Of = const Datum&;
+using Of = const Value&;
 
-Datum is_first(In, Of of) {
+Value is_first(In, Of of) {
   return flag(of.is_first);
 }
-Datum is_last(In, Of of) {
+Value is_last(In, Of of) {
   return flag(of.is_last);
 }
 
 // clang-format off
 constexpr auto kFields = std::to_array<Field>({
-  {Shape::root, "services", Shape::services, [](In, Of) { return list(Shape::services); }},
-  {Shape::root, "service", Shape::service_by_name,
-   [](In, Of) { return list(Shape::service_by_name); }},
-  {Shape::root, "keys", Shape::keys, [](In, Of) { return list(Shape::keys); }},
-  {Shape::root, "value", Shape::object, [](In in, Of) { return object(in.keys); }},
-  {Shape::root, "set", Shape::object, [](In in, Of) { return object(&in.values); }},
-  {Shape::service, "name", Shape::text, [](In, Of of) { return text(of.text); }},
-  {Shape::service, "label", Shape::text,
+  {Type::root, "services", Type::services, [](In, Of) { return list(Type::services); }},
+  {Type::root, "service", Type::service_by_name,
+   [](In, Of) { return list(Type::service_by_name); }},
+  {Type::root, "keys", Type::keys, [](In, Of) { return list(Type::keys); }},
+  {Type::root, "value", Type::object, [](In in, Of) { return object(in.keys); }},
+  {Type::root, "set", Type::object, [](In in, Of) { return object(&in.values); }},
+  {Type::service, "name", Type::text, [](In, Of of) { return text(of.text); }},
+  {Type::service, "label", Type::text,
    [](In, Of of) { return text(label(of.text, is_letter)); }},
-  {Shape::service, "small_label", Shape::text,
+  {Type::service, "small_label", Type::text,
    [](In, Of of) { return text(label(of.text, is_small)); }},
-  {Shape::service, "caseless_label", Shape::text,
+  {Type::service, "caseless_label", Type::text,
    [](In, Of of) { return text(label(of.text, of.has_case_collision ? is_small : is_letter)); }},
-  {Shape::service, "weighted", Shape::flag,
+  {Type::service, "weighted", Type::flag,
    [](In in, Of of) { return flag(weights_differ(in.view->service(of.text)->available())); }},
-  {Shape::service, "instances", Shape::instances,
+  {Type::service, "instances", Type::instances,
    [](In in, Of of) { return list(in.view->service(of.text)->instances()); }},
-  {Shape::service, "available", Shape::instances,
+  {Type::service, "available", Type::instances,
    [](In in, Of of) { return list(in.view->service(of.text)->available()); }},
-  {Shape::service, "shares", Shape::shares,
-   [](In in, Of of) { return list(in.view->service(of.text)->available(), Shape::shares); }},
-  {Shape::instance, "id", Shape::text, [](In, Of of) { return text(of.known->instance.id); }},
-  {Shape::instance, "label", Shape::text,
+  {Type::service, "shares", Type::shares,
+   [](In in, Of of) { return list(in.view->service(of.text)->available(), Type::shares); }},
+  {Type::instance, "id", Type::text, [](In, Of of) { return text(of.known->instance.id); }},
+  {Type::instance, "label", Type::text,
    [](In, Of of) { return text(label(of.known->instance.id, is_letter_or_colon)); }},
-  {Shape::instance, "address", Shape::text,
+  {Type::instance, "address", Type::text,
    [](In, Of of) { return text(of.known->instance.address); }},
-  {Shape::instance, "host", Shape::text, [](In, Of of) { return text(host_port(of).host); }},
-  {Shape::instance, "port", Shape::text,
+  {Type::instance, "host", Type::text, [](In, Of of) { return text(host_port(of).host); }},
+  {Type::instance, "port", Type::text,
    [](In, Of of) { return text(std::to_string(host_port(of).port)); }},
-  {Shape::instance, "status", Shape::text,
+  {Type::instance, "status", Type::text,
    [](In, Of of) { return text(std::string(name_of(of.known->instance.status))); }},
-  {Shape::instance, "weight", Shape::text,
+  {Type::instance, "weight", Type::text,
    [](In, Of of) { return text(std::to_string(of.known->instance.weight)); }},
-  {Shape::instance, "zone", Shape::text,
+  {Type::instance, "zone", Type::text,
    [](In, Of of) { return optional_text(of.known->instance.zone); }},
-  {Shape::instance, "version", Shape::text,
+  {Type::instance, "version", Type::text,
    [](In, Of of) { return optional_text(of.known->instance.version); }},
-  {Shape::instance, "missing", Shape::flag, [](In, Of of) { return flag(of.known->missing); }},
-  {Shape::instance, "tags", Shape::tags,
-   [](In, Of of) { return Datum{.shape = Shape::tags, .known = of.known}; }},
-  {Shape::instance, "tagged", Shape::tag_by_name,
-   [](In, Of of) { return Datum{.shape = Shape::tag_by_name, .known = of.known}; }},
-  {Shape::instance, "metadata", Shape::object,
+  {Type::instance, "missing", Type::flag, [](In, Of of) { return flag(of.known->missing); }},
+  {Type::instance, "tags", Type::tags,
+   [](In, Of of) { return Value{.type = Type::tags, .known = of.known}; }},
+  {Type::instance, "tagged", Type::tag_by_name,
+   [](In, Of of) { return Value{.type = Type::tag_by_name, .known = of.known}; }},
+  {Type::instance, "metadata", Type::object,
    [](In, Of of) { return object(&of.known->instance.metadata); }},
-  {Shape::key, "key", Shape::text, [](In in, Of of) { return text(in.prefix + of.text); }},
-  {Shape::key, "name", Shape::text, [](In, Of of) { return text(of.text); }},
-  {Shape::key, "value", Shape::text, [](In, Of of) { return text(*of.value); }},
-  {Shape::service, "first", Shape::flag, is_first},
-  {Shape::service, "last", Shape::flag, is_last},
-  {Shape::instance, "first", Shape::flag, is_first},
-  {Shape::instance, "last", Shape::flag, is_last},
-  {Shape::key, "first", Shape::flag, is_first},
-  {Shape::key, "last", Shape::flag, is_last},
-  {Shape::tag, "first", Shape::flag, is_first},
-  {Shape::tag, "last", Shape::flag, is_last},
+  {Type::key, "key", Type::text, [](In in, Of of) { return text(in.prefix + of.text); }},
+  {Type::key, "name", Type::text, [](In, Of of) { return text(of.text); }},
+  {Type::key, "value", Type::text, [](In, Of of) { return text(*of.value); }},
+  {Type::service, "first", Type::flag, is_first},
+  {Type::service, "last", Type::flag, is_last},
+  {Type::instance, "first", Type::flag, is_first},
+  {Type::instance, "last", Type::flag, is_last},
+  {Type::key, "first", Type::flag, is_first},
+  {Type::key, "last", Type::flag, is_last},
+  {Type::tag, "first", Type::flag, is_first},
+  {Type::tag, "last", Type::flag, is_last},
 });
 // clang-format on
 
@@ -155,11 +155,11 @@ std::vector<InstancePointer> repeated_by_weight(std::span<const InstancePointer>
   return items;
 }
 
-Datum member_of(const Datum& object, std::string_view name) {
-  if (object.shape == Shape::service_by_name) {
-    return {.shape = Shape::service, .text = std::string(name)};
+Value member_of(const Value& object, std::string_view name) {
+  if (object.type == Type::service_by_name) {
+    return {.type = Type::service, .text = std::string(name)};
   }
-  if (object.shape == Shape::tag_by_name) {
+  if (object.type == Type::tag_by_name) {
     const std::vector<std::string>& tags = object.known->instance.tags;
     return flag(std::ranges::find(tags, name) != tags.end());
   }
@@ -167,12 +167,12 @@ Datum member_of(const Datum& object, std::string_view name) {
   std::string path = object.text + std::string(name);
   const auto found = object.values->find(path);
   if (found != object.values->end()) {
-    return {.shape = Shape::text, .text = found->second, .values = object.values};
+    return {.type = Type::text, .text = found->second, .values = object.values};
   }
   path += '.';
   const auto below = object.values->lower_bound(path);
   if (below == object.values->end() || !below->first.starts_with(path)) return {};
-  return {.shape = Shape::object, .text = std::move(path), .values = object.values};
+  return {.type = Type::object, .text = std::move(path), .values = object.values};
 }
 
 }  // namespace conclave::render

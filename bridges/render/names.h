@@ -36,7 +36,7 @@ namespace conclave::render {
 // Values are not escaped unless "json " stands before the name; addresses and labels contain no
 // character that ends a word.
 
-enum class Shape : std::uint8_t {
+enum class Type : std::uint8_t {
   absent,
   text,
   flag,    // true
@@ -57,8 +57,8 @@ enum class Shape : std::uint8_t {
 };
 
 // What a name stands for. It points into the RenderInput, so nothing is built that is not written.
-struct Datum {
-  Shape shape = Shape::absent;
+struct Value {
+  Type type = Type::absent;
   // Of a text, itself; of a service or a key, its name; of an object, what its names begin with.
   std::string text{};
   const Values* values = nullptr;  // of an object, and of a text that is from one
@@ -73,10 +73,10 @@ struct Datum {
 };
 
 struct Field {
-  Shape owner;
+  Type owner;
   std::string_view name;
-  Shape shape;
-  Datum (*of)(const RenderInput& input, const Datum& owner);
+  Type type;
+  Value (*of)(const RenderInput& input, const Value& owner);
 };
 std::span<const Field> fields();
 
@@ -85,6 +85,6 @@ std::span<const Field> fields();
 std::vector<InstancePointer> repeated_by_weight(std::span<const InstancePointer> instances);
 
 // `object` may also be a service_by_name or a tag_by_name. `name` may have dots.
-Datum member_of(const Datum& object, std::string_view name);
+Value member_of(const Value& object, std::string_view name);
 
 }  // namespace conclave::render

@@ -18,7 +18,7 @@ struct PlantedBugs {
   bool forget_reload = false;
   // A refused file stays if the process has died during the check.
   bool forget_fallback = false;
-  // The first --exec after one that was ended counts as the last word.
+  // The first --exec after one that was ended is trusted.
   bool forget_late_reload = false;
   // The same, if an earlier process has run the one that was ended.
   bool forget_mark = false;

@@ -15,8 +15,10 @@ constexpr Duration kRetry = std::chrono::seconds(10);
 constexpr Duration kIdle = std::chrono::hours(1);
 
 Record record_of(const Filled& filled) {
-  Record record{.digests = {digest_of(filled.text)}, .had = filled.had, .lists = filled.lists};
-  for (const auto& [name, missing] : filled.lacked) record.lacked.insert(name);
+  Record record{.digests = {digest_of(filled.text)},
+                .present_keys = filled.present_keys,
+                .lists = filled.lists};
+  for (const auto& [name, missing] : filled.missing_keys) record.missing_keys.insert(name);
   return record;
 }
 
@@ -31,7 +33,7 @@ Renderer::Renderer(Template text, OutputFile& file, Resolver& resolver, Renderer
       reload_{.may_be_late = file.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)} {}
 
 Round Renderer::round(RenderInput input) {
-  notes_.clear();
+  warnings_.clear();
   found_.reset();
   is_new_ = false;
   Round round{.outcome = update(std::move(input))};
@@ -42,18 +44,18 @@ Round Renderer::round(RenderInput input) {
     load_earlier_file();
   }
   if (!round.outcome && !options_.once) {
-    notes_.insert(options_.path + (is_written ? " is new, but " : " stays as it is: ") +
-                  round.outcome.error().message);
+    warnings_.insert(options_.path + (is_written ? " is new, but " : " stays as it is: ") +
+                     round.outcome.error().message);
   }
-  for (const std::string& note : notes_) {
-    if (!told_.contains(note)) round.lines.push_back(note);
+  for (const std::string& line : warnings_) {
+    if (!reported_.contains(line)) round.lines.push_back(line);
   }
-  told_ = notes_;
+  reported_ = warnings_;
   if (round.outcome && (is_new_ || failures_ > 0) && !options_.quiet && !options_.once) {
     round.lines.push_back(options_.path + (is_new_ ? " is new" : " is up to date again"));
   }
   failures_ = round.outcome ? 0 : failures_ + 1;
-  round.next_within = notes_.empty() ? kIdle : kRetry;
+  round.next_within = warnings_.empty() ? kIdle : kRetry;
   round.repeats_reload = round.outcome && !reload_.is_done;
   if (failures_ == 1 || round.repeats_reload) round.next_within = kFirstRetry;
   return round;
@@ -84,7 +86,7 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
   hosts.insert(announced.begin(), announced.end());
   const std::set<std::string> dead = resolver_.without_address(hosts, failures_ > 0);
   const auto adopt = [&](AdjustedView adjusted) {
-    notes_.insert(adjusted.notes.begin(), adjusted.notes.end());
+    warnings_.insert(adjusted.notes.begin(), adjusted.notes.end());
     input.view = std::move(adjusted.view);
   };
   adopt(without_hosts(input.view, dead));
@@ -114,7 +116,8 @@ Result<void> Renderer::write(const Filled& filled, const std::optional<std::stri
   if (old == filled.text) {
     const Record fresh = record_of(filled);
     const bool is_recorded = record.digests.contains(*fresh.digests.begin()) &&
-                             record.had == fresh.had && record.lists == fresh.lists;
+                             record.present_keys == fresh.present_keys &&
+                             record.lists == fresh.lists;
     // Without the record, the worst is one copy too many.
     if (!is_recorded) static_cast<void>(file_.write_record(fresh.encode()));
     return {};
@@ -150,19 +153,20 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
     return good;
   }
   if (good = file_.check_installed(); !good) {
-    if (const Result<void> back = put_back(filled.text, old, record); !back) {
-      notes_.insert(back.error().message);
+    if (const Result<void> back = roll_back(filled.text, old, record); !back) {
+      warnings_.insert(back.error().message);
     }
     return good;
   }
   file_.remove_fallback();
-  for (const auto& [name, missing] : filled.lacked) {
-    if (record.lacked.contains(name)) continue;
-    notes_.insert("value." + name + " in line " + std::to_string(missing.template_line) +
-                  " of the template has no key, and is empty in " + options_.path);
+  for (const auto& [name, missing] : filled.missing_keys) {
+    if (record.missing_keys.contains(name)) continue;
+    warnings_.insert("value." + name + " in line " + std::to_string(missing.template_line) +
+                     " of the template has no key, and is empty in " + options_.path);
   }
   for (const auto& [name, has_items] : filled.lists) {
-    if (!has_items && !record.lists.contains(name)) notes_.insert("there is no " + name + " yet");
+    if (!has_items && !record.lists.contains(name))
+      warnings_.insert("there is no " + name + " yet");
   }
   is_new_ = true;
   reload_.is_done = false;
@@ -172,7 +176,8 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
 Result<void> Renderer::save(const std::string& text) {
   const Result<std::string> copy = file_.save(text);
   if (!copy) return copy.error();
-  notes_.insert(options_.path + " had a text that render has no record of; a copy is in " + *copy);
+  warnings_.insert(options_.path + " had a text that render has no record of; a copy is in " +
+                   *copy);
   return {};
 }
 
@@ -192,13 +197,13 @@ Result<void> Renderer::finish_check() {
     return {};
   }
   if (good.error().code == Errc::cancelled) return good;
-  if (Result<void> back = put_back(text, fallback, record); !back) return back;
-  notes_.insert(options_.path + " has its earlier text again: " + good.error().message);
+  if (Result<void> back = roll_back(text, fallback, record); !back) return back;
+  warnings_.insert(options_.path + " has its earlier text again: " + good.error().message);
   return {};
 }
 
-Result<void> Renderer::put_back(const std::string& refused, const std::optional<std::string>& old,
-                                const Record& record) {
+Result<void> Renderer::roll_back(const std::string& refused, const std::optional<std::string>& old,
+                                 const Record& record) {
   Result<void> good;
   // Somebody may have written to the file while --check-installed ran.
   const Result<std::optional<std::string>> present = file_.read();
@@ -238,7 +243,7 @@ void Renderer::load_earlier_file() {
   // A text of somebody else's may be half finished.
   if (!Record::decode(file_.read_record()).digests.contains(digest)) return;
   if (const Result<void> good = load(); !good) {
-    notes_.insert(options_.path + " is not loaded: " + good.error().message);
+    warnings_.insert(options_.path + " is not loaded: " + good.error().message);
   }
 }
 

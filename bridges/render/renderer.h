@@ -97,8 +97,8 @@ class Renderer {
                        const Record& record);
   Result<void> save(const std::string& text);
   Result<void> finish_check();
-  Result<void> put_back(const std::string& refused, const std::optional<std::string>& old,
-                        const Record& record);
+  Result<void> roll_back(const std::string& refused, const std::optional<std::string>& old,
+                         const Record& record);
   Result<void> load();
   void load_earlier_file();
 
@@ -111,11 +111,11 @@ class Renderer {
   // Not done at first: an earlier process may have ended after it changed the file and before it
   // ran --exec.
   Reload reload_;
-  int failures_ = 0;              // rounds in a row
-  std::set<std::string> told_{};  // the last round's notes
+  int failures_ = 0;                  // rounds in a row
+  std::set<std::string> reported_{};  // the last round's warnings
 
   // Of the present round.
-  std::set<std::string> notes_{};
+  std::set<std::string> warnings_{};
   std::shared_ptr<const DirectoryView> found_{};  // without what --min has added
   bool is_new_ = false;
 };

@@ -53,8 +53,8 @@ std::string Record::encode() const {
     fields.set(kind + std::to_string(++number), text);
   };
   for (const Digest digest : digests) add("digest.", hex(digest));
-  for (const std::string& name : had) add("had.", name);
-  for (const std::string& name : lacked) add("lacked.", name);
+  for (const std::string& name : present_keys) add("had.", name);
+  for (const std::string& name : missing_keys) add("lacked.", name);
   for (const auto& [name, has_items] : lists) add(has_items ? "list." : "empty.", name);
   return fields.encode();
 }
@@ -66,8 +66,8 @@ Record Record::decode(std::string_view text) {
   for (const auto& [number, digits] : fields->below("digest.")) {
     record.digests.insert(leading_integer<Digest>(digits, 16));
   }
-  for (const auto& [number, name] : fields->below("had.")) record.had.insert(name);
-  for (const auto& [number, name] : fields->below("lacked.")) record.lacked.insert(name);
+  for (const auto& [number, name] : fields->below("had.")) record.present_keys.insert(name);
+  for (const auto& [number, name] : fields->below("lacked.")) record.missing_keys.insert(name);
   for (const auto& [number, name] : fields->below("list.")) record.lists[name] = true;
   for (const auto& [number, name] : fields->below("empty.")) record.lists[name] = false;
   return record;
@@ -96,16 +96,18 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min) {
 
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record) {
-  if (filled.lacked.empty() || old == filled.text || CONCLAVE_PLANTED(write_missing_values))
+  if (filled.missing_keys.empty() || old == filled.text || CONCLAVE_PLANTED(write_missing_values))
     return {};
   const std::string text = old.value_or("");
   const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
-  const bool loses_all = is_recorded && !record.had.empty() && filled.had.empty();
-  const bool loses_some = is_recorded && !std::ranges::includes(filled.had, record.had);
-  for (const auto& [name, missing] : filled.lacked) {
-    if (is_recorded && record.lacked.contains(name)) continue;
-    const OldLine line =
-        !text.empty() && record.had.contains(name) ? OldLine::with_value : line_in(text, missing);
+  const bool loses_all = is_recorded && !record.present_keys.empty() && filled.present_keys.empty();
+  const bool loses_some =
+      is_recorded && !std::ranges::includes(filled.present_keys, record.present_keys);
+  for (const auto& [name, missing] : filled.missing_keys) {
+    if (is_recorded && record.missing_keys.contains(name)) continue;
+    const OldLine line = !text.empty() && record.present_keys.contains(name)
+                             ? OldLine::with_value
+                             : line_in(text, missing);
     if (line == OldLine::without_value) continue;
     const bool may_be_typo = loses_all || (loses_some && !has_word(missing.before));
     if (line == OldLine::none && !may_be_typo) continue;
@@ -149,11 +151,11 @@ Result<void> check_template(const Template& text, const std::optional<std::strin
   const Result<Filled> filled = text.fill({.values = values});
   if (!filled) return filled.error();
   const std::string made = content_of(filled->text);
-  const std::string had = content_of(*old);
-  if (made == had || !old->starts_with(made)) return {};
+  const std::string before = content_of(*old);
+  if (made == before || !old->starts_with(made)) return {};
   // A shorter value of --set in the last line also gives the beginning of the old file.
   const bool has_tags = !text.warnings({}).empty();
-  if (has_tags && had.find('\n', made.size()) == std::string::npos) return {};
+  if (has_tags && before.find('\n', made.size()) == std::string::npos) return {};
   return Error{Errc::invalid_argument,
                std::string(made.empty() ? "it is empty" : "it seems to be cut off") +
                    ", and the file would lose its text; if that is meant, remove the file first"};

@@ -19,8 +19,8 @@ namespace conclave::render {
 struct Record {
   // Of the last text and the one before: the record is stored before the file is replaced.
   std::set<Digest> digests{};
-  std::set<std::string> had{};  // as in Filled
-  std::set<std::string> lacked{};
+  std::set<std::string> present_keys{};  // as in Filled
+  std::set<std::string> missing_keys{};
   std::map<std::string, bool> lists{};
 
   std::string encode() const;

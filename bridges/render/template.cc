@@ -24,15 +24,15 @@ using Part = Template::Part;
 constexpr std::size_t kDepthMax = 100;
 constexpr std::string_view kJsonWord = "json ";
 
-Shape item_of(Shape list) {
-  if (list == Shape::services) return Shape::service;
-  if (list == Shape::instances || list == Shape::shares) return Shape::instance;
-  if (list == Shape::tags) return Shape::tag;
-  return list == Shape::keys ? Shape::key : list;
+Type item_of(Type list) {
+  if (list == Type::services) return Type::service;
+  if (list == Type::instances || list == Type::shares) return Type::instance;
+  if (list == Type::tags) return Type::tag;
+  return list == Type::keys ? Type::key : list;
 }
 
-bool needs_member(Shape shape) {
-  return shape == Shape::service_by_name || shape == Shape::tag_by_name;
+bool needs_member(Type type) {
+  return type == Type::service_by_name || type == Type::tag_by_name;
 }
 
 // Turns the library's tree into ours, and checks each name against the sections around it.
@@ -68,12 +68,12 @@ class Reader {
  private:
   Result<void> read_tag(const mustache::component<std::string>& from, Part& into) {
     using enum mustache::tag_type;
-    const mustache::tag_type type = from.tag.type;
-    if (type == comment || type == set_delimiter) return {};
+    const mustache::tag_type tag = from.tag.type;
+    if (tag == comment || tag == set_delimiter) return {};
     Part part{Part::Kind::variable, from.tag.name, line_of(from.position)};
-    if (type == partial) return wrong_at(part.line, "a template cannot include another one");
-    if (type == section_begin) part.kind = Part::Kind::section;
-    if (type == section_begin_inverted) part.kind = Part::Kind::inverted;
+    if (tag == partial) return error_at(part.line, "a template cannot include another one");
+    if (tag == section_begin) part.kind = Part::Kind::section;
+    if (tag == section_begin_inverted) part.kind = Part::Kind::inverted;
     if (part.kind == Part::Kind::variable && part.text.starts_with(kJsonWord)) {
       part.is_json = true;
       part.text.erase(0, part.text.find_first_not_of(' ', kJsonWord.size()));
@@ -81,25 +81,25 @@ class Reader {
     const std::size_t dot = part.text.find('.');
     if (dot != std::string::npos) part.member = part.text.substr(dot + 1);
     for (const Field& field : fields()) {
-      const bool fits = dot == std::string::npos ? !needs_member(field.shape)
+      const bool fits = dot == std::string::npos ? !needs_member(field.type)
                                                  : has_members(field) && !part.member.empty();
       if (!fits || field.name != part.text.substr(0, dot) || !has(field)) continue;
       part.fields.push_back(&field);
-      if (field.owner == Shape::root && field.name != "set") into.looks_outside = true;
+      if (field.owner == Type::root && field.name != "set") into.uses_outer_scope = true;
     }
-    const std::optional<Shape> shape = shape_of(part);
-    if (!shape) return wrong_at(part.line, "there is no name " + tag_text(part) + hint());
+    const std::optional<Type> type = type_of(part);
+    if (!type) return error_at(part.line, "there is no name " + tag_text(part) + hint());
     if (part.kind == Part::Kind::variable) {
-      if (*shape != Shape::text && *shape != Shape::tag && *shape != Shape::absent) {
-        return wrong_at(part.line, tag_text(part) + " is no text; it can only begin a section");
+      if (*type != Type::text && *type != Type::tag && *type != Type::absent) {
+        return error_at(part.line, tag_text(part) + " is no text; it can only begin a section");
       }
     } else {
-      if (around_.size() > kDepthMax) return wrong_at(part.line, "sections are nested too deeply");
-      around_.push_back(part.kind == Part::Kind::section ? item_of(*shape) : Shape::no);
+      if (scopes_.size() > kDepthMax) return error_at(part.line, "sections are nested too deeply");
+      scopes_.push_back(part.kind == Part::Kind::section ? item_of(*type) : Type::no);
       Result<void> good = read(from, part);
-      around_.pop_back();
+      scopes_.pop_back();
       if (!good) return good;
-      into.looks_outside = into.looks_outside || part.looks_outside;
+      into.uses_outer_scope = into.uses_outer_scope || part.uses_outer_scope;
     }
     into.parts.push_back(std::move(part));
     return {};
@@ -109,32 +109,31 @@ class Reader {
     return data_ != Template::Data::keys || !field.name.starts_with("service");
   }
   static bool has_members(const Field& field) {
-    return field.shape == Shape::object || needs_member(field.shape);
+    return field.type == Type::object || needs_member(field.type);
   }
 
-  // Shape::absent: only the data can tell. nullopt: they can never have the name.
-  std::optional<Shape> shape_of(const Part& part) const {
+  // Type::absent: only the data can tell. nullopt: they can never have the name.
+  std::optional<Type> type_of(const Part& part) const {
     if (part.text == ".") {
-      return *std::find_if(around_.rbegin(), around_.rend(),
-                           [](Shape s) { return s != Shape::no; });
+      return *std::find_if(scopes_.rbegin(), scopes_.rend(), [](Type s) { return s != Type::no; });
     }
     bool is_open = false;
-    for (auto shape = around_.rbegin(); shape != around_.rend(); ++shape) {
-      is_open = is_open || *shape == Shape::object || *shape == Shape::absent;
-      const auto field = std::ranges::find(part.fields, *shape, &Field::owner);
+    for (auto type = scopes_.rbegin(); type != scopes_.rend(); ++type) {
+      is_open = is_open || *type == Type::object || *type == Type::absent;
+      const auto field = std::ranges::find(part.fields, *type, &Field::owner);
       if (field == part.fields.end()) continue;
-      if ((*field)->shape == Shape::service_by_name) return Shape::service;
-      if ((*field)->shape == Shape::tag_by_name) return Shape::flag;
+      if ((*field)->type == Type::service_by_name) return Type::service;
+      if ((*field)->type == Type::tag_by_name) return Type::flag;
       const bool is_sure = part.member.empty() && !(is_open && part.kind == Part::Kind::variable);
-      return is_sure ? (*field)->shape : Shape::absent;
+      return is_sure ? (*field)->type : Type::absent;
     }
-    return is_open && !part.text.empty() ? std::optional(Shape::absent) : std::nullopt;
+    return is_open && !part.text.empty() ? std::optional(Type::absent) : std::nullopt;
   }
 
   std::string hint() const {
     std::string names;
     for (const Field& field : fields()) {
-      if (!has(field) || std::ranges::find(around_, field.owner) == around_.end()) continue;
+      if (!has(field) || std::ranges::find(scopes_, field.owner) == scopes_.end()) continue;
       const std::string name = " " + std::string(field.name);
       if (names.find(name + ",") != std::string::npos) continue;
       names += name + (has_members(field) ? ".NAME," : ",");
@@ -145,7 +144,7 @@ class Reader {
 
   const Template::Data data_;
   std::vector<std::size_t> line_ends_;
-  std::vector<Shape> around_{Shape::root};
+  std::vector<Type> scopes_{Type::root};
 };
 
 // Skips a section on a name that --set does not give: the template expects that.
@@ -153,7 +152,7 @@ void collect_unset(const Part& section, const Values& values, std::map<std::stri
   for (const Part& part : section.parts) {
     const bool is_unset =
         part.text.starts_with("set.") && !part.fields.empty() &&
-        member_of({.shape = Shape::object, .values = &values}, part.member).shape == Shape::absent;
+        member_of({.type = Type::object, .values = &values}, part.member).type == Type::absent;
     if (is_unset && part.kind == Part::Kind::variable) lines.try_emplace(tag_text(part), part.line);
     if (!is_unset || part.kind == Part::Kind::inverted) collect_unset(part, values, lines);
   }
@@ -174,7 +173,7 @@ std::vector<std::string> Template::warnings(const Values& values) const {
   std::vector<std::string> warnings;
   warnings.reserve(lines.size());
   for (const auto& [name, line] : lines) {
-    warnings.push_back(wrong_at(line, "--set does not give " + name + ", so it is empty").message);
+    warnings.push_back(error_at(line, "--set does not give " + name + ", so it is empty").message);
   }
   return warnings;
 }
@@ -208,7 +207,7 @@ Result<Template> Template::parse(std::string_view text, Data data) {
     // Each of the library's messages ends with " at " and the number of a byte.
     const std::size_t at = std::min(error.rfind(" at "), error.size() - 4);
     const auto position = leading_integer<std::size_t>(error.substr(at + 4));
-    return wrong_at(reader.line_of(position), error.substr(0, at));
+    return error_at(reader.line_of(position), error.substr(0, at));
   }
   auto root = std::make_shared<Part>();
   if (Result<void> good = reader.read(parsed, *root); !good) return good.error();

@@ -25,8 +25,8 @@ struct MissingValue {
 struct Filled {
   std::string text{};
   // The keys that the template has asked for as value.<name>, other than by a section.
-  std::set<std::string> had{};
-  std::map<std::string, MissingValue> lacked{};
+  std::set<std::string> present_keys{};
+  std::map<std::string, MissingValue> missing_keys{};
   // The lists that the template has used and that the user has named, so that a typo empties them,
   // and whether each has an item. They are called as in "there is no instance of web".
   std::map<std::string, bool> lists{};

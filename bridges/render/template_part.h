@@ -21,11 +21,11 @@ struct Template::Part {
   std::vector<Part> parts{};
   bool is_json = false;
   // A name within it may stand for something outside the section's item, other than --set.
-  bool looks_outside = false;
+  bool uses_outer_scope = false;
 };
 
 // `what` may quote the template, whose line ends must not get into the message.
-inline Error wrong_at(int line, std::string what) {
+inline Error error_at(int line, std::string what) {
   std::ranges::replace_if(
       what, [](unsigned char c) { return c < 0x20; }, ' ');
   return {Errc::invalid_argument, "line " + std::to_string(line) + ": " + what};

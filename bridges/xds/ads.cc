@@ -22,8 +22,8 @@ constexpr std::size_t kResponseBytesEnough = std::size_t{1} << 20;
 constexpr std::size_t kSmallResponseBytes = std::size_t{8} << 10;
 // What a subscribed name takes in the sets and maps, apart from its characters.
 constexpr std::size_t kBytesOfName = 256;
-constexpr std::size_t kNotesMax = 100;
-constexpr std::size_t kNoteBytesMax = 2000;
+constexpr std::size_t kWarningsMax = 100;
+constexpr std::size_t kWarningBytesMax = 2000;
 constexpr std::size_t kNodeBytesMax = 256;
 
 // Whether a client can take the name. One that it cannot would make it reject the whole response.
@@ -71,11 +71,11 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
     const bool is_other = clusters_.show(name, *service);
     has_other_clusters = has_other_clusters || is_other;
     // Envoy does not use a new or changed cluster until it gets its assignment, even the same one.
-    if (followers_.contains(name) && (assignments_.show(name, service) || is_other)) {
+    if (subscribers_.contains(name) && (assignments_.show(name, service) || is_other)) {
       send_again(name);
     }
   }
-  for (std::string& line : clusters_.take_notes()) note(std::move(line));
+  for (std::string& line : clusters_.take_warnings()) warn(std::move(line));
   if (!has_other_clusters) return;
   for (auto& [id, stream] : streams_) {
     const bool has_clusters = stream.of(Type::cluster).wants_all;
@@ -87,7 +87,7 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
 }
 
 void Ads::send_again(const std::string& service) {
-  for (const StreamId id : followers_.at(service)) {
+  for (const StreamId id : subscribers_.at(service)) {
     streams_.at(id).of(Type::assignment).unsent.insert(service);
     due_.insert(id);
   }
@@ -95,7 +95,7 @@ void Ads::send_again(const std::string& service) {
 
 void Ads::on_lookup(Instant now, const std::string& host, const Result<std::string>& ip) {
   for (const std::string& service : assignments_.on_lookup(now, host, ip)) send_again(service);
-  for (std::string& line : assignments_.take_notes()) note(std::move(line));
+  for (std::string& line : assignments_.take_warnings()) warn(std::move(line));
 }
 
 void Ads::on_timer(Instant now) {
@@ -118,8 +118,7 @@ void Ads::on_timer(Instant now) {
     }
     const bool waits = !stream.has_asked || stream.unread_bytes > 0;
     const bool blocks = !waiting_.empty() && stream.unread_bytes > kSmallResponseBytes;
-    if (waits && now >= stream.waits_since + limits_.patience / (blocks ? 3 : 1))
-      late.push_back(id);
+    if (waits && now >= stream.waits_since + limits_.timeout / (blocks ? 3 : 1)) late.push_back(id);
   }
   for (const StreamId id : late) {
     end(id, {Errc::timed_out,
@@ -176,7 +175,7 @@ Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryReque
   if (!type) {
     // The stream goes on: it carries the client's other types, too.
     if (!std::exchange(stream.has_asked_unknown, true)) {
-      note(stream, "asks for a type that the bridge does not serve: " + request.type_url());
+      warn(stream, "asks for a type that the bridge does not serve: " + request.type_url());
     }
     return {};
   }
@@ -184,8 +183,8 @@ Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryReque
   if (request.has_error_detail()) {
     ++counts_.rejections.at(static_cast<std::size_t>(*type));
     const std::string why = "has rejected its " + std::string(name_of(*type)) +
-                            "s: " + request.error_detail().message().substr(0, kNoteBytesMax);
-    if (std::exchange(subscription.rejection, why) != why) note(stream, why);
+                            "s: " + request.error_detail().message().substr(0, kWarningBytesMax);
+    if (std::exchange(subscription.rejection, why) != why) warn(stream, why);
   } else if (nonce == subscription.nonce) {
     subscription.rejection.clear();
   }
@@ -225,7 +224,7 @@ void Ads::subscribe(StreamId id, Stream& stream, Type type, std::vector<std::str
     subscription.unsent.erase(name);
     if (type != Type::assignment) continue;
     stream.held.erase(name);
-    unfollow(id, name);
+    unsubscribe(id, name);
   }
   Subscription& assignments = stream.of(Type::assignment);
   for (const std::string& name : subscription.names) {
@@ -237,18 +236,18 @@ void Ads::subscribe(StreamId id, Stream& stream, Type type, std::vector<std::str
     }
     if (type == Type::cluster && assignments.names.contains(name)) assignments.unsent.insert(name);
     if (type != Type::assignment) continue;
-    followers_[name].insert(id);
+    subscribers_[name].insert(id);
     assignments_.show(name, view_->service(name));
   }
   if (type == Type::cluster && is_widened) assignments.unsent = assignments.names;
 }
 
-void Ads::unfollow(StreamId id, const std::string& service) {
-  std::set<StreamId>& followers = followers_.at(service);
-  followers.erase(id);
-  if (!followers.empty()) return;
+void Ads::unsubscribe(StreamId id, const std::string& service) {
+  std::set<StreamId>& subscribers = subscribers_.at(service);
+  subscribers.erase(id);
+  if (!subscribers.empty()) return;
   assignments_.forget(service);
-  followers_.erase(service);
+  subscribers_.erase(service);
 }
 
 std::set<StreamId> Ads::take_due() {
@@ -333,7 +332,7 @@ std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
   return body;
 }
 
-bool Ads::holds_back(const Stream& stream, Type type, const std::string& name) const {
+bool Ads::is_withheld(const Stream& stream, Type type, const std::string& name) const {
   if (type == Type::route) return name == kHostRoutes && clusters_.size() < stream.earlier_clusters;
   return assignments_.is_pending(name) ||
          (assignments_.endpoints(name)->empty() && stream.earlier_assignments.contains(name));
@@ -350,7 +349,7 @@ std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
   Body body;
   auto name = subscription.unsent.begin();
   while (name != subscription.unsent.end() && body.resources.size() < kResponseBytesEnough) {
-    if (holds_back(stream, type, *name)) {
+    if (is_withheld(stream, type, *name)) {
       ++name;
       continue;
     }
@@ -390,7 +389,7 @@ void Ads::on_written(StreamId id) {
 void Ads::count_memory(Stream& stream) {
   std::size_t bytes = 0;
   const auto add = [&bytes](const auto& names) {
-    // A name is also in `unsent`, in followers_ and in assignments_.
+    // A name is also in `unsent`, in subscribers_ and in assignments_.
     for (const std::string& name : names) bytes += kBytesOfName + 4 * name.size();
   };
   for (const Subscription& subscription : stream.subscriptions) {
@@ -414,7 +413,7 @@ void Ads::close(StreamId id) {
   const auto found = streams_.find(id);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
-  for (const std::string& name : stream.of(Type::assignment).names) unfollow(id, name);
+  for (const std::string& name : stream.of(Type::assignment).names) unsubscribe(id, name);
   memory_bytes_ -= stream.memory_bytes;
   unread_bytes_ -= stream.unread_bytes;
   due_.erase(id);
@@ -423,23 +422,23 @@ void Ads::close(StreamId id) {
 
 void Ads::end(StreamId id, Error why) {
   if (!streams_.contains(id)) return;
-  note(streams_.at(id), "is ended: " + why.message);
+  warn(streams_.at(id), "is ended: " + why.message);
   close(id);
   ++counts_.ended;
   ended_.emplace_back(id, std::move(why));
 }
 
-void Ads::note(const Stream& stream, std::string_view what) {
+void Ads::warn(const Stream& stream, std::string_view what) {
   const std::string node = stream.node.empty() ? "" : "\"" + stream.node + "\" ";
-  note("the client " + node + "at " + stream.peer + " " + std::string(what));
+  warn("the client " + node + "at " + stream.peer + " " + std::string(what));
 }
 
 // A client's text must neither begin a line of the log nor steer a terminal.
-void Ads::note(std::string line) {
-  if (notes_.size() >= kNotesMax) return;
-  line = as_utf8(line.substr(0, kNoteBytesMax));
+void Ads::warn(std::string line) {
+  if (warnings_.size() >= kWarningsMax) return;
+  line = as_utf8(line.substr(0, kWarningBytesMax));
   std::ranges::replace_if(line, is_ascii_control, ' ');
-  notes_.push_back(std::move(line));
+  warnings_.push_back(std::move(line));
 }
 
 AdsCounts Ads::counts() const {

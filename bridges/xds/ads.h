@@ -38,7 +38,7 @@ struct AdsLimits {
   std::size_t unread_bytes = std::size_t{256} << 20;
   // For a stream's first request, and for the client to take a response. While others wait for
   // their turn, a client has only a third of it to take a large response.
-  Duration patience = std::chrono::seconds(30);
+  Duration timeout = std::chrono::seconds(30);
 };
 
 struct AdsCounts {
@@ -84,7 +84,8 @@ class Ads {
   std::vector<Lookup> take_lookups(Instant now) { return assignments_.take_lookups(now); }
   void on_lookup(Instant now, const std::string& host, const Result<std::string>& ip);
 
-  // `peer` names the client in notes. The functions below ignore a stream that is closed or ended.
+  // `peer` names the client in warnings. The functions below ignore a stream that is closed or
+  // ended.
   void open(Instant now, StreamId id, std::string peer);
   void on_request(StreamId id, std::string_view bytes);
   // The response to send now, if there is one; none follows before on_written().
@@ -102,7 +103,7 @@ class Ads {
   // The streams that have to be ended. Errors: invalid_argument, resource_exhausted, timed_out.
   std::vector<std::pair<StreamId, Error>> take_ended() { return std::exchange(ended_, {}); }
   // For the operator: one line each, and at most a hundred between two calls.
-  std::vector<std::string> take_notes() { return std::exchange(notes_, {}); }
+  std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
   AdsCounts counts() const;
 
  private:
@@ -117,7 +118,7 @@ class Ads {
     bool is_due = false;
     Names unsent{};  // of assignments and routes, whose responses have only what has changed
     std::string nonce{};
-    std::string rejection{};  // the last one that was noted
+    std::string rejection{};  // the last one that was logged
   };
   struct Stream {
     std::string peer{};
@@ -149,7 +150,7 @@ class Ads {
 
   Result<void> handle(StreamId id, Stream& stream, const wire::DiscoveryRequest& request);
   void subscribe(StreamId id, Stream& stream, Type type, std::vector<std::string> names);
-  void unfollow(StreamId id, const std::string& service);
+  void unsubscribe(StreamId id, const std::string& service);
   void send_again(const std::string& service);
   bool may_send(const Stream& stream, std::size_t bytes) const;
   void count_memory(Stream& stream);
@@ -157,16 +158,16 @@ class Ads {
   std::optional<Body> whole_body(Stream& stream, Type type);
   std::optional<Body> partial_body(Stream& stream, Type type);
   const Encoded* assignment_with_leaving(const Stream& stream, const std::string& service);
-  bool holds_back(const Stream& stream, Type type, const std::string& name) const;
-  void note(const Stream& stream, std::string_view what);
-  void note(std::string line);
+  bool is_withheld(const Stream& stream, Type type, const std::string& name) const;
+  void warn(const Stream& stream, std::string_view what);
+  void warn(std::string line);
 
   AdsLimits limits_;
   std::shared_ptr<const DirectoryView> view_;
   std::optional<Instant> starting_until_;
   Assignments assignments_;
   std::unordered_map<StreamId, Stream> streams_;
-  std::unordered_map<std::string, std::set<StreamId>> followers_;  // of each assignment
+  std::unordered_map<std::string, std::set<StreamId>> subscribers_;  // of each assignment
   Clusters clusters_;
   std::size_t memory_bytes_ = 0;  // of all subscriptions
   std::size_t unread_bytes_ = 0;
@@ -175,7 +176,7 @@ class Ads {
 
   std::set<StreamId> due_;
   std::vector<std::pair<StreamId, Error>> ended_;
-  std::vector<std::string> notes_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace conclave::xds

@@ -164,7 +164,7 @@ std::vector<std::string> Assignments::on_lookup(Instant now, const std::string& 
   if (!ip && ip.error().code != Errc::not_found && known.ip) return {};
   const std::string found = ip ? *ip : "";
   if (std::exchange(known.ip, found) == found) return {};
-  if (!ip) notes_.push_back("instances at " + host + " are left out: " + ip.error().message);
+  if (!ip) warnings_.push_back("instances at " + host + " are left out: " + ip.error().message);
   std::vector<std::string> changed(known.services.begin(), known.services.end());
   std::erase_if(changed,
                 [this](const std::string& name) { return !rebuild(name, services_.at(name)); });

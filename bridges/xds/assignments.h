@@ -58,7 +58,7 @@ class Assignments {
   std::vector<std::string> on_lookup(Instant now, const std::string& host,
                                      const Result<std::string>& ip);
   // For the operator.
-  std::vector<std::string> take_notes() { return std::exchange(notes_, {}); }
+  std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
  private:
   struct Service {
@@ -83,7 +83,7 @@ class Assignments {
   std::map<std::string, Host> hosts_;  // each is in new_hosts_, in due_, or being looked up
   std::vector<std::string> new_hosts_;
   std::set<std::pair<Instant, std::string>> due_;
-  std::vector<std::string> notes_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace conclave::xds

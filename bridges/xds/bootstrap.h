@@ -13,7 +13,7 @@ struct BootstrapOptions {
   std::string node{};
   std::string zone{};  // empty: none
   bool has_tls = false;
-  // Paths on the client's machine. Without `ca_file` it trusts the system's authorities.
+  // Paths on the client's host. Without `ca_file` it trusts the system's authorities.
   std::string ca_file{};
   std::string certificate_file{};
   std::string key_file{};

@@ -39,8 +39,9 @@ bool Clusters::show(const std::string& service, const ServiceView& view) {
     const bool has_changed = std::exchange(cluster.is_http2, is_http2) != is_http2 || is_new;
     const bool was_mixed = std::exchange(cluster.is_mixed, is_mixed);
     if (is_mixed && (has_changed || !was_mixed)) {
-      notes_.push_back("the instances of " + service + " differ in --meta protocol; Envoy speaks " +
-                       (is_http2 ? "HTTP/2" : "HTTP/1.1") + " to all of them");
+      warnings_.push_back("the instances of " + service +
+                          " differ in --meta protocol; Envoy speaks " +
+                          (is_http2 ? "HTTP/2" : "HTTP/1.1") + " to all of them");
     }
     if (!has_changed) return false;
     cluster.encoded = Encoded::of(encode_envoy_cluster(service, is_http2));

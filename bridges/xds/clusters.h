@@ -31,7 +31,7 @@ class Clusters {
   const Encoded& all();
   const Encoded& host_routes();
   // For the operator.
-  std::vector<std::string> take_notes() { return std::exchange(notes_, {}); }
+  std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
  private:
   struct Cluster {
@@ -43,7 +43,7 @@ class Clusters {
   std::map<std::string, Cluster> clusters_;
   std::optional<Encoded> all_;
   std::optional<Encoded> host_routes_;
-  std::vector<std::string> notes_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace conclave::xds

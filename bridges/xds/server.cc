@@ -226,9 +226,9 @@ class XdsServer {
     carry_out();
   }
 
-  std::vector<std::string> take_notes() {
+  std::vector<std::string> take_warnings() {
     const std::lock_guard lock(mutex_);
-    return ads_ ? ads_->take_notes() : std::vector<std::string>();
+    return ads_ ? ads_->take_warnings() : std::vector<std::string>();
   }
 
   AdsCounts counts() const {
@@ -241,7 +241,7 @@ class XdsServer {
   Ads& ads() { return ads_.value(); }
 
   void run() {
-    for (Instant timer = BootClock::now(), look = timer;;) {
+    for (Instant timer = BootClock::now(), check_at = timer;;) {
       void* tag = nullptr;
       bool ok = false;
       const Duration wait = lookups_.is_busy() ? kLookupPollInterval : kUnfinishedInterval;
@@ -258,16 +258,16 @@ class XdsServer {
         ads().on_timer(now);
         timer = now + kTimerInterval;
       }
-      if (now >= look) {
+      if (now >= check_at) {
         end_unfinished(now);
-        look = now + kUnfinishedInterval;
+        check_at = now + kUnfinishedInterval;
       }
       carry_out();
     }
   }
 
   void end_unfinished(Instant now) {
-    for (const StreamId id : unfinished_.look(now)) {
+    for (const StreamId id : unfinished_.check(now)) {
       ads().end(id, {Errc::resource_exhausted,
                      "the unfinished requests of its connection take too much memory; one may "
                      "have 4 MiB at most"});
@@ -422,10 +422,10 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   if (Result<void> started = server.start(view); !started) return started;
   source.set_ready();
   // On a thread of its own, so that a full stderr holds up no client.
-  const std::jthread notes([&](const std::stop_token& end) {
+  const std::jthread logger([&](const std::stop_token& end) {
     for (bool goes_on = true; goes_on;) {
       goes_on = sleep_for(std::chrono::milliseconds(250), end);
-      for (const std::string& line : server.take_notes()) options.log.warn(line);
+      for (const std::string& line : server.take_warnings()) options.log.warn(line);
     }
   });
   options.log.inform("serves xDS on " + server.url().address());

@@ -6,7 +6,7 @@ namespace conclave::xds {
 namespace {
 
 // Each costs a system call.
-constexpr std::size_t kConnectionsOfLook = 500;
+constexpr std::size_t kConnectionsPerCheck = 500;
 // What HTTP/2 and TLS add to each request, to each of its bytes, and to a connection at rest.
 constexpr std::uint64_t kFramingBytesOfRequest = 256;
 constexpr std::uint64_t kRequestBytesPerFramingByte = 32;
@@ -16,7 +16,7 @@ constexpr Duration kTimePerFramingByte = std::chrono::milliseconds(4);
 
 void UnfinishedRequests::open(Instant now, const std::string& peer, std::uint64_t stream) {
   const auto [at, is_new] = connections_.try_emplace(peer);
-  if (is_new) at->second = {.looked_at = now, .received_bytes = received_(peer).value_or(0)};
+  if (is_new) at->second = {.checked_at = now, .received_bytes = received_(peer).value_or(0)};
   at->second.streams.insert(stream);
 }
 
@@ -40,21 +40,21 @@ void UnfinishedRequests::estimate(Instant now, const std::string& peer, Connecti
   const std::uint64_t total = std::max(received_(peer).value_or(0), connection.received_bytes);
   const std::uint64_t come =
       connection.unfinished_bytes + total - std::exchange(connection.received_bytes, total);
-  const Duration passed = now - std::exchange(connection.looked_at, now);
+  const Duration passed = now - std::exchange(connection.checked_at, now);
   const std::uint64_t explained = std::exchange(connection.explained_bytes, 0) +
                                   static_cast<std::uint64_t>(passed / kTimePerFramingByte);
   unfinished_bytes_ -= std::exchange(connection.unfinished_bytes, come - std::min(come, explained));
   unfinished_bytes_ += connection.unfinished_bytes;
 }
 
-std::vector<std::uint64_t> UnfinishedRequests::look(Instant now) {
+std::vector<std::uint64_t> UnfinishedRequests::check(Instant now) {
   std::vector<std::uint64_t> streams;
   const auto end = [&](Connection& connection) {
     streams.insert(streams.end(), connection.streams.begin(), connection.streams.end());
     unfinished_bytes_ -= std::exchange(connection.unfinished_bytes, 0);
   };
   auto next = connections_.upper_bound(last_peer_);
-  for (std::size_t left = std::min(connections_.size(), kConnectionsOfLook); left > 0; --left) {
+  for (std::size_t left = std::min(connections_.size(), kConnectionsPerCheck); left > 0; --left) {
     if (next == connections_.end()) next = connections_.begin();
     auto& [peer, connection] = *next++;
     estimate(now, peer, connection);

@@ -41,12 +41,12 @@ class UnfinishedRequests {
   void close(const std::string& peer, std::uint64_t stream);
 
   // Looks at the next few hundred connections, and returns the streams that have to be ended.
-  std::vector<std::uint64_t> look(Instant now);
+  std::vector<std::uint64_t> check(Instant now);
 
  private:
   struct Connection {
     std::set<std::uint64_t> streams{};
-    Instant looked_at{};
+    Instant checked_at{};
     std::uint64_t received_bytes = 0;   // at that time
     std::uint64_t explained_bytes = 0;  // since then
     std::uint64_t unfinished_bytes = 0;

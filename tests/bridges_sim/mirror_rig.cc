@@ -155,19 +155,19 @@ class WatchedDirectory final : public mirror::MirrorTarget {
   Result<mirror::CopiedKeys> list(const mirror::Progress& progress) override {
     return target_->list(progress);
   }
-  Result<mirror::Written> write(std::span<const mirror::Change> changes,
-                                const mirror::MirrorState& state) override {
+  Result<mirror::WriteResult> write(std::span<const mirror::Change> changes,
+                                    const mirror::MirrorState& state) override {
     rig_.pause(20ms);
     if (rig_.target.is_full()) return errno_error("cannot write", ENOSPC);
     const Texts before = rig_.copy();
-    Result<mirror::Written> written = target_->write(changes, state);
+    Result<mirror::WriteResult> written = target_->write(changes, state);
     if (rig_.on_write) rig_.on_write(before, rig_.copy());
     return written;
   }
   Result<void> check(bool counts) override { return target_->check(counts); }
   std::size_t changes_max() const override { return 3; }
-  void settle(const std::string& name, const mirror::CopiedKey& copied) override {
-    target_->settle(name, copied);
+  void set_author(const std::string& name, const mirror::CopiedKey& copied) override {
+    target_->set_author(name, copied);
   }
 
  private:
@@ -230,11 +230,11 @@ Result<void> MirrorRig::run(Duration time, bool once, bool replaces) {
   RigLink to(*this, target);
   const mirror::Options options{
       .prefix = "p/", .dest_prefix = "p/", .once = once, .replaces = replaces};
-  mirror::Peer peer(from, *this, "the source", options.prefix, options);
+  mirror::Cluster cluster(from, *this, "the source", options.prefix, options);
   const auto destination = directory.empty()
-                               ? make_cluster_target(to, peer, options, below(1ULL << 62) + 1)
+                               ? make_cluster_target(to, cluster, options, below(1ULL << 62) + 1)
                                : std::make_unique<WatchedDirectory>(*this, replaces);
-  Result<void> ended = mirror::Copier(peer, *destination, options).run();
+  Result<void> ended = mirror::Copier(cluster, *destination, options).run();
   if (!ended && ended.error().code == Errc::cancelled) return {};
   if (!ended) warn("Error: " + ended.error().message);
   return ended;

@@ -85,7 +85,7 @@ Result<void> run_job(const JobOptions& options, Client& source,
   const Options& copy = options.copy;
   RealProcess process(stop, tell, options.quiet);
   ClientLink source_link(source, stop);
-  Peer from(source_link, process, "the source", copy.prefix, copy);
+  Cluster from(source_link, process, "the source", copy.prefix, copy);
   if (!options.destination) {
     return Copier(from, *make_directory_target(process, options.to, copy.replaces), copy).run();
   }

@@ -7,7 +7,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/client/client.h"
-#include "conclave/mirror/peer.h"
+#include "conclave/mirror/cluster.h"
 
 namespace conclave::mirror {
 

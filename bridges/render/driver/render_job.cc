@@ -93,7 +93,7 @@ class HostLookup final : public Resolver {
   // counts as having no address. But until any lookup has been answered, the name servers count as
   // unreachable, and the result is empty.
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override {
-    for (const HostLookups::Answer& late : lookups_.take_answers()) note(late);
+    for (const HostLookups::Answer& late : lookups_.take_answers()) remember(late);
     std::erase_if(entries_, [&hosts](const auto& entry) {
       return !entry.second.is_asked && !hosts.contains(entry.first);
     });
@@ -110,7 +110,7 @@ class HostLookup final : public Resolver {
       const auto answers = lookups_.await_answers(now + kLookupTimeout, stop_);
       if (answers.empty()) break;
       for (const HostLookups::Answer& answer : answers) {
-        note(answer);
+        remember(answer);
         awaited.erase(answer.host);
       }
     }
@@ -128,7 +128,7 @@ class HostLookup final : public Resolver {
     Instant expires_at = Instant::min();
   };
 
-  void note(const HostLookups::Answer& answer) {
+  void remember(const HostLookups::Answer& answer) {
     Entry& entry = entries_[answer.host];
     entry.is_asked = false;
     entry.expires_at = answer.at + kAnswerAge;

@@ -77,7 +77,7 @@ bool is_private_folder(const fs::path& path) {
 
 // The same folder for each run, so that the next one finds the record. The inode tells apart the
 // files that containers with a common /tmp have at one path.
-Result<fs::path> spare_folder_for(const fs::path& mount_point) {
+Result<fs::path> temp_folder_for(const fs::path& mount_point) {
   struct stat file {};
   if (::stat(mount_point.c_str(), &file) != 0) return cannot_write(mount_point);
   std::error_code unknown;
@@ -134,11 +134,11 @@ class RenderedFile final : public OutputFile {
     if (!place) return place.error();
     place_ = *place;
     if (place_.in_place) return written_;
-    // Old files in /tmp are cleared away on many machines.
-    if (!spare_.empty() && !is_private_folder(spare_)) {
-      const Result<fs::path> folder = spare_folder_for(place_.path);
+    // Old files in /tmp are cleared away on many hosts.
+    if (!temp_folder_.empty() && !is_private_folder(temp_folder_)) {
+      const Result<fs::path> folder = temp_folder_for(place_.path);
       if (!folder) return folder.error();
-      spare_ = *folder;
+      temp_folder_ = *folder;
     }
     Result<std::string> text = read_file(place_.path);
     if (text) return std::optional(std::move(*text));
@@ -148,21 +148,21 @@ class RenderedFile final : public OutputFile {
 
   std::string read_record() override {
     if (place_.in_place) return record_;
-    const Result<std::string> text = read_file(beside(kRecordEnding));
+    const Result<std::string> text = read_file(sidecar_path(kRecordEnding));
     return text ? *text : "";
   }
 
   Result<void> write_record(const std::string& text) override {
     record_ = text;
-    return place_.in_place ? Result<void>() : put_beside(beside(kRecordEnding), text);
+    return place_.in_place ? Result<void>() : write_sidecar(sidecar_path(kRecordEnding), text);
   }
 
   Result<std::string> save(const std::string& text) override {
     for (int number = 1;; ++number) {
-      const fs::path copy = beside(".saved-" + std::to_string(number));
+      const fs::path copy = sidecar_path(".saved-" + std::to_string(number));
       std::error_code unknown;
       if (!fs::exists(fs::symlink_status(copy, unknown))) {
-        if (Result<void> good = put_beside(copy, text); !good) return good.error();
+        if (Result<void> good = write_sidecar(copy, text); !good) return good.error();
         return copy.string();
       }
       if (const auto there = read_file(copy); there && *there == text) return copy.string();
@@ -171,25 +171,27 @@ class RenderedFile final : public OutputFile {
 
   std::optional<std::string> read_fallback() override {
     if (place_.in_place) return std::nullopt;
-    Result<std::string> text = read_file(beside(kFallbackEnding));
+    Result<std::string> text = read_file(sidecar_path(kFallbackEnding));
     return text ? std::optional(*std::move(text)) : std::nullopt;
   }
 
   Result<void> write_fallback(const std::string& text) override {
-    return installed_checks_.empty() ? Result<void>() : put_beside(beside(kFallbackEnding), text);
+    return installed_checks_.empty() ? Result<void>()
+                                     : write_sidecar(sidecar_path(kFallbackEnding), text);
   }
 
   void remove_fallback() override {
     std::error_code ignored;
-    if (!place_.in_place) fs::remove(beside(kFallbackEnding), ignored);
+    if (!place_.in_place) fs::remove(sidecar_path(kFallbackEnding), ignored);
   }
 
   Result<void> prepare(const std::string& text, bool checks) override {
     prepared_ = text;
     if (place_.in_place) return {};
-    fresh_ = successor_path(spare_.empty() ? place_.path : spare_ / place_.path.filename());
-    Result<void> good = write_alike(fresh_, text);
-    if (good && checks) good = run(checks_, "--check", fresh_, Errc::refused);
+    prepared_path_ =
+        successor_path(temp_folder_.empty() ? place_.path : temp_folder_ / place_.path.filename());
+    Result<void> good = write_with_permissions(prepared_path_, text);
+    if (good && checks) good = run(checks_, "--check", prepared_path_, Errc::refused);
     if (!good) discard();
     return good;
   }
@@ -199,8 +201,8 @@ class RenderedFile final : public OutputFile {
     if (place_.in_place) {
       good = write_in_place(path_, prepared_, stop_);
       if (good) written_ = prepared_;
-    } else if (std::rename(fresh_.c_str(), place_.path.c_str()) != 0) {
-      const bool is_mounted = errno == EBUSY || !spare_.empty();
+    } else if (std::rename(prepared_path_.c_str(), place_.path.c_str()) != 0) {
+      const bool is_mounted = errno == EBUSY || !temp_folder_.empty();
       good = is_mounted ? overwrite(place_.path, prepared_) : cannot_write(place_.path);
     }
     discard();
@@ -209,7 +211,7 @@ class RenderedFile final : public OutputFile {
 
   void discard() override {
     std::error_code ignored;
-    if (!fresh_.empty()) fs::remove(std::exchange(fresh_, {}), ignored);
+    if (!prepared_path_.empty()) fs::remove(std::exchange(prepared_path_, {}), ignored);
     prepared_ = std::string();
   }
 
@@ -224,10 +226,10 @@ class RenderedFile final : public OutputFile {
 
   Result<void> exec() override { return run(exec_, "--exec", path_, Errc::timed_out); }
 
-  // An empty file: it fits on a full disk, and is not synced, since no request outlasts the machine.
+  // An empty file: it fits on a full disk, and is not synced, since no request outlasts a reboot.
   void mark_reload(bool is_open) override {
     if (place_.in_place || exec_.empty()) return;
-    const fs::path mark = beside(kReloadEnding);
+    const fs::path mark = sidecar_path(kReloadEnding);
     if (is_open) {
       const UniqueFd made(::open(mark.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
     } else {
@@ -237,7 +239,7 @@ class RenderedFile final : public OutputFile {
 
   bool has_reload_mark() override {
     std::error_code unknown;
-    return !place_.in_place && !exec_.empty() && fs::exists(beside(kReloadEnding), unknown);
+    return !place_.in_place && !exec_.empty() && fs::exists(sidecar_path(kReloadEnding), unknown);
   }
 
  private:
@@ -245,20 +247,20 @@ class RenderedFile final : public OutputFile {
     if (!place_.in_place && !is_mount_point(place_.path)) return check_replaceable(place_.path);
     if (::access(place_.path.c_str(), W_OK) != 0) return cannot_write(path_);
     if (place_.in_place || check_replaceable(place_.path)) return {};
-    const Result<fs::path> folder = spare_folder_for(place_.path);
+    const Result<fs::path> folder = temp_folder_for(place_.path);
     if (!folder) return folder.error();
-    spare_ = *folder;
+    temp_folder_ = *folder;
     return {};
   }
 
   // The file's hidden neighbour with this ending.
-  fs::path beside(const std::string& ending) const {
-    return (spare_.empty() ? place_.path.parent_path() : spare_) /
+  fs::path sidecar_path(const std::string& ending) const {
+    return (temp_folder_.empty() ? place_.path.parent_path() : temp_folder_) /
            ("." + place_.path.filename().string() + ending);
   }
 
   // Writes a file that only those can read who can read the rendered one.
-  Result<void> write_alike(const fs::path& path, const std::string& text) const {
+  Result<void> write_with_permissions(const fs::path& path, const std::string& text) const {
     if (std::error_code unknown; access_.is_given() && !fs::exists(place_.path, unknown)) {
       return access_.create(path, text);
     }
@@ -269,9 +271,9 @@ class RenderedFile final : public OutputFile {
     return own.valid() ? write_synced(path, text) : written;
   }
 
-  Result<void> put_beside(const fs::path& path, const std::string& text) const {
+  Result<void> write_sidecar(const fs::path& path, const std::string& text) const {
     const fs::path part = successor_path(path.parent_path() / "part");
-    Result<void> good = write_alike(part, text);
+    Result<void> good = write_with_permissions(part, text);
     if (good) good = rename_over(part, path);
     std::error_code ignored;
     if (!good) fs::remove(part, ignored);
@@ -302,10 +304,10 @@ class RenderedFile final : public OutputFile {
   const FileAccess access_;
   const std::chrono::milliseconds timeout_;  // of each shell line; 0: none
   const std::stop_token stop_;
-  FilePlace place_{};       // as of the last read()
-  fs::path spare_{};        // the temporary folder, if there is one
-  fs::path fresh_{};        // the prepared file
-  std::string prepared_{};  // its text
+  FilePlace place_{};         // as of the last read()
+  fs::path temp_folder_{};    // the temporary folder, if there is one
+  fs::path prepared_path_{};  // the prepared file
+  std::string prepared_{};    // its text
   std::vector<GuardedCommand> checks_{};
   std::vector<GuardedCommand> installed_checks_{};
   std::vector<GuardedCommand> exec_{};

@@ -56,15 +56,15 @@ Result<void> Source::read_keys(const std::stop_token& stop) {
 }
 
 template <class Wait>
-std::pair<std::optional<Error>, bool> Source::until_news(const std::stop_token& stop,
-                                                         const Wait& wait) {
+std::pair<std::optional<Error>, bool> Source::wait_for_update(const std::stop_token& stop,
+                                                              const Wait& wait) {
   std::unique_lock lock(mutex_);
-  std::stop_source news = news_;
+  std::stop_source updated = updated_;
   lock.unlock();
-  const std::stop_callback stopped(stop, [&news] { news.request_stop(); });
-  wait(news.get_token());
+  const std::stop_callback stopped(stop, [&updated] { updated.request_stop(); });
+  wait(updated.get_token());
   lock.lock();
-  news_ = {};
+  updated_ = {};
   return {keys_.problem, keys_.has_changes()};
 }
 
@@ -72,19 +72,19 @@ Result<void> Source::follow_keys(const std::stop_token& stop) {
   const auto collect = [this](machine::FollowUpdate update) {
     const std::lock_guard lock(mutex_);
     keys_.collect(std::move(update));
-    news_.request_stop();
+    updated_.request_stop();
   };
   follower_.emplace(client_, machine::FollowOptions::of_prefix(keys_.prefix), collect).start();
-  for (bool is_told = false; !stop.stop_requested();) {
-    const auto [problem, has_keys] =
-        until_news(stop, [](const std::stop_token& news) { sleep_for(Duration::max(), news); });
+  for (bool is_reported = false; !stop.stop_requested();) {
+    const auto [problem, has_keys] = wait_for_update(
+        stop, [](const std::stop_token& updated) { sleep_for(Duration::max(), updated); });
     if (has_keys) {
       apply_changes();
       return {};
     }
     if (!problem) continue;
     if (!machine::is_transient(problem->code)) return *problem;
-    if (!std::exchange(is_told, true)) tell_("waiting for the store: " + problem->message);
+    if (!std::exchange(is_reported, true)) tell_("waiting for the store: " + problem->message);
   }
   return Error{Errc::cancelled, "interrupted"};
 }
@@ -130,8 +130,8 @@ bool Source::wait_for_services(const std::stop_token& stop, Instant deadline) {
 void Source::wait(const std::stop_token& stop, Instant deadline) {
   for (bool has_changed = false;
        !has_changed && !stop.stop_requested() && BootClock::now() < deadline;) {
-    const auto [problem, has_keys] = until_news(stop, [&](const std::stop_token& news) {
-      has_changed = wait_for_services(news, deadline);
+    const auto [problem, has_keys] = wait_for_update(stop, [&](const std::stop_token& updated) {
+      has_changed = wait_for_services(updated, deadline);
     });
     if (std::exchange(has_reported_problem_, problem.has_value()) != problem.has_value()) {
       tell_(problem ? "the keys cannot be read, and may be out of date: " + problem->message

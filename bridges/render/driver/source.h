@@ -49,10 +49,11 @@ class Source {
   Result<void> read_keys(const std::stop_token& stop);
   Result<void> follow_keys(const std::stop_token& stop);
   void apply_changes();
-  // Blocks until the follower has news, or until `wait` returns by itself. Returns the follower's
-  // problem, and whether it has keys.
+  // Blocks until the follower has an update, or until `wait` returns by itself. Returns the
+  // follower's problem, and whether it has keys.
   template <class Wait>
-  std::pair<std::optional<Error>, bool> until_news(const std::stop_token& stop, const Wait& wait);
+  std::pair<std::optional<Error>, bool> wait_for_update(const std::stop_token& stop,
+                                                        const Wait& wait);
   // Returns whether a service that is shown has changed.
   bool wait_for_services(const std::stop_token& stop, Instant deadline);
 
@@ -68,7 +69,7 @@ class Source {
   std::mutex mutex_;
   // Under mutex_, except for reading its values, which only this object's own thread changes.
   FollowedKeys keys_{options_.prefix.value_or("")};
-  std::stop_source news_;  // under mutex_; stopped when the follower reports something
+  std::stop_source updated_;  // under mutex_; stopped when the follower reports something
   std::optional<machine::AsyncFollower> follower_;  // last, since it uses the members above
 };
 

@@ -52,7 +52,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
     if (state) copy_ = target_->list([](auto, auto) {}).value();
     return state;
   }
-  Written try_to_take(const std::map<std::string, std::optional<std::string>>& values) {
+  WriteResult try_to_take(const std::map<std::string, std::optional<std::string>>& values) {
     std::vector<Change> changes;
     for (const auto& [name, value] : values) {
       const auto copied = copy_.extract(name);
@@ -68,7 +68,7 @@ class DirectoryTargetTest : public ::testing::Test, public Process {
     return target_->write(changes, state).value();
   }
   void take(const std::map<std::string, std::optional<std::string>>& values) {
-    ASSERT_EQ(try_to_take(values).outcome, Written::Outcome::done);
+    ASSERT_EQ(try_to_take(values).outcome, WriteResult::Outcome::done);
   }
 
   std::string warned_;
@@ -165,9 +165,9 @@ TEST_F(DirectoryTargetTest, WhatOthersPutInTheWayIsFoundBeforeAnyChange) {
   for (const char* name : {"edited", "file", "above", "folder/b"})
     std::ofstream(root_ / name) << "x";
   fs::create_directory_symlink(directory_.path(), root_ / "link");
-  const Written written = try_to_take(
+  const WriteResult written = try_to_take(
       {{"edited", "2"}, {"file", "2"}, {"above/a", "2"}, {"link/a", "2"}, {"free", "2"}});
-  EXPECT_EQ(written.outcome, Written::Outcome::unexpected);
+  EXPECT_EQ(written.outcome, WriteResult::Outcome::unexpected);
   EXPECT_EQ(written.found.size(), 4U);
   EXPECT_FALSE(fs::exists(root_ / "free"));
   take({{"folder/a", std::nullopt}});

@@ -49,7 +49,7 @@ TEST(MirrorRules, TellsTheCopiedHistoryFromOthers) {
   const CopiedKey own{.digest = digest_of("1"), .author = Author::mirror};
   const auto judge = [&](const Snapshot& now, const Snapshot* past) -> std::optional<History> {
     const auto history =
-        judge_history(MirrorState::decode(state.encode()), now, past, {{"a", own}, {"b", own}});
+        classify_history(MirrorState::decode(state.encode()), now, past, {{"a", own}, {"b", own}});
     if (!history) return std::nullopt;
     return *history;
   };
@@ -84,8 +84,8 @@ TEST(MirrorRules, FindsOutWhoHasWritten) {
   const CopiedKey one{.digest = digest_of("1")};
   const CopiedKey two{.digest = digest_of("2")};
   MirrorState state;
-  state.own_sum = share_of("a", one) + share_of("b", one);
-  state.others = {digest_of("x")};
+  state.own_sum = summand_of("a", one) + summand_of("b", one);
+  state.foreign = {digest_of("x")};
   const auto own_of = [&](CopiedKeys copy, const Snapshot* past,
                           const CopiedKeys& remembered = {}) {
     attribute(copy, state, {}, past, remembered);
@@ -103,8 +103,8 @@ TEST(MirrorRules, FindsOutWhoHasWritten) {
 }
 
 TEST(MirrorRules, NoncesTravelAlongMirrorsThatFollow) {
-  const std::vector<MirrorState> upstream_states{{.writer = "a-1", .follows = true, .via = {1, 2}},
-                                                 {.writer = "b-1", .via = {3}}};
+  const std::vector<MirrorState> upstream_states{
+      {.writer = "a-1", .follows = true, .upstream = {1, 2}}, {.writer = "b-1", .upstream = {3}}};
   EXPECT_EQ(upstream_of(upstream_states), (std::set<std::uint64_t>{1, 2, 0xa}));
 }
 

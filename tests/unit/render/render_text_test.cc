@@ -236,7 +236,7 @@ TEST(RenderText, ValuesOfSetAndKeysMayBeAbsent) {
   EXPECT_TRUE(parsed.warnings({{"extra", ""}}).empty());
   // To forget --prefix must not empty a file that has keys.
   EXPECT_FALSE(check_lists(made, "old", {.lists = {{"key that begins with \"a/\"", true}}}));
-  EXPECT_FALSE(check_values(made, "old", {.had = {"b"}}));
+  EXPECT_FALSE(check_values(made, "old", {.present_keys = {"b"}}));
 }
 
 RenderInput one_service(const std::vector<Instance>& instances) {
@@ -335,7 +335,7 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
   const Values keys{{"user", "u"}};
   const Filled made =
       filled("user {{value.user}}\npass {{value.pass}};\n", {.keys = &keys}).value();
-  EXPECT_EQ(made.had, std::set<std::string>{"user"});
+  EXPECT_EQ(made.present_keys, std::set<std::string>{"user"});
   const std::string other = "user v\npass ; # edited\n";
   struct Case {
     std::optional<std::string> old;
@@ -343,10 +343,10 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
     bool is_written;
   };
   for (const Case& one : std::vector<Case>{
-           {std::nullopt, {.had = {"pass"}}, true},
-           {"", {.had = {"pass"}}, true},
-           {other, {.digests = {digest_of(other)}, .lacked = {"pass"}}, true},
-           {"anything", {.had = {"pass"}}, false},
+           {std::nullopt, {.present_keys = {"pass"}}, true},
+           {"", {.present_keys = {"pass"}}, true},
+           {other, {.digests = {digest_of(other)}, .missing_keys = {"pass"}}, true},
+           {"anything", {.present_keys = {"pass"}}, false},
            {"user v\npass ;\n", {}, true},
            {"user u\npass secret;\n", {}, false},
            {"anything", {}, true},
@@ -359,11 +359,11 @@ TEST(RenderRules, AValueThatTheFileHadMustStillBeThere) {
   EXPECT_TRUE(check_values(shared, "pass= user=v", {}));
   EXPECT_FALSE(check_values(shared, "pass=secret user=v", {}));
   const Filled hollow = filled("pass {{value.pass}}", {.keys = &keys}).value();
-  const Record own{.digests = {digest_of("user u")}, .had = {"user"}};
+  const Record own{.digests = {digest_of("user u")}, .present_keys = {"user"}};
   EXPECT_FALSE(check_values(hollow, "user u", own));
   const Filled asked =
       filled("{{#value.pass}}{{value.pass}}{{/value.pass}}", {.keys = &keys}).value();
-  EXPECT_TRUE(check_values(asked, "secret", {.had = {"pass"}}));
+  EXPECT_TRUE(check_values(asked, "secret", {.present_keys = {"pass"}}));
 }
 
 TEST(RenderRules, AHoleThatBeginsALineIsKnownByTheEndOfIt) {
@@ -379,10 +379,10 @@ TEST(RenderRules, AHoleThatBeginsALineIsKnownByTheEndOfIt) {
   EXPECT_FALSE(check_values(host, "10.0.0.1 db\r\n", {}));
   EXPECT_TRUE(check_values(host, "user v\n db", {}));
   const Filled bare = made("{{value.a}}");
-  EXPECT_FALSE(check_values(bare, "edited", {.had = {"a"}}));
+  EXPECT_FALSE(check_values(bare, "edited", {.present_keys = {"a"}}));
   const std::string own = "user u\n\nsecret\n";
-  EXPECT_TRUE(check_values(bare, own, {.digests = {digest_of(own)}, .had = {"user"}}));
-  const Record before_a_typo{.digests = {digest_of(own)}, .had = {"user", "aa"}};
+  EXPECT_TRUE(check_values(bare, own, {.digests = {digest_of(own)}, .present_keys = {"user"}}));
+  const Record before_a_typo{.digests = {digest_of(own)}, .present_keys = {"user", "aa"}};
   EXPECT_FALSE(check_values(bare, own, before_a_typo));
 }
 

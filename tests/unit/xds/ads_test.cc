@@ -50,7 +50,7 @@ TEST_F(AdsTest, ARejectionIsNotedAndNotAnswered) {
   ads_.on_written(1);
   ask({.names = {"web"}, .nonce = "1", .rejection = "a\nb"});
   EXPECT_FALSE(responds());
-  EXPECT_EQ(ads_.take_notes().at(0), "the client at peer has rejected its assignments: a b");
+  EXPECT_EQ(ads_.take_warnings().at(0), "the client at peer has rejected its assignments: a b");
 }
 
 TEST_F(AdsTest, ARequestWithAnOldNonceIsAnsweredInTheEnd) {
@@ -215,9 +215,9 @@ TEST(EnvoyTest, MostInstancesChooseTheProtocol) {
     return cluster.typed_extension_protocol_options_size() == 1;
   };
   EXPECT_TRUE(is_http2({grpc, web_at(2, InstanceStatus::down)}));
-  EXPECT_TRUE(clusters.take_notes().empty());
+  EXPECT_TRUE(clusters.take_warnings().empty());
   EXPECT_FALSE(is_http2({grpc, web_at(2)}));
-  EXPECT_EQ(clusters.take_notes().size(), 1U);
+  EXPECT_EQ(clusters.take_warnings().size(), 1U);
 }
 
 TEST(EnvoyTest, AHostLeadsToOneServiceOrNeedsTheExactName) {
@@ -258,7 +258,7 @@ TEST_F(UnfinishedRequestsTest, RequestsAndPingsNeverAddUp) {
   for (int i = 0; i < 1000; ++i) {
     received_["1"] += 9000;
     received_["2"] += 80;
-    EXPECT_EQ(requests_.look(now_ += 1s), Ids());
+    EXPECT_EQ(requests_.check(now_ += 1s), Ids());
     received_["1"] += 100;
     requests_.on_request("1", 9000);
   }
@@ -269,16 +269,16 @@ TEST_F(UnfinishedRequestsTest, SmallRequestsDoNotHideALargeOneOnTheSameConnectio
   for (const Ids& ended : {Ids(), Ids{1, 4}, Ids()}) {
     received_["1"] += 6000;
     requests_.on_request("1", 10);
-    EXPECT_EQ(requests_.look(now_), ended);
+    EXPECT_EQ(requests_.check(now_), ended);
   }
 }
 
 TEST_F(UnfinishedRequestsTest, BeyondTheLimitForAllTheLargestIsEnded) {
   received_ = {{"1", 5000}, {"2", 7000}, {"3", 6000}};
-  EXPECT_EQ(requests_.look(now_), Ids{2});
+  EXPECT_EQ(requests_.check(now_), Ids{2});
   requests_.close("3", 3);
   received_["2"] += 9000;
-  EXPECT_EQ(requests_.look(now_), Ids());
+  EXPECT_EQ(requests_.check(now_), Ids());
 }
 
 }  // namespace

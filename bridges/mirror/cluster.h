@@ -24,12 +24,12 @@ Error interrupted();
 // The keys that begin with `prefix`.
 Get range_of(const std::string& prefix);
 
-// One of a mirror's two clusters, with the patience that it needs: requests are repeated while the
-// cluster is unreachable or full, and large ones get more time if the link proves to be slow.
-class Peer {
+// One of a mirror's two clusters. Requests are repeated while the cluster is unreachable or full,
+// and large ones get more time if the link proves to be slow.
+class Cluster {
  public:
   // `name` is for messages. The user may read below `prefix`.
-  Peer(Link& link, Process& process, std::string name, std::string prefix, Options options)
+  Cluster(Link& link, Process& process, std::string name, std::string prefix, Options options)
       : link_(link),
         process_(process),
         name_(std::move(name)),
@@ -48,17 +48,17 @@ class Peer {
   // `once` also the last failure.
   template <class Attempt>
   auto call(Size size, const Attempt& attempt) -> decltype(attempt(Duration())) {
-    for (Instant heard_at = process_.now();;) {
+    for (Instant answered_at = process_.now();;) {
       const Instant sent_at = process_.now();
-      if (sent_at > slow_until_) long_ = options_.timeout;
-      const Duration timeout = size == Size::large ? long_ : options_.timeout;
+      if (sent_at > slow_until_) large_timeout_ = options_.timeout;
+      const Duration timeout = size == Size::large ? large_timeout_ : options_.timeout;
       auto answer = attempt(timeout);
       if (answer) {
         answered();
         return answer;
       }
       const bool may_be_slow = size == Size::large && process_.now() - sent_at > timeout * 3 / 4;
-      if (Result<void> again = wait(answer.error(), may_be_slow, heard_at); !again) {
+      if (Result<void> again = wait(answer.error(), may_be_slow, answered_at); !again) {
         return again.error();
       }
     }
@@ -74,19 +74,19 @@ class Peer {
 
  private:
   void answered();
-  void tell(const std::string& trouble, const Error& error);
-  bool answers_in_the_end();
+  void report(const std::string& problem, const Error& error);
+  bool probe_until_answered();
   // Returns an error if the request is not to be repeated.
-  Result<void> wait(const Error& error, bool may_be_slow, Instant& heard_at);
+  Result<void> wait(const Error& error, bool may_be_slow, Instant& answered_at);
 
   Link& link_;
   Process& process_;
   const std::string name_;
   const std::string prefix_;
   const Options options_;
-  Duration long_ = options_.timeout;  // the timeout of large requests
-  Instant slow_until_{};              // then it is the usual one again
-  std::string trouble_{};             // that the operator was told of
+  Duration large_timeout_ = options_.timeout;  // the timeout of large requests
+  Instant slow_until_{};                       // then it is the usual one again
+  std::string reported_problem_{};             // that the operator was told of
 };
 
 }  // namespace conclave::mirror
