@@ -62,6 +62,12 @@ def rows(server: Server) -> list[str]:
     return server.sql("SELECT id FROM writes ORDER BY id")
 
 
+def recycle_wal(server: Server) -> None:
+    for row in range(10, 13):
+        for statement in f"INSERT INTO writes VALUES ({row})", "SELECT pg_switch_wal()", "CHECKPOINT":
+            server.sql(statement)
+
+
 class Refusals(Hooks):
     def test_a_value_that_is_no_address_reaches_no_program(self) -> None:
         server = Server(self, "a")
@@ -232,9 +238,30 @@ class Repairs(Hooks):
     def test_a_replica_whose_wal_is_gone_is_cloned(self) -> None:
         leader, follower = self.group(2, "wal_keep_size = 0")
         follower.stop()
-        for row in range(3):
-            for statement in f"INSERT INTO writes VALUES ({row})", "SELECT pg_switch_wal()", "CHECKPOINT":
-                leader.sql(statement)
+        recycle_wal(leader)
+        self.assertIn("wal_keep_size", self.follow(follower, leader))
+
+    def test_a_former_primary_whose_wal_is_gone_is_cloned_without_a_rewind(self) -> None:
+        old, new = self.diverge("wal_keep_size = 0")
+        recycle_wal(new)
+        self.assertIn("wal_keep_size", self.follow(old, new))
+        [saved] = old.saved()
+        self.assertEqual(self.rows_in(saved), ["1"])
+
+    def test_a_rewound_server_whose_wal_is_not_in_the_archive_is_cloned(self) -> None:
+        old, new = self.diverge("wal_keep_size = 0", "restore_command = 'false'", "wal_retrieve_retry_interval = 200ms")
+        recycle_wal(new)
+        # Otherwise pg_ctl waits a minute for the server to become consistent.
+        old.environment["PGCTLTIMEOUT"] = "5"
+        self.assertRegex(self.follow(old, new), "(?s)is rewound.*wal_keep_size")
+        self.assertEqual(self.rows_in(old.saved()[0]), ["1"])
+
+    def test_a_replica_that_may_only_replicate_notices_that_its_wal_is_gone(self) -> None:
+        leader, follower = self.group(2, "wal_keep_size = 0", "wal_retrieve_retry_interval = 200ms")
+        follower.stop()
+        leader.sql("CREATE ROLE replicator LOGIN REPLICATION")
+        recycle_wal(leader)
+        follower.environment["PGUSER"] = "replicator"
         self.assertIn("wal_keep_size", self.follow(follower, leader))
 
 
