@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 import signal
+import subprocess
 
 from rig import Rig
 from server import OWNER, Server
@@ -30,18 +31,18 @@ class Hooks(Rig):
     def position(self, server: Server) -> int:
         return int(self.succeeds(server, "priority-from"))
 
-    def group(self, count: int, *settings: str) -> list[Server]:
+    def group(self, count: int, *settings: str, servers: list[Server] | None = None) -> list[Server]:
         """The first server leads, and the others are cloned from it."""
-        servers = [Server(self, name) for name in "abc"[:count]]
+        servers = servers or [Server(self, name) for name in "abc"[:count]]
         servers[0].create(*settings)
         self.succeeds(servers[0], "on-leader")
         for server in servers[1:]:
             self.follow(server, servers[0])
         return servers
 
-    def diverge(self, *settings: str) -> list[Server]:
+    def diverge(self, *settings: str, servers: list[Server] | None = None) -> list[Server]:
         """The first server has crashed with the row 1, which the new leader lacks."""
-        old, new = self.group(2, *settings)
+        old, new = self.group(2, *settings, servers=servers)
         new.stop()
         old.sql("INSERT INTO writes VALUES (1)")
         old.power_off()
@@ -51,7 +52,7 @@ class Hooks(Rig):
 
     def rows_in(self, saved: pathlib.Path) -> list[str]:
         reader = Server(self, "reader")
-        saved.rename(reader.data)
+        subprocess.run(["mv", saved, reader.data], check=True)
         (reader.data / "standby.signal").unlink(missing_ok=True)
         reader.append("postgresql.auto.conf", f"port = {reader.port}")
         reader.start()
@@ -182,6 +183,21 @@ class Roles(Hooks):
 
 
 class Repairs(Hooks):
+    def test_a_full_disk_delays_a_rewind_and_costs_no_row(self) -> None:
+        old, new = Server(self, "a"), Server(self, "b")
+        old.mount_disk(size_mb=300)
+        self.diverge(servers=[old, new])
+        filler = old.folder / "filler"
+        with open(filler, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(old.folder).free - (4 << 20))
+        for keeps, cause in ("data", "no room for a copy"), ("wal", "cannot keep a copy"):
+            self.refuses(old, "on-follower", cause, CONCLAVE_LEADER=new.value, PG_REWIND_KEEPS=keeps)
+            self.assertGreater(shutil.disk_usage(old.folder).free, 3 << 20)
+        filler.unlink()
+        self.assertIn("is rewound", self.follow(old, new))
+        [saved] = old.saved()
+        self.assertEqual(self.rows_in(saved), ["1"])
+
     def test_a_rewind_keeps_what_it_discards(self) -> None:
         old, new = self.diverge()
         self.assertIn("is rewound", self.follow(old, new))

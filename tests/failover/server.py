@@ -76,6 +76,14 @@ class Server:
             os.chown(folder, OWNER.pw_uid, OWNER.pw_gid)
         rig.addCleanup(self.power_off)
 
+    def mount_disk(self, size_mb: int) -> None:
+        """Gives the server a small file system of its own, which a test may fill."""
+        options = f"size={size_mb}m,mode=755,uid={OWNER.pw_uid}"
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", options, "disk", self.folder], stderr=self.rig.log).returncode:
+            self.rig.skipTest("mounting needs root")
+        self.rig.addCleanup(subprocess.run, ["umount", "--lazy", self.folder], check=True)
+        self.rig.addCleanup(self.power_off)
+
     def as_owner(self, *words: object) -> None:
         become = ["setpriv", "--reuid", str(OWNER.pw_uid), "--regid", str(OWNER.pw_gid), "--clear-groups"]
         done = subprocess.run([*self.enter, *(become if os.geteuid() == 0 else []), *map(str, words)], cwd=self.folder,
