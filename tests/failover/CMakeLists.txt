@@ -2,7 +2,7 @@
 conclave_python_test(failover_postgresql processes postgresql_test.Short hooks_test.Refusals)
 conclave_python_test(failover_virtual_ip processes virtual_ip_test)
 conclave_python_test(failover_redis_hooks processes redis_hooks_test)
-foreach(group IN ITEMS Roles Repairs Debian)
+foreach(group IN ITEMS Roles Repairs Tablespaces Debian)
   string(TOLOWER ${group} name)
   conclave_python_test(failover_hooks_${name} long hooks_test.${group})
 endforeach()

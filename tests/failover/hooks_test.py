@@ -50,8 +50,9 @@ class Hooks(Rig):
         new.sql("INSERT INTO writes VALUES (2)")
         return [old, new]
 
-    def rows_in(self, saved: pathlib.Path) -> list[str]:
+    def rows_in(self, saved: pathlib.Path, enter: list[str] | None = None) -> list[str]:
         reader = Server(self, "reader")
+        reader.enter = enter or []
         subprocess.run(["mv", saved, reader.data], check=True)
         (reader.data / "standby.signal").unlink(missing_ok=True)
         reader.append("postgresql.auto.conf", f"port = {reader.port}")
@@ -279,6 +280,53 @@ class Repairs(Hooks):
         recycle_wal(leader)
         follower.environment["PGUSER"] = "replicator"
         self.assertIn("wal_keep_size", self.follow(follower, leader))
+
+
+class Tablespaces(Hooks):
+    def setUp(self) -> None:
+        """The former primary has crashed with the row 1, in a table that lies in a tablespace."""
+        super().setUp()
+        self.old, self.new = servers = [Server(self, "a"), Server(self, "b")]
+        self.location = self.folder / "disk/fast = yes"
+        self.disk, _ = [server.mount_privately(self.location.parent) for server in servers]
+        self.old.as_owner("mkdir", self.location)
+        self.old.create("wal_keep_size = 0")
+        self.old.sql(f"CREATE TABLESPACE fast LOCATION '{self.location}'")
+        self.old.sql("ALTER TABLE writes SET TABLESPACE fast")
+        self.succeeds(self.old, "on-leader")
+        self.follow(self.new, self.old)
+        self.new.stop()
+        self.old.sql("INSERT INTO writes VALUES (1)")
+        self.old.power_off()
+        self.succeeds(self.new, "on-leader")
+        self.new.sql("INSERT INTO writes VALUES (2)")
+
+    def assert_rejoins(self, how: str) -> None:
+        self.assertIn(how, self.follow(self.old, self.new))
+        [saved] = self.old.saved()
+        self.assertEqual(self.rows_in(saved, self.old.enter), ["1"])
+        self.assertEqual(self.old.sql("SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'fast'"),
+                         [str(self.location)])
+
+    def test_a_rewind(self) -> None:
+        self.assert_rejoins("is rewound")
+
+    def test_a_clone_after_an_interrupted_one(self) -> None:
+        self.old.as_owner("mkdir", "-p", f"{self.location}.conclave-clone/unfinished")
+        recycle_wal(self.new)
+        self.assert_rejoins("wal_keep_size")
+
+    def test_an_interrupted_rewind(self) -> None:
+        self.old.data.rename(self.old.folder / "data.conclave/rewind")
+        self.assert_rejoins("interrupted rewind")
+
+    def test_files_that_may_be_another_servers_are_left_alone(self) -> None:
+        self.old.data.rename(self.old.folder / "elsewhere")
+        before = sorted(self.disk.rglob("*"))
+        done = self.old.hook("on-follower", CONCLAVE_LEADER=self.new.value)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(f'"{self.location}" exists but is not empty', done.stderr)
+        self.assertEqual(sorted(self.disk.rglob("*")), before)
 
 
 class Debian(Hooks):

@@ -66,6 +66,7 @@ class Server:
             rig.skipTest("there is no PostgreSQL 15: see scripts/setup.sh")
         self.rig, self.name = rig, name
         self.enter = host.enter if host else []
+        self.listens = "*" if host else "127.0.0.1"
         self.port = rig.port()
         self.value = f"{host.address if host else '127.0.0.1'}:{self.port}"
         self.folder = rig.folder / name
@@ -84,6 +85,16 @@ class Server:
         self.rig.addCleanup(subprocess.run, ["umount", "--lazy", self.folder], check=True)
         self.rig.addCleanup(self.power_off)
 
+    def mount_privately(self, path: pathlib.Path) -> pathlib.Path:
+        """The server and its hooks see a folder of their own at `path`, as on a machine of their own. Returns that folder."""
+        if os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"], stderr=self.rig.log).returncode:
+            self.rig.skipTest("mount namespaces need root")
+        own = self.folder / path.name
+        path.mkdir(exist_ok=True)
+        self.as_owner("mkdir", own)
+        self.enter = [*self.enter, "unshare", "--mount", "sh", "-ec", 'mount --bind "$0" "$1"; shift; exec "$@"', str(own), str(path)]
+        return own
+
     def as_owner(self, *words: object) -> None:
         become = ["setpriv", "--reuid", str(OWNER.pw_uid), "--regid", str(OWNER.pw_gid), "--clear-groups"]
         done = subprocess.run([*self.enter, *(become if os.geteuid() == 0 else []), *map(str, words)], cwd=self.folder,
@@ -92,7 +103,7 @@ class Server:
 
     def settings(self) -> list[str]:
         return [f"port = {self.port}", f"unix_socket_directories = '{self.rig.folder}'", "wal_log_hints = on",
-                f"listen_addresses = '{self.value.partition(':')[0] if not self.enter else '*'}'", "wal_keep_size = 256MB",
+                f"listen_addresses = '{self.listens}'", "wal_keep_size = 256MB",
                 "fsync = off", "shared_buffers = 16MB", "dynamic_shared_memory_type = mmap", "log_min_messages = log"]
 
     def create(self, *settings: str, has_table: bool = True) -> None:
