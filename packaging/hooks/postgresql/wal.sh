@@ -7,6 +7,16 @@ bytes_of() {
   echo $((16#${BASH_REMATCH[1]} << 32 | 16#${BASH_REMATCH[2]}))
 }
 
+# Prints a position near the end of the WAL: a page before what a standby has replayed, or else the last checkpoint.
+near_end() {
+  local position=
+  if is_running && [[ $status == ready ]]; then position=$(sql 'SELECT pg_last_wal_replay_lsn() - 8192' 2> /dev/null) || true; fi
+  echo "${position:-${control[Latest checkpoint location]:-}}"
+}
+
+# Prints the last record of the WAL file $1. Further arguments are for pg_waldump.
+last_record_in() { LC_ALL=C run "$bin/pg_waldump" "${@:2}" "$1" 2> /dev/null | tail -n 1 || true; }
+
 # Sets `timeline`, `last_start` and `last_end` from the last complete record, and `segment_size`. Call read_control first.
 read_last_record() {
   local files=() pages=() i name record length
@@ -20,7 +30,9 @@ read_last_record() {
   for i in "${!pages[@]}"; do
     name=${files[i]##*/}
     ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
-    record=$(LC_ALL=C run "$bin/pg_waldump" "${files[i]}" 2> /dev/null | tail -n 1) || true
+    # A whole file takes some tenths of a second to decode, and a failover waits for that.
+    record=$(last_record_in "${files[i]}" --start "$(near_end)")
+    [[ $record =~ $pattern ]] || record=$(last_record_in "${files[i]}")
     [[ $record =~ $pattern ]] || continue
     timeline=$((16#${name:0:8})) length=${BASH_REMATCH[1]}
     last_start=$(bytes_of "${BASH_REMATCH[2]}")
