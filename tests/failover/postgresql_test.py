@@ -3,10 +3,13 @@
 Each event prints a line with what it has cost.
 """
 import contextlib
+import os
+import shlex
 import signal
 import sys
 import time
 from collections.abc import Iterator
+from unittest import mock
 
 from network import Network
 from rig import BIN, PEERS, Process, Rig
@@ -327,6 +330,34 @@ class Restarts(Cluster):
             self.until("the end of the pause", lambda: self.conclave("elect", "db", "--resume").wait() == 0)
         self.assertIs(self.leader, former)
         self.assertEqual({write.server for write in self.writer.writes}, {former})
+
+
+class VirtualAddress(Cluster):
+    address = "10.47.0.100"
+
+    def flags(self) -> list[object]:
+        """Those of the manual's example."""
+        page = (HOOKS.parents[1] / "docs/postgresql.md").read_text()
+        example = page.partition("VIRTUAL_IP=10.0.0.100 ")[2].partition("```")[0]
+        words = shlex.split(example.replace("\\\n", "").replace("$hooks", str(HOOKS)))
+        return [*words[words.index("--max-lag"):]]
+
+    def holders(self) -> list[Server]:
+        return [server for server, host in zip(self.servers, self.network.hosts) if host.ip(f"address show to {self.address}")]
+
+    def test_the_address_stays_with_the_primary(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, VIRTUAL_IP=self.address))
+        self.begin()
+        with self.event("hand-over with an address"):
+            self.do("elect", "db", "--step-down")
+        self.assertEqual(self.holders(), [self.leader])
+        with self.event("the address disappears") as former:
+            self.network.hosts[self.servers.index(former)].ip(f"address del {self.address}/32 dev eth0")
+            self.until("the address again", self.holders)
+        self.assertEqual(self.holders(), [self.leader])
+        with self.event("a replica has the address too"):
+            self.network.hosts[self.servers.index(self.replicas[0])].ip(f"address add {self.address}/32 dev eth0")
+            self.until("one holder", lambda: self.holders() == [self.leader])
 
 
 class Etcd(Cluster):
