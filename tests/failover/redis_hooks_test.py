@@ -40,6 +40,18 @@ class Follow(Rig):
                        "CONCLAVE_ROLE": role, "CONCLAVE_LEADER": leader, "CONCLAVE_FENCE": "1"}
         return subprocess.run([HOOKS / name], env=environment, stdout=self.log, stderr=self.log).returncode
 
+    def test_a_broken_link_fails_the_check_only_while_the_master_is_there(self) -> None:
+        master, replica = self.redis(), self.redis()
+        leader = f"127.0.0.1:{master}"
+        self.follow(replica, master)
+        self.ask(replica, "config", "set", "masteruser", "unknown", "masterauth", "wrong")
+        self.ask(replica, "client", "kill", "type", "master")
+        self.until("a failed check", lambda: self.hook("check", replica, "follower", leader) == 1)
+        self.assertIn("masterauth", self.recent())
+        for end in ("replicaof", "127.0.0.1", 0), ("shutdown",):
+            self.ask(master, *end)
+            self.assertEqual(self.hook("check", replica, "follower", leader), 0)
+
     def test_the_check_knows_the_role_and_the_leader_must_be_an_address(self) -> None:
         master, replica = self.redis(), self.redis()
         leader = f"127.0.0.1:{master}"
