@@ -1,8 +1,11 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <deque>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -11,47 +14,50 @@
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/store/executor.h"
+#include "conclave/store/guests.h"
 
 // For threads that wait for answers of the loop thread.
 namespace conclave::client {
 
-// The answer to one call. Thread-safe.
-template <class T>
-class Answer {
+// A call for which one thread waits. Thread-safe.
+class PendingCall {
  public:
-  // The loop calls this before it sends anything. False: the waiting thread has given up.
-  bool begin() {
-    const std::lock_guard lock(mutex_);
-    begun_ = !given_up_;
-    return begun_;
-  }
+  explicit PendingCall(Executor& loop) : wakeup_(std::make_shared<guests::Wakeup>(loop)) {}
 
+  // The loop calls this before it sends anything. False: the waiting thread has given up.
+  bool begin();
+
+ protected:
+  void notify_answered();
+  std::optional<Error> wait_for_answer(const std::stop_token& stop, Errc if_under_way);
+
+ private:
+  enum class State : std::uint8_t { queued, begun, answered, given_up };
+
+  const std::shared_ptr<guests::Wakeup> wakeup_;
+  std::atomic<State> state_ = State::queued;
+};
+
+template <class T>
+class Answer : public PendingCall {
+ public:
+  using PendingCall::PendingCall;
+
+  // Call it once.
   void set(Result<T> result) {
-    {
-      const std::lock_guard lock(mutex_);
-      result_.emplace(std::move(result));
-    }
-    ready_.notify_all();
+    result_.emplace(std::move(result));
+    notify_answered();
   }
 
   // Blocks until there is an answer or `stop` is requested. After a stop it returns Errc::cancelled
   // if the call had not begun, and then it is never sent. Otherwise it returns `if_under_way`.
   Result<T> wait(const std::stop_token& stop, Errc if_under_way) {
-    std::unique_lock lock(mutex_);
-    if (ready_.wait(lock, stop, [this] { return result_.has_value(); })) {
-      return std::move(*result_);
-    }
-    given_up_ = true;
-    if (!begun_) return Error{Errc::cancelled, "stopped before anything was sent"};
-    return Error{if_under_way, "stopped while waiting for the answer"};
+    if (auto stopped = wait_for_answer(stop, if_under_way)) return *std::move(stopped);
+    return std::move(*result_);
   }
 
  private:
-  std::mutex mutex_;
-  std::condition_variable_any ready_;
-  std::optional<Result<T>> result_;  // guarded by mutex_, as are the next two
-  bool begun_ = false;
-  bool given_up_ = false;
+  std::optional<Result<T>> result_;  // read only after notify_answered()
 };
 
 // A queue of items. Once it has ended and is empty, next() returns its last result again and again.

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "conclave/base/timeout.h"
@@ -22,36 +23,21 @@ struct Client::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  // Runs `start` as a task and blocks until it has called `done`.
-  template <class T>
-  Result<T> await(const CallOptions& call, CallKind kind,
-                  std::function<void(Instant deadline, Store::Done<T> done)> start) {
-    if (!loop.runs_here()) return forked_child_error();
-    if (loop.runs_on_this_thread()) return own_thread_error();
-    // Without this check the loop could send the request before the wait notices the stop.
-    if (call.stop.stop_requested()) return Error{Errc::cancelled, "stopped before it was sent"};
-    const Instant deadline = deadline_of(call);
-    const auto answer = std::make_shared<client::Answer<T>>();
-    const auto wakeup = std::make_shared<guests::Wakeup>(loop);
-    loop.run_or_post([answer, wakeup, deadline, start = std::move(start)] {
+  // Runs `start(deadline, done)` as a task, and blocks until it has called `done`.
+  template <class T, class Start>
+  Result<T> await(const CallOptions& call, CallKind kind, Start start) {
+    if (auto refusal = refuse_blocking(call)) return *std::move(refusal);
+    const auto answer = std::make_shared<client::Answer<T>>(loop);
+    loop.run_or_post([answer, deadline = deadline_of(call), start = std::move(start)]() mutable {
       if (!answer->begin()) return;
-      start(deadline, [answer, wakeup](Result<T> result) {
-        answer->set(std::move(result));
-        wakeup->notify();
-      });
+      start(deadline, [answer](Result<T> result) { answer->set(std::move(result)); });
     });
-    {
-      const std::stop_callback on_stop(call.stop, [&wakeup] { wakeup->notify(); });
-      wakeup->wait();
-    }
     return answer->wait(call.stop, code_after_stop(kind));
   }
 
   // Like await(), but calls the user's `handler` instead of blocking.
-  template <class T>
-  void begin(const CallOptions& call, CallKind kind,
-             std::function<void(Instant deadline, Store::Done<T> done)> start,
-             Store::Done<T> handler) {
+  template <class T, class Start>
+  void begin(const CallOptions& call, CallKind kind, Start start, Store::Done<T> handler) {
     call_with_handler<T>(loop, call.stop, code_after_stop(kind),
                          std::bind_front(std::move(start), deadline_of(call)), std::move(handler));
   }
@@ -59,7 +45,18 @@ struct Client::Impl {
   // Makes the `start` of a call from a method of the core and its arguments before the deadline.
   template <class Method, class... Arguments>
   auto bind(Method method, Arguments... arguments) const {
-    return std::bind_front(method, core.get(), std::move(arguments)...);
+    return [store = core.get(), method, ... arguments = std::move(arguments)](Instant deadline,
+                                                                              auto done) mutable {
+      (store->*method)(std::move(arguments)..., deadline, std::move(done));
+    };
+  }
+
+  std::optional<Error> refuse_blocking(const CallOptions& call) const {
+    if (!loop.runs_here()) return forked_child_error();
+    if (loop.runs_on_this_thread()) return own_thread_error();
+    // Without this check the loop could send the request before the wait notices the stop.
+    if (call.stop.stop_requested()) return Error{Errc::cancelled, "stopped before it was sent"};
+    return std::nullopt;
   }
 
   Instant deadline_of(const CallOptions& call) const {

@@ -18,6 +18,25 @@ namespace {
 constexpr std::size_t kWaitingBytesHigh = std::size_t{4} << 20;
 constexpr std::size_t kWaitingBytesLow = std::size_t{1} << 20;
 
+// The start of a unary call, for Client::Impl::await().
+struct RawCall {
+  client::StoreCore& core;
+  std::string method;
+  std::string message;
+  CallKind kind;
+  std::optional<std::string> endpoint{};
+
+  void operator()(Instant deadline, client::Caller::Done done) {
+    client::Caller::Request request{std::move(method), std::move(message), kind, deadline};
+    if (endpoint) {
+      const Result<Endpoints::Index> index = core.endpoints().find_or_open(*endpoint);
+      if (!index) return done(index.error());
+      request.endpoint = *index;
+    }
+    core.caller().call(std::move(request), std::move(done));
+  }
+};
+
 }  // namespace
 
 struct RawStream::State {
@@ -86,32 +105,18 @@ Result<std::optional<std::string>> RawStream::next(
 
 Result<std::string> RawClient::call(std::string method, std::string request, CallKind kind,
                                     const CallOptions& options) {
-  return client_->impl_->await<std::string>(
-      options, kind,
-      [impl = client_->impl_.get(), method = std::move(method), request = std::move(request), kind](
-          Instant deadline, auto done) {
-        impl->core->caller().call(
-            {.method = method, .message = request, .kind = kind, .deadline = deadline},
-            std::move(done));
-      });
+  Client::Impl& impl = *client_->impl_;
+  return impl.await<std::string>(options, kind,
+                                 RawCall{*impl.core, std::move(method), std::move(request), kind});
 }
 
 Result<std::string> RawClient::call_at(std::string endpoint, std::string method,
                                        std::string request, CallKind kind,
                                        const CallOptions& options) {
-  return client_->impl_->await<std::string>(
+  Client::Impl& impl = *client_->impl_;
+  return impl.await<std::string>(
       options, kind,
-      [impl = client_->impl_.get(), endpoint = std::move(endpoint), method = std::move(method),
-       request = std::move(request), kind](Instant deadline, auto done) {
-        const Result<Endpoints::Index> index = impl->core->endpoints().find_or_open(endpoint);
-        if (!index) return done(index.error());
-        impl->core->caller().call({.method = method,
-                                   .message = request,
-                                   .kind = kind,
-                                   .deadline = deadline,
-                                   .endpoint = *index},
-                                  std::move(done));
-      });
+      RawCall{*impl.core, std::move(method), std::move(request), kind, std::move(endpoint)});
 }
 
 // Opens the stream of `state` when there is a token and a connection. Runs on the loop.

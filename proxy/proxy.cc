@@ -132,7 +132,7 @@ Result<std::unique_ptr<Proxy>> Proxy::start(const ProxyOptions& options) {
   auto channels = client::GrpcChannelFactory::create(parts->loop, {.tls = options.tls});
   if (!channels) return std::move(channels).error();
   parts->channels = *std::move(channels);
-  const auto opened = std::make_shared<client::Answer<void>>();
+  const auto opened = std::make_shared<client::Answer<void>>(parts->loop);
   parts->loop.post([opened, &parts = *parts, endpoints = options.endpoints,
                     read_age_max = options.read_age_max,
                     watchers_max = options.watchers_per_stream_max, secret = drawn_secret()] {
@@ -164,7 +164,7 @@ Proxy::~Proxy() {
 
 void Proxy::stop() {
   if (parts_->is_stopped.exchange(true)) return;
-  const auto ended = std::make_shared<client::Answer<void>>();
+  const auto ended = std::make_shared<client::Answer<void>>(parts_->loop);
   parts_->loop.post([ended, &parts = *parts_] {
     if (parts.core != nullptr) parts.core->stop();
     parts.snapshots.clear();
