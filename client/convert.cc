@@ -1,6 +1,5 @@
 #include "conclave/client/convert.h"
 
-#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -9,44 +8,34 @@ namespace conclave::client {
 namespace {
 
 using WireCompare = etcdserverpb::Compare;
+using etcdserverpb::RangeRequest;
+
+// The enums of store/types.h list their values in the wire's order.
+static_assert(static_cast<int>(Compare::Relation::not_equal) == WireCompare::NOT_EQUAL);
+static_assert(static_cast<int>(Compare::Target::lease) == WireCompare::LEASE);
+static_assert(static_cast<int>(SortOrder::descending) == RangeRequest::DESCEND);
+static_assert(static_cast<int>(SortTarget::value) == RangeRequest::VALUE);
 
 WireCompare compare_to_wire(const Compare& compare) {
   WireCompare out;
   out.set_key(compare.key);
   out.set_range_end(compare.range_end);
-  switch (compare.relation) {
-    case Compare::Relation::equal:
-      out.set_result(WireCompare::EQUAL);
-      break;
-    case Compare::Relation::greater:
-      out.set_result(WireCompare::GREATER);
-      break;
-    case Compare::Relation::less:
-      out.set_result(WireCompare::LESS);
-      break;
-    case Compare::Relation::not_equal:
-      out.set_result(WireCompare::NOT_EQUAL);
-      break;
-  }
+  out.set_result(static_cast<WireCompare::CompareResult>(compare.relation));
+  out.set_target(static_cast<WireCompare::CompareTarget>(compare.target));
   switch (compare.target) {
     case Compare::Target::version:
-      out.set_target(WireCompare::VERSION);
       out.set_version(compare.number);
       break;
     case Compare::Target::create_revision:
-      out.set_target(WireCompare::CREATE);
       out.set_create_revision(compare.number);
       break;
     case Compare::Target::mod_revision:
-      out.set_target(WireCompare::MOD);
       out.set_mod_revision(compare.number);
       break;
     case Compare::Target::value:
-      out.set_target(WireCompare::VALUE);
       out.set_value(compare.value);
       break;
     case Compare::Target::lease:
-      out.set_target(WireCompare::LEASE);
       out.set_lease(compare.number);
       break;
   }
@@ -55,17 +44,12 @@ WireCompare compare_to_wire(const Compare& compare) {
 
 etcdserverpb::RequestOp op_to_wire(const Op& op) {
   etcdserverpb::RequestOp out;
-  std::visit(
-      [&out](const auto& request) {
-        using T = std::decay_t<decltype(request)>;
-        if constexpr (std::is_same_v<T, Get>) *out.mutable_request_range() = to_wire(request);
-        if constexpr (std::is_same_v<T, Put>) *out.mutable_request_put() = to_wire(request);
-        if constexpr (std::is_same_v<T, Delete>) {
-          *out.mutable_request_delete_range() = to_wire(request);
-        }
-        if constexpr (std::is_same_v<T, Txn>) *out.mutable_request_txn() = to_wire(request);
-      },
-      op);
+  if (const auto* get = std::get_if<Get>(&op)) *out.mutable_request_range() = to_wire(*get);
+  if (const auto* put = std::get_if<Put>(&op)) *out.mutable_request_put() = to_wire(*put);
+  if (const auto* txn = std::get_if<Txn>(&op)) *out.mutable_request_txn() = to_wire(*txn);
+  if (const auto* erase = std::get_if<Delete>(&op)) {
+    *out.mutable_request_delete_range() = to_wire(*erase);
+  }
   return out;
 }
 
@@ -85,34 +69,6 @@ OpResult op_from_wire(etcdserverpb::ResponseOp& reply) {
   return from_wire(*reply.mutable_response_range());
 }
 
-etcdserverpb::RangeRequest::SortTarget target_to_wire(SortTarget target) {
-  switch (target) {
-    case SortTarget::key:
-      return etcdserverpb::RangeRequest::KEY;
-    case SortTarget::version:
-      return etcdserverpb::RangeRequest::VERSION;
-    case SortTarget::create_revision:
-      return etcdserverpb::RangeRequest::CREATE;
-    case SortTarget::mod_revision:
-      return etcdserverpb::RangeRequest::MOD;
-    case SortTarget::value:
-      return etcdserverpb::RangeRequest::VALUE;
-  }
-  return etcdserverpb::RangeRequest::KEY;
-}
-
-etcdserverpb::RangeRequest::SortOrder order_to_wire(SortOrder order) {
-  switch (order) {
-    case SortOrder::none:
-      return etcdserverpb::RangeRequest::NONE;
-    case SortOrder::ascending:
-      return etcdserverpb::RangeRequest::ASCEND;
-    case SortOrder::descending:
-      return etcdserverpb::RangeRequest::DESCEND;
-  }
-  return etcdserverpb::RangeRequest::NONE;
-}
-
 }  // namespace
 
 etcdserverpb::RangeRequest to_wire(const Get& get) {
@@ -121,8 +77,8 @@ etcdserverpb::RangeRequest to_wire(const Get& get) {
   out.set_range_end(get.range_end);
   out.set_limit(get.limit);
   out.set_revision(get.revision);
-  out.set_sort_order(order_to_wire(get.sort_order));
-  out.set_sort_target(target_to_wire(get.sort_target));
+  out.set_sort_order(static_cast<RangeRequest::SortOrder>(get.sort_order));
+  out.set_sort_target(static_cast<RangeRequest::SortTarget>(get.sort_target));
   out.set_serializable(get.serializable);
   out.set_keys_only(get.keys_only);
   out.set_count_only(get.count_only);

@@ -1,9 +1,9 @@
 #include "conclave/client/endpoint.h"
 
-#include <algorithm>
-#include <charconv>
 #include <string_view>
 
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 
 namespace conclave::client {
@@ -14,13 +14,8 @@ Error malformed(const std::string& text, std::string_view what) {
   return {Errc::invalid_argument, "endpoint \"" + text + "\": " + std::string(what)};
 }
 
-char lower(char letter) {
-  return letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
-}
-
 bool take_prefix(std::string_view& text, std::string_view prefix) {
-  const bool there = text.size() >= prefix.size() &&
-                     std::ranges::equal(text.substr(0, prefix.size()), prefix, {}, lower);
+  const bool there = lower_cased(text.substr(0, prefix.size())) == prefix;
   if (there) text.remove_prefix(prefix.size());
   return there;
 }
@@ -53,11 +48,8 @@ Result<Endpoint> parse_endpoint(const std::string& text) {
     return malformed(text, "it has no port; host:port is expected");
   }
   std::string_view host = rest.substr(0, colon);
-  const std::string_view port = rest.substr(colon + 1);
-  const auto parsed = std::from_chars(port.data(), port.data() + port.size(), out.port);
-  if (parsed.ec != std::errc() || parsed.ptr != port.data() + port.size() || out.port == 0) {
-    return malformed(text, "its port is not a number from 1 to 65535");
-  }
+  out.port = parse_integer<std::uint16_t>(rest.substr(colon + 1)).value_or(0);
+  if (out.port == 0) return malformed(text, "its port is not a number from 1 to 65535");
   if (host.starts_with('[') && host.ends_with(']')) {
     host = host.substr(1, host.size() - 2);
   } else if (host.find(':') != std::string_view::npos) {

@@ -74,12 +74,14 @@ Caller::Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random&
 }
 
 Caller::~Caller() {
-  for (auto& [id, call] : calls_) {
-    executor_->cancel(call.deadline_timer);
-    executor_->cancel(call.retry_timer);
-    executor_->cancel(call.silence_timer);
-    dialer_->cancel(call.connecting);
+  for (const auto& [id, call] : calls_) cancel_waits(call);
+}
+
+void Caller::cancel_waits(const Call& call) {
+  for (const auto timer : {call.deadline_timer, call.retry_timer, call.silence_timer}) {
+    executor_->cancel(timer);
   }
+  dialer_->cancel(call.connecting);
 }
 
 Caller::CallId Caller::call(Request request, Done done) {
@@ -277,10 +279,7 @@ void Caller::finish(CallId id, Result<std::string> result) {
   const auto found = calls_.find(id);
   Call call = std::move(found->second);
   calls_.erase(found);
-  executor_->cancel(call.deadline_timer);
-  executor_->cancel(call.retry_timer);
-  executor_->cancel(call.silence_timer);
-  dialer_->cancel(call.connecting);
+  cancel_waits(call);
   call.done(std::move(result));
 }
 
@@ -361,9 +360,7 @@ void Caller::authenticated(Result<std::string> reply) {
   } else {
     token = reply.error();
   }
-  std::vector<TokenDone> waiters;
-  waiters.swap(token_waiters_);
-  for (const TokenDone& waiter : waiters) waiter(token);
+  for (const TokenDone& waiter : std::exchange(token_waiters_, {})) waiter(token);
 }
 
 }  // namespace conclave::client

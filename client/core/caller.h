@@ -117,6 +117,7 @@ class Caller {
   void retry_after(CallId id, Duration pause, Error error);
   void deadline_passed(CallId id);
   void finish(CallId id, Result<std::string> result);
+  void cancel_waits(const Call& call);
   void authenticate();
   // Tries one password after the other, until the store does not refuse one.
   void log_in(std::vector<std::string> passwords);

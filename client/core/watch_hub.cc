@@ -75,11 +75,13 @@ void WatchHub::end(WatchId id) {
   if (entries_.empty()) return stream_.close();
   // A watch that is still being created is cancelled when its reply comes: before that, the server
   // may not know it.
-  if (stream_.is_open() && phase == Phase::standing) {
-    etcdserverpb::WatchRequest request;
-    request.mutable_cancel_request()->set_watch_id(id);
-    stream_.send(request.SerializeAsString());
-  }
+  if (phase == Phase::standing) cancel_on_stream(id);
+}
+
+void WatchHub::cancel_on_stream(WatchId id) {
+  etcdserverpb::WatchRequest request;
+  request.mutable_cancel_request()->set_watch_id(id);
+  if (stream_.is_open()) stream_.send(request.SerializeAsString());
 }
 
 void WatchHub::stream_opened() {
@@ -102,8 +104,7 @@ void WatchHub::create_on_stream(WatchId id, const Entry& entry) {
 // A server that does not answer the request to create a watch is frozen or cut off, so the hub
 // leaves it.
 void WatchHub::watch_for_silence() {
-  executor_->cancel(silence_timer_);
-  silence_timer_ = 0;
+  executor_->cancel(std::exchange(silence_timer_, 0));
   if (creating_.empty()) return;
   silence_timer_ = executor_->run_at(executor_->now() + silence_limit_, [this] {
     silence_timer_ = 0;
@@ -113,8 +114,7 @@ void WatchHub::watch_for_silence() {
 
 void WatchHub::stream_dropped() {
   creating_.clear();
-  executor_->cancel(silence_timer_);
-  silence_timer_ = 0;
+  executor_->cancel(std::exchange(silence_timer_, 0));
   for (auto& [id, entry] : entries_) {
     entry.phase = Phase::waiting;
     entry.fragments.clear();
@@ -155,12 +155,7 @@ WatchHub::WatchId WatchHub::take_creating(WatchId named) {
 
 void WatchHub::on_created(WatchId id, const etcdserverpb::WatchResponse& reply) {
   const auto found = entries_.find(id);
-  if (found == entries_.end()) {
-    etcdserverpb::WatchRequest request;
-    request.mutable_cancel_request()->set_watch_id(id);
-    if (stream_.is_open()) stream_.send(request.SerializeAsString());
-    return;
-  }
+  if (found == entries_.end()) return cancel_on_stream(id);
   Entry& entry = found->second;
   entry.phase = Phase::standing;
   entry.token_renewed = false;

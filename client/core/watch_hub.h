@@ -66,6 +66,7 @@ class WatchHub {
   void stream_opened();
   void stream_dropped();
   void create_on_stream(WatchId id, const Entry& entry);
+  void cancel_on_stream(WatchId id);
   void watch_for_silence();
 
   void received(std::string_view bytes);

@@ -108,8 +108,7 @@ class UnaryCall final : public Tag, public std::enable_shared_from_this<UnaryCal
  private:
   void deliver() {
     if (!done_) return;
-    const Channel::UnaryDone done = std::move(done_);
-    done_ = nullptr;
+    const Channel::UnaryDone done = std::exchange(done_, nullptr);
     registry_->erase(shared_from_this());
     done(to_status(status_, context_), to_string(reply_));
   }
@@ -223,11 +222,7 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
     stream_->Finish(&status_, begin(finish_));
   }
 
-  void closed() {
-    const std::shared_ptr<Channel::StreamSink> sink = std::move(sink_);
-    sink_.reset();
-    sink->closed(to_status(status_, context_));
-  }
+  void closed() { std::exchange(sink_, nullptr)->closed(to_status(status_, context_)); }
 
   Completions* completions_;
   std::shared_ptr<Channel::StreamSink> sink_;  // empty: abandoned, or closed
@@ -414,14 +409,11 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
 }  // namespace
 
 struct GrpcChannelFactory::Impl {
-  Executor* executor = nullptr;
+  LoopExecutor& executor;
   GrpcOptions options;
-  bool tls_by_default = false;
   TlsFiles files;
-  std::shared_ptr<grpc::ChannelCredentials> tls;
-  Completions completions;
-
-  Impl(LoopExecutor& loop, TlsFiles read) : files(std::move(read)), completions(loop) {}
+  std::shared_ptr<grpc::ChannelCredentials> tls{};
+  Completions completions{executor};
 
   // For a new connection: made of the files as they are now.
   const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
@@ -441,26 +433,24 @@ GrpcChannelFactory::~GrpcChannelFactory() = default;
 
 Result<std::unique_ptr<GrpcChannelFactory>> GrpcChannelFactory::create(LoopExecutor& executor,
                                                                        const GrpcOptions& options) {
-  const TlsOptions& tls = options.tls;
-  Result<TlsFiles> files = TlsFiles::read(tls);
+  Result<TlsFiles> files = TlsFiles::read(options.tls);
   if (!files) return files.error();
-  auto impl = std::make_unique<Impl>(executor, *std::move(files));
-  impl->executor = &executor;
-  impl->options = options;
-  impl->tls_by_default = !tls.ca_file.empty() || !tls.cert_file.empty();
+  std::unique_ptr<Impl> impl(new Impl{executor, options, *std::move(files)});
   return std::unique_ptr<GrpcChannelFactory>(new GrpcChannelFactory(std::move(impl)));
 }
 
 Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& endpoint) {
   const Result<Endpoint> parsed = parse_endpoint(endpoint);
   if (!parsed) return parsed.error();
+  const bool has_files =
+      !impl_->options.tls.ca_file.empty() || !impl_->options.tls.cert_file.empty();
   const bool tls = parsed->scheme == Endpoint::Scheme::https ||
-                   (parsed->scheme == Endpoint::Scheme::none && impl_->tls_by_default);
+                   (parsed->scheme == Endpoint::Scheme::none && has_files);
   const grpc::ChannelArguments arguments = arguments_for(*parsed, tls, impl_->options);
   // Once the files were usable, the client goes on with what it has read of them.
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
-      *impl_->executor, impl_->completions, impl_->options.dial_timeout,
+      impl_->executor, impl_->completions, impl_->options.dial_timeout,
       tls ? &impl_->files : nullptr,
       [impl = impl_.get(), target = target_of(*parsed), tls, arguments] {
         return grpc::CreateCustomChannel(

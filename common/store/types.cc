@@ -5,11 +5,7 @@
 namespace conclave {
 
 Compare created_at(std::string key, std::int64_t revision) {
-  Compare compare;
-  compare.key = std::move(key);
-  compare.target = Compare::Target::create_revision;
-  compare.number = revision;
-  return compare;
+  return {.key = std::move(key), .target = Compare::Target::create_revision, .number = revision};
 }
 
 Compare absent(std::string key) {
@@ -23,19 +19,11 @@ Compare exists(std::string key) {
 }
 
 Compare modified_at(std::string key, std::int64_t revision) {
-  Compare compare;
-  compare.key = std::move(key);
-  compare.target = Compare::Target::mod_revision;
-  compare.number = revision;
-  return compare;
+  return {.key = std::move(key), .target = Compare::Target::mod_revision, .number = revision};
 }
 
 Compare value_is(std::string key, std::string value) {
-  Compare compare;
-  compare.key = std::move(key);
-  compare.target = Compare::Target::value;
-  compare.value = std::move(value);
-  return compare;
+  return {.key = std::move(key), .target = Compare::Target::value, .value = std::move(value)};
 }
 
 bool is_read_only(const Txn& txn) {
