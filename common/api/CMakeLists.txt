@@ -24,7 +24,7 @@ add_custom_target(conclave_api_sources DEPENDS ${API_MESSAGE_SOURCES})
 set_source_files_properties(server_name.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_room(api
-  SOURCES ${API_MESSAGE_SOURCES} errors.cc server_name.cc txn_kind.cc watch_message.cc
+  SOURCES ${API_MESSAGE_SOURCES} calls.cc errors.cc server_name.cc txn_kind.cc watch_message.cc
   DEPENDS base
   LIBRARIES protobuf::libprotobuf)
 add_dependencies(conclave_api conclave_api_sources)

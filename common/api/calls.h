@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <variant>
 
 #include "conclave/api/auth.pb.h"
@@ -18,12 +19,14 @@ namespace conclave::api {
 // A new call is an entry here and in AnyCall, and a function that carries it out in
 // replica/submission.cc.
 
+// What a call does to the store, whatever its request says.
+enum class Effect : std::uint8_t { reads, writes, adds_data };
+
 // A decoded request, the place for its answer, and who asks. All belong to the caller, and must
 // stay alive and untouched until the call is answered.
 //
-// The functions below are the defaults, right for a call that reads the state of the whole cluster.
-// Other calls override them.
-template <class RequestType, class ResponseType>
+// A call overrides the functions below if their result depends on its request.
+template <class RequestType, class ResponseType, Effect kEffect = Effect::reads>
 struct Call {
   using Request = RequestType;
   using Response = ResponseType;
@@ -33,9 +36,9 @@ struct Call {
   const Credentials* credentials = nullptr;  // null: nobody has logged in
 
   // The call needs an entry of its own in the log.
-  static bool writes(const Request&) { return false; }
+  static bool writes(const Request&) { return kEffect != Effect::reads; }
   // The call may make the store larger, and is refused when there is no space.
-  static bool adds_data(const Request&) { return false; }
+  static bool adds_data(const Request&) { return kEffect == Effect::adds_data; }
   // A learner answers this call, too. It refuses all others, as in etcd, and clients then ask
   // another member.
   static bool learner_answers(const Request&) { return false; }
@@ -46,9 +49,11 @@ struct Call {
 
 // A call that always needs an entry in the log.
 template <class Request, class Response>
-struct Change : Call<Request, Response> {
-  static bool writes(const Request&) { return true; }
-};
+using Change = Call<Request, Response, Effect::writes>;
+
+// A change that may make the store larger.
+template <class Request, class Response>
+using Addition = Call<Request, Response, Effect::adds_data>;
 
 struct RangeCall : Call<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse> {
   static constexpr const char* kPath = "/etcdserverpb.KV/Range";
@@ -59,15 +64,13 @@ struct RangeCall : Call<etcdserverpb::RangeRequest, etcdserverpb::RangeResponse>
   bool counts_all = true;
 };
 
-struct PutCall : Call<etcdserverpb::PutRequest, etcdserverpb::PutResponse> {
+struct PutCall : Addition<etcdserverpb::PutRequest, etcdserverpb::PutResponse> {
   static constexpr const char* kPath = "/etcdserverpb.KV/Put";
-  static bool writes(const Request&) { return true; }
-  static bool adds_data(const Request&) { return true; }
 };
 
-struct DeleteRangeCall : Call<etcdserverpb::DeleteRangeRequest, etcdserverpb::DeleteRangeResponse> {
+struct DeleteRangeCall
+    : Change<etcdserverpb::DeleteRangeRequest, etcdserverpb::DeleteRangeResponse> {
   static constexpr const char* kPath = "/etcdserverpb.KV/DeleteRange";
-  static bool writes(const Request&) { return true; }
 };
 
 struct TxnCall : Call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse> {
@@ -76,20 +79,18 @@ struct TxnCall : Call<etcdserverpb::TxnRequest, etcdserverpb::TxnResponse> {
   static bool adds_data(const Request& request) { return has_put(request); }
 };
 
-struct CompactCall : Call<etcdserverpb::CompactionRequest, etcdserverpb::CompactionResponse> {
+struct CompactCall : Change<etcdserverpb::CompactionRequest, etcdserverpb::CompactionResponse> {
   static constexpr const char* kPath = "/etcdserverpb.KV/Compact";
-  static bool writes(const Request&) { return true; }
 };
 
-struct LeaseGrantCall : Call<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse> {
+struct LeaseGrantCall
+    : Addition<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Lease/LeaseGrant";
-  static bool writes(const Request&) { return true; }
-  static bool adds_data(const Request&) { return true; }
 };
 
-struct LeaseRevokeCall : Call<etcdserverpb::LeaseRevokeRequest, etcdserverpb::LeaseRevokeResponse> {
+struct LeaseRevokeCall
+    : Change<etcdserverpb::LeaseRevokeRequest, etcdserverpb::LeaseRevokeResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Lease/LeaseRevoke";
-  static bool writes(const Request&) { return true; }
 };
 
 // One message of a LeaseKeepAlive stream. It has no log entry of its own: one entry carries all
@@ -138,27 +139,23 @@ struct MemberListCall : Call<etcdserverpb::MemberListRequest, etcdserverpb::Memb
   static constexpr const char* kPath = "/etcdserverpb.Cluster/MemberList";
 };
 
-struct MemberAddCall : Call<etcdserverpb::MemberAddRequest, etcdserverpb::MemberAddResponse> {
+struct MemberAddCall : Change<etcdserverpb::MemberAddRequest, etcdserverpb::MemberAddResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Cluster/MemberAdd";
-  static bool writes(const Request&) { return true; }
 };
 
 struct MemberRemoveCall
-    : Call<etcdserverpb::MemberRemoveRequest, etcdserverpb::MemberRemoveResponse> {
+    : Change<etcdserverpb::MemberRemoveRequest, etcdserverpb::MemberRemoveResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Cluster/MemberRemove";
-  static bool writes(const Request&) { return true; }
 };
 
 struct MemberUpdateCall
-    : Call<etcdserverpb::MemberUpdateRequest, etcdserverpb::MemberUpdateResponse> {
+    : Change<etcdserverpb::MemberUpdateRequest, etcdserverpb::MemberUpdateResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Cluster/MemberUpdate";
-  static bool writes(const Request&) { return true; }
 };
 
 struct MemberPromoteCall
-    : Call<etcdserverpb::MemberPromoteRequest, etcdserverpb::MemberPromoteResponse> {
+    : Change<etcdserverpb::MemberPromoteRequest, etcdserverpb::MemberPromoteResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Cluster/MemberPromote";
-  static bool writes(const Request&) { return true; }
 };
 
 // Every downgrade is refused, since this server writes its data in one version only.
@@ -167,37 +164,32 @@ struct DowngradeCall : Call<etcdserverpb::DowngradeRequest, etcdserverpb::Downgr
 };
 
 // The lock and election services (replica/locks/turns.h).
-template <class RequestType, class ResponseType>
-struct TurnCall : Call<RequestType, ResponseType> {
+template <class Request, class Response, Effect kEffect = Effect::reads>
+struct TurnCall : Call<Request, Response, kEffect> {
   static constexpr bool kHidesCodes = true;
 };
 
-struct LockCall : TurnCall<v3lockpb::LockRequest, v3lockpb::LockResponse> {
+struct LockCall : TurnCall<v3lockpb::LockRequest, v3lockpb::LockResponse, Effect::adds_data> {
   static constexpr const char* kPath = "/v3lockpb.Lock/Lock";
-  static bool writes(const Request&) { return true; }
-  static bool adds_data(const Request&) { return true; }
 };
 
-struct UnlockCall : TurnCall<v3lockpb::UnlockRequest, v3lockpb::UnlockResponse> {
+struct UnlockCall : TurnCall<v3lockpb::UnlockRequest, v3lockpb::UnlockResponse, Effect::writes> {
   static constexpr const char* kPath = "/v3lockpb.Lock/Unlock";
-  static bool writes(const Request&) { return true; }
 };
 
-struct CampaignCall : TurnCall<v3electionpb::CampaignRequest, v3electionpb::CampaignResponse> {
+struct CampaignCall
+    : TurnCall<v3electionpb::CampaignRequest, v3electionpb::CampaignResponse, Effect::adds_data> {
   static constexpr const char* kPath = "/v3electionpb.Election/Campaign";
-  static bool writes(const Request&) { return true; }
-  static bool adds_data(const Request&) { return true; }
 };
 
-struct ProclaimCall : TurnCall<v3electionpb::ProclaimRequest, v3electionpb::ProclaimResponse> {
+struct ProclaimCall
+    : TurnCall<v3electionpb::ProclaimRequest, v3electionpb::ProclaimResponse, Effect::adds_data> {
   static constexpr const char* kPath = "/v3electionpb.Election/Proclaim";
-  static bool writes(const Request&) { return true; }
-  static bool adds_data(const Request&) { return true; }
 };
 
-struct ResignCall : TurnCall<v3electionpb::ResignRequest, v3electionpb::ResignResponse> {
+struct ResignCall
+    : TurnCall<v3electionpb::ResignRequest, v3electionpb::ResignResponse, Effect::writes> {
   static constexpr const char* kPath = "/v3electionpb.Election/Resign";
-  static bool writes(const Request&) { return true; }
 };
 
 struct LeaderCall : TurnCall<v3electionpb::LeaderRequest, v3electionpb::LeaderResponse> {
@@ -300,14 +292,9 @@ using AnyCall = std::variant<
     UserChangePasswordCall, UserGrantRoleCall, UserRevokeRoleCall, RoleAddCall, RoleGetCall,
     RoleListCall, RoleDeleteCall, RoleGrantPermissionCall, RoleRevokePermissionCall>;
 
-inline bool writes(const AnyCall& call) {
-  return std::visit([](const auto& each) { return each.writes(*each.request); }, call);
-}
-inline const Credentials* credentials_of(const AnyCall& call) {
-  return std::visit([](const auto& each) { return each.credentials; }, call);
-}
-inline bool learner_answers(const AnyCall& call) {
-  return std::visit([](const auto& each) { return each.learner_answers(*each.request); }, call);
-}
+// Not inline, because every source would compile a visit of all these types.
+bool writes(const AnyCall& call);
+const Credentials* credentials_of(const AnyCall& call);
+bool learner_answers(const AnyCall& call);
 
 }  // namespace conclave::api
