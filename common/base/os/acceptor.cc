@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <string>
-#include <system_error>
 #include <utility>
 
 #include <fcntl.h>
@@ -145,8 +144,7 @@ Result<void> Acceptor::bind_local() {
 }
 
 Error Acceptor::failure(int why) const {
-  return {Errc::io,
-          "cannot listen on " + url_.text() + ": " + std::generic_category().message(why)};
+  return errno_error("cannot listen on " + url_.text(), why);
 }
 
 Result<void> Acceptor::start(Take take) {

@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
-#include <cstdint>
 #include <mutex>
 
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 namespace conclave {
 
@@ -29,8 +27,7 @@ StopEvent::StopEvent(const std::stop_token& token)
     : event_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)), callback_(token, Raise{event_.get()}) {}
 
 void StopEvent::Raise::operator()() const noexcept {
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const ssize_t size = ::write(fd, &one, sizeof(one));
+  ::eventfd_write(fd, 1);
 }
 
 }  // namespace conclave

@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <cstdio>
 
+#include "conclave/base/text/utf8.h"
+
 namespace conclave {
 
 std::string printable(std::string text) {
-  std::replace_if(
-      text.begin(), text.end(),
-      [](unsigned char letter) { return letter < 0x20 || letter == 0x7f; }, '?');
+  std::ranges::replace_if(text, is_ascii_control, '?');
   return text;
 }
 

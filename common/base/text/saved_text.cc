@@ -2,6 +2,8 @@
 
 #include <cstdint>
 
+#include "conclave/base/text/input.h"
+
 namespace conclave {
 namespace {
 
@@ -40,7 +42,6 @@ std::string decoded(std::string_view bytes) {
 }  // namespace
 
 std::string saved_text(std::string_view bytes) {
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   const std::string utf8 = decoded(bytes);
   std::string text;
   text.reserve(utf8.size());
