@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/node/replica_metrics.h"
+
 namespace conclave::server {
 namespace {
 
@@ -11,22 +13,33 @@ using std::chrono::steady_clock;
 // How long a stopping node waits for the outcomes of its proposals.
 constexpr auto kDrainTime = std::chrono::seconds(10);
 
+// Long responses are encoded on a thread of their own, since that takes a while.
+bool is_encoded_apart(const replica::Answer& answer, const api::ResponseRoom* room) {
+  if (room != nullptr) return room->is_long();
+  return answer.bytes >= replica::ReadWalks::budget_of_first_step().bytes;
+}
+
 }  // namespace
 
 CoreThread::CoreThread(Parts parts, OnFailure on_failure)
     : tick_(parts.tick),
-      queue_length_max_(parts.queue_length_max),
       on_failure_(std::move(on_failure)),
+      notice_(parts.notice ? std::move(parts.notice) : [](const std::string&) {}),
+      queue_(parts.queue_length_max),
       replica_(std::move(parts.replica)),
+      client_snapshots_(
+          queue_, parts.snapshot_idle_timeout,
+          {[this](std::function<void()> work) { return run_on_answer_thread(std::move(work)); },
+           [this](std::uint64_t number) {
+             if (!failure_) replica_->snapshot_ended(number, true);
+           }}),
       next_tick_(steady_clock::now()),
       repairs_(parts.repairs),
       directory_(std::move(parts.directory)),
-      snapshot_idle_timeout_(parts.snapshot_idle_timeout),
-      notice_(std::move(parts.notice)),
       store_(std::move(parts.store)),
       disk_(std::move(parts.disk)) {
   replica_->set_rooms(
-      [this](replica::RequestId id) { return id < rooms_.size() ? rooms_[id] : nullptr; });
+      [this](replica::RequestId id) { return id < slots_.size() ? slots_[id].room : nullptr; });
   // A disk thread may still fail after the core has ended, in its last sync.
   const auto report_failure = [this](const Error& error) {
     if (!post([this, error] { fail(error); })) tell_failure(error);
@@ -61,26 +74,22 @@ CoreThread::~CoreThread() {
 }
 
 Result<void> CoreThread::connect(transport::Options options, const replica::Membership& others) {
-  auto links = std::make_unique<PeerLinks>(
-      directory_, PeerLinks::Core{[this](std::function<void(replica::Replica&)> work) {
-                                    return post([this, work = std::move(work)] {
-                                      if (!failure_ && !ignores_peers_) work(*replica_);
-                                    });
-                                  },
-                                  [this](std::shared_ptr<ArrivedSnapshot> arrived) {
-                                    return post([this, arrived = std::move(arrived)] {
-                                      take_arrived(arrived);
-                                    });
-                                  },
-                                  [this](const std::string& text) { notice(text); }});
+  PeerLinks::Core core{.post = {}, .arrived = {}, .notice = notice_};
+  core.post = [this](std::function<void(replica::Replica&)> work) {
+    return post([this, work = std::move(work)] {
+      if (!failure_ && !ignores_peers_) work(*replica_);
+    });
+  };
+  core.arrived = [this](std::shared_ptr<ArrivedSnapshot> arrived) {
+    return post([this, arrived = std::move(arrived)] { take_arrived(arrived); });
+  };
+  auto links = std::make_unique<PeerLinks>(directory_, std::move(core));
   if (Result<void> started = links->start(std::move(options), others); !started) return started;
   // Passes the links to the driving thread, which uses them from its next step on.
   const auto shared = std::make_shared<std::unique_ptr<PeerLinks>>(std::move(links));
   post([this, shared] {
     links_ = std::move(*shared);
-    const std::lock_guard guard(mutex_);
-    inbox_ = links_->inbox();
-    lend_inbox(true);
+    queue_.set_inbox(links_->inbox());
   });
   return {};
 }
@@ -93,13 +102,12 @@ void CoreThread::connect_if_due() {
   const raft::ConfigState& members = replica_->raft().config();
   if (!later_links_ || members.voters.size() + members.learners.size() < 2) return;
   // Open the port on another thread, so that threads that wait for the core are not held up.
-  const auto begun = run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
+  run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
     const Result<void> connected = connect(options, {});
-    notice(connected ? "there is another member: this one listens for it from now on"
-                     : "this member cannot listen for the other one, and has to be restarted: " +
-                           connected.error().message);
+    notice_(connected ? "there is another member: this one listens for it from now on"
+                      : "this member cannot listen for the other one, and has to be restarted: " +
+                            connected.error().message);
   });
-  static_cast<void>(begun);  // false only if the core is shutting down
 }
 
 void CoreThread::begin_stop() {
@@ -109,11 +117,7 @@ void CoreThread::begin_stop() {
 void CoreThread::stop() {
   const std::lock_guard guard(stop_mutex_);
   if (!thread_.joinable()) return;
-  {
-    const std::lock_guard lock(mutex_);
-    ending_ = true;
-  }
-  detach();
+  queue_.begin_end();
   post([this] {
     drain_until_ = steady_clock::now() + kDrainTime;
     stopping_ = true;
@@ -133,36 +137,49 @@ void CoreThread::stop() {
 }
 
 void CoreThread::submit(const api::AnyCall& call, Done done) {
-  enqueue({call, std::move(done), nullptr});
+  queue_.submit({call, std::move(done), nullptr});
 }
 
 void CoreThread::submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) {
-  enqueue({call, std::move(done), &room});
+  queue_.submit({call, std::move(done), &room});
 }
 
-void CoreThread::enqueue(Submission submission) {
-  std::optional<api::Refusal> refusal;
-  {
-    const std::lock_guard guard(mutex_);
-    if (closed_) {
-      refusal = api::Refusal::stopped;
-    } else if (submissions_.size() >= queue_length_max_) {
-      refusal = api::Refusal::too_many_requests;
-    } else {
-      if (submissions_.empty() && events_.empty()) wake_driver();
-      submissions_.push_back(std::move(submission));
-      return;
-    }
-  }
-  submission.done(refusal);
+void CoreThread::abandon(const google::protobuf::Message* response,
+                         std::function<void()> forgotten) {
+  const bool posted = post([this, response, forgotten] {
+    abandoned_.push_back({response, forgotten});
+  });
+  if (!posted) forgotten();
 }
 
-bool CoreThread::post(Event event) {
-  const std::lock_guard guard(mutex_);
-  if (closed_) return false;
-  if (submissions_.empty() && events_.empty()) wake_driver();
-  events_.push_back(std::move(event));
-  return true;
+void CoreThread::snapshot(const api::Credentials* /*credentials*/,
+                          std::function<void(std::shared_ptr<SnapshotPieces>)> opened) {
+  const bool posted = post([this, opened] {
+    if (failure_ || stopping_) return opened(nullptr);
+    client_snapshots_.expect(replica_->begin_snapshot(), opened);
+  });
+  if (!posted) opened(nullptr);
+}
+
+void CoreThread::collect_metrics(std::function<void(std::string)> done) {
+  const bool posted = post([this, done] {
+    MetricsText text;
+    write_metrics(*replica_, text);
+    text.gauge("conclave_requests_pending", "Requests that are not answered yet.",
+               static_cast<double>(unanswered()));
+    status_.write_metrics(text);
+    text.histogram("etcd_disk_wal_fsync_duration_seconds", "Syncs of the log.",
+                   log_thread_->sync_times());
+    text.histogram("etcd_disk_backend_commit_duration_seconds", "Commits to the store.",
+                   store_thread_->commit_times());
+    if (links_ != nullptr) links_->write_metrics(text);
+    done(text.take());
+  });
+  if (!posted) done("");
+}
+
+bool CoreThread::run_on_answer_thread(std::function<void()> work) {
+  return queue_.unless_closed([&] { answer_thread_->run_soon(std::move(work)); });
 }
 
 void CoreThread::log_persisted(std::uint64_t number) {
@@ -172,29 +189,24 @@ void CoreThread::log_persisted(std::uint64_t number) {
 
 void CoreThread::run() {
   for (;;) {
-    wait_for_work();
+    queue_.acquire();
     step();
     write_log();
     if (stopping_ && finished()) break;
     let_go();
   }
-  {
-    const std::lock_guard guard(mutex_);
-    closed_ = true;
-    taken_submissions_.swap(submissions_);
-    taken_events_.swap(events_);
-  }
+  queue_.close(taken_);
   // These events still have to run: they may open streams or report failures.
-  for (const Event& event : taken_events_) event();
-  for (const Submission& submission : taken_submissions_) {
+  for (const CoreQueue::Event& event : taken_.events) event();
+  for (const CoreQueue::Submission& submission : taken_.submissions) {
     submission.done(api::Refusal::stopped);
   }
   give_up_abandoned();
   replica_->abandon(api::Refusal::timeout);
   carry_out(replica_->take_output());
   write_log();
-  refuse_snapshots();
-  close_streams(api::Refusal::stopped);
+  client_snapshots_.refuse_waiting();
+  watch_sinks_.stop();
 }
 
 // Once no caller waits, the core ignores messages from other members. Under load they would keep
@@ -206,99 +218,131 @@ bool CoreThread::finished() {
   return replica_->settled();
 }
 
+steady_clock::time_point CoreThread::drive() {
+  const auto host = queue_.try_acquire();
+  if (!host) return host.error();
+  has_answered_ = false;
+  step();
+  const Sync sync = sync_here(**host);
+  if (sync == Sync::replaced) return steady_clock::time_point::max();
+  if (sync == Sync::done) step();
+  write_log();
+  let_go();
+  return queue_.next_drive();
+}
+
+// A single request spends most of its time waiting for threads to wake each other. So, if the disk
+// is fast, this thread syncs the log itself. Meanwhile it does not own the replica: if the disk
+// hangs, another thread can take over.
+CoreThread::Sync CoreThread::sync_here(const Host& host) {
+  if (failure_ || disk_order_.is_installing() || has_several_calls() || !disk_order_.wants_sync() ||
+      !log_thread_->try_begin_here()) {
+    return Sync::none;
+  }
+  const std::vector<replica::Output::LogWrite> writes = disk_order_.take_log_writes(false);
+  if (has_answered_ && host.flush) host.flush();  // or they would wait for this sync
+  const std::uint64_t number = queue_.begin_sync();
+  const std::optional<std::uint64_t> persisted = log_thread_->write_here(writes);
+  if (!queue_.end_sync(number)) {
+    if (persisted) post([this, ready = *persisted] { log_persisted(ready); });
+    return Sync::replaced;
+  }
+  if (persisted) log_persisted(*persisted);
+  return persisted ? Sync::done : Sync::none;
+}
+
+// Releases the replica, and sets the latest time at which it must be driven again.
+void CoreThread::let_go() {
+  const auto now = steady_clock::now();
+  auto next_step = next_tick_;
+  // A failed replica is not driven any more, so has_more() would stay true for ever.
+  if (!failure_) {
+    if (replica_->has_more()) {
+      next_step = now;
+    } else if (const auto deadline = replica_->next_deadline()) {
+      next_step = std::min(next_step, now + (*deadline - BootClock::now()));
+    }
+    // Nothing tells the core that a response has room again.
+    constexpr std::chrono::milliseconds kRoomPause{2};
+    if (replica_->has_long_reads()) next_step = std::min(next_step, now + kRoomPause);
+  }
+  queue_.release(next_step);
+}
+
 void CoreThread::step() {
-  {
-    const std::lock_guard guard(mutex_);
-    taken_submissions_.swap(submissions_);
-    taken_events_.swap(events_);
-  }
+  queue_.take(taken_);
   const Instant now = BootClock::now();
-  for (const Event& event : taken_events_) event();
-  taken_events_.clear();
-  for (Submission& submission : taken_submissions_) {
-    if (failure_) {
-      submission.done(api::Refusal::stopped);
-      continue;
-    }
-    if (free_slots_.empty()) {
-      free_slots_.push_back(slots_.size());
-      slots_.emplace_back();
-      rooms_.emplace_back();
-    }
-    const std::uint64_t slot = free_slots_.back();
-    free_slots_.pop_back();
-    slots_[slot] = std::move(submission.done);
-    rooms_[slot] = submission.room;
-    ++unanswered_;
-    replica_->submit(slot, submission.call, now);
-  }
-  taken_submissions_.clear();
+  for (const CoreQueue::Event& event : taken_.events) event();
+  taken_.events.clear();
+  for (CoreQueue::Submission& submission : taken_.submissions) start_call(submission, now);
+  taken_.submissions.clear();
   if (!abandoned_.empty()) give_up_abandoned();
+
   const auto steady = steady_clock::now();
   const bool tick_due = steady >= next_tick_;
   // Skip missed ticks: replaying them after a process stall would trigger an immediate election.
   if (tick_due) next_tick_ = std::max(next_tick_ + tick_, steady);
   if (failure_) return;
-  if (tick_due) {
-    replica_->tick(now);
-    note_space();
-    note_stall();
-    check_directory(now);
-    close_idle_snapshots(now);
-  }
+  if (tick_due) tick(now);
   if (stopping_) replica_->flush();
   if (Result<void> processed = replica_->process(now); !processed) fail(processed.error());
-  note_leader(now);
+  status_.update(*replica_, failure_.has_value(), now);
   carry_out(replica_->take_output());
   connect_if_due();
   if (links_ != nullptr) links_->follow(*replica_);
-  if (!knows_removal_ && !failure_ && replica_->is_removed()) {
+  if (!failure_) update_marks();
+}
+
+void CoreThread::start_call(CoreQueue::Submission& submission, Instant now) {
+  if (failure_) return submission.done(api::Refusal::stopped);
+  if (free_slots_.empty()) {
+    free_slots_.push_back(slots_.size());
+    slots_.emplace_back();
+  }
+  const std::uint64_t slot = free_slots_.back();
+  free_slots_.pop_back();
+  slots_[slot].done = std::move(submission.done);
+  slots_[slot].room = submission.room;
+  replica_->submit(slot, submission.call, now);
+}
+
+// Runs after the submissions of a step: a call may be submitted and abandoned within one.
+void CoreThread::give_up_abandoned() {
+  for (const Abandoned& call : std::exchange(abandoned_, {})) {
+    replica_->give_up(call.response);
+    call.forgotten();
+  }
+}
+
+void CoreThread::tick(Instant now) {
+  const bool was_behind = replica_->stall().is_behind;
+  replica_->tick(now);
+  // Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
+  // member. After `no_leader` it would end them. The last tick of a stall ends the streams that
+  // WatchSinks::open() has held back since the tick before.
+  if (was_behind || replica_->stall().is_behind) watch_sinks_.close_all(api::Refusal::unhealthy);
+  status_.report_changes(*replica_, notice_);
+  check_directory(now);
+  client_snapshots_.close_idle(now);
+}
+
+void CoreThread::update_marks() {
+  if (!knows_removal_ && replica_->is_removed()) {
     knows_removal_ = true;
     store_thread_->run_soon([this] {
       const Result<void> marked = directory_.mark_removed();
       // The notice comes last, since an operator who reads it may end the process at once.
       if (marked)
-        notice(
+        notice_(
             "this member was removed from the cluster, and exits once the others have learned it");
       return marked;
     });
   }
-  if (repairs_ && !failure_ && replica_->is_repaired()) {
+  if (repairs_ && replica_->is_repaired()) {
     repairs_ = false;
     store_thread_->run_soon([this] { return directory_.end_repair(); });
-    notice("this member has caught up and votes again");
+    notice_("this member has caught up and votes again");
   }
-}
-
-void CoreThread::note_leader(Instant now) {
-  needs_credentials_.store(replica_->needs_credentials(), std::memory_order_release);
-  ready_.store(!failure_ && replica_->may_serve(), std::memory_order_release);
-  has_leader_.store(replica_->accepts_leader_calls(now), std::memory_order_release);
-  is_cut_off_.store(replica_->is_cut_off(now), std::memory_order_release);
-  is_learner_.store(replica_->is_learner(), std::memory_order_release);
-  const raft::NodeId leader = replica_->raft().leader();
-  if (leader == 0 && looked_for_leader_ != Instant()) without_leader_ += now - looked_for_leader_;
-  looked_for_leader_ = now;
-  if (std::exchange(last_leader_, leader) != leader && leader != 0) ++leader_changes_;
-}
-
-// Reports the alarm NOSPACE to the operator, since it makes the server refuse puts.
-void CoreThread::note_space() {
-  const bool is_short = replica_->state().alarms().any(etcdserverpb::NOSPACE);
-  if (std::exchange(is_short_of_space_, is_short) == is_short) return;
-  notice(is_short ? "the alarm NOSPACE is raised: puts and new leases are refused"
-                  : "the alarm NOSPACE is cleared: puts and new leases are accepted again");
-}
-
-// Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
-// member. After `no_leader` it would end them. The last tick of a stall ends the streams that
-// open_watch() has held back since the tick before.
-void CoreThread::note_stall() {
-  const replica::Stall before = std::exchange(stall_, replica_->stall());
-  if (stall_.is_behind || before.is_behind) close_streams(api::Refusal::unhealthy);
-  if (stall_ == before) return;
-  if (stall_.any() && before.any() && describe(stall_) == describe(before)) return;
-  notice(stall_.any() ? "this member is " + describe(stall_) : "this member is no longer stalled");
 }
 
 // A check in each sync would slow down every write. So a member goes on for a moment.
@@ -329,13 +373,30 @@ void CoreThread::carry_out(replica::Output output) {
   if (peers_first) answer(output);
 }
 
+void CoreThread::answer(replica::Output& output) {
+  has_answered_ = has_answered_ || !output.answers.empty() || !output.deliveries.empty();
+  for (const replica::Answer& answer : output.answers) {
+    free_slots_.push_back(answer.id);
+    Done done = std::exchange(slots_[answer.id].done, nullptr);
+    if (is_encoded_apart(answer, std::exchange(slots_[answer.id].room, nullptr))) {
+      answer_thread_->run_soon(
+          [done = std::move(done), refusal = answer.refusal] { done(refusal); });
+    } else if (answer.refusal == api::Refusal::upgrade_needed) {
+      done(api::Outcome::said(api::StatusCode::failed_precondition, replica_->upgrade_advice()));
+    } else {
+      done(answer.refusal);
+    }
+  }
+  watch_sinks_.deliver(output.deliveries);
+}
+
 void CoreThread::carry_out_for_peers(replica::Output& output) {
   if (links_ != nullptr) links_->send(std::move(output.to_peers));
   for (replica::Output::Snapshot& snapshot : output.snapshots) {
     if (snapshot.to != 0) {
       links_->send_snapshot(std::move(snapshot), store_);
     } else {
-      open_pieces(std::move(snapshot));
+      client_snapshots_.open(std::move(snapshot), store_);
     }
   }
   if (output.discard_arrived) discard_arrival();
@@ -365,7 +426,7 @@ void CoreThread::end_arrival(std::function<Result<void>()> see_to_files) {
 void CoreThread::discard_arrival() {
   end_arrival([this]() -> Result<void> {
     if (const Result<void> cleared = directory_.clear_incoming(); !cleared) {
-      notice(cleared.error().message);
+      notice_(cleared.error().message);
     }
     return {};
   });
@@ -397,11 +458,7 @@ void CoreThread::finish_installation() {
     old.reset();
     return directory_.end_installation();
   });
-  notice("a snapshot of another member was installed");
-}
-
-void CoreThread::notice(const std::string& text) const {
-  if (notice_) notice_(text);
+  notice_("a snapshot of another member was installed");
 }
 
 void CoreThread::write_log() {
@@ -419,22 +476,17 @@ void CoreThread::fail(const Error& error) {
   Result<void> marked;
   if (replica_->has_lost_log()) marked = directory_.mark_damaged(error.message);
   if (replica_->is_removed()) marked = directory_.mark_removed();
-  if (!marked) notice(marked.error().message);
-  ready_.store(false, std::memory_order_release);
+  if (!marked) notice_(marked.error().message);
+  status_.is_ready = false;
   replica_->abandon(api::Refusal::timeout);
   carry_out(replica_->take_output());
-  refuse_snapshots();
-  close_streams(api::Refusal::stopped);
+  client_snapshots_.refuse_waiting();
+  watch_sinks_.stop();
   tell_failure(error);
 }
 
 void CoreThread::tell_failure(const Error& error) {
   if (!failure_told_.exchange(true)) on_failure_(error);
-}
-
-void CoreThread::close_streams(api::Refusal reason) {
-  for (const auto& [id, sink] : sinks_) sink->close(reason);
-  sinks_.clear();
 }
 
 }  // namespace conclave::server

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "conclave/base/metrics.h"
+#include "conclave/replica/replica.h"
+
+namespace conclave::server {
+
+// Shows the replica's state to other threads, to the metrics and to the operator.
+//
+// Threads: any thread may read the flags. The methods are for the one that drives the replica.
+class MemberStatus {
+ public:
+  // Call it after each step.
+  void update(const replica::Replica& replica, bool has_failed, Instant now);
+  // Tells the operator when the alarm NOSPACE or a stall has begun or ended.
+  void report_changes(const replica::Replica& replica,
+                      const std::function<void(const std::string&)>& notice);
+  void write_metrics(MetricsText& text) const;
+
+  // As in Node and RequestHandler.
+  std::atomic<bool> is_ready{false};
+  std::atomic<bool> needs_credentials{false};
+  std::atomic<bool> has_leader{true};
+  std::atomic<bool> is_cut_off{false};
+  std::atomic<bool> is_learner{false};
+
+ private:
+  bool is_short_of_space_ = false;
+  replica::Stall stall_;
+  raft::NodeId last_leader_ = 0;
+  std::uint64_t leader_changes_ = 0;
+  Duration without_leader_{};
+  Instant updated_at_{};
+};
+
+}  // namespace conclave::server

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include "conclave/node/core_queue.h"
+#include "conclave/replica/replica.h"
+
+namespace conclave::server {
+
+// Connects the clients' watch streams with the replica.
+//
+// Threads: any thread may call open(). The other methods are for the one that drives the replica.
+class WatchSinks {
+ public:
+  WatchSinks(CoreQueue& queue, replica::Replica& replica) : queue_(queue), replica_(replica) {}
+
+  std::unique_ptr<WatchStream> open(std::shared_ptr<WatchSink> sink);
+  void deliver(std::vector<watch::Delivery>& deliveries);
+  void close_all(api::Refusal reason);
+  // Closes all streams, and also those that open later.
+  void stop();
+
+ private:
+  class Stream;
+
+  CoreQueue& queue_;
+  replica::Replica& replica_;
+  std::atomic<watch::StreamId> next_id_ = 1;
+  std::unordered_map<watch::StreamId, std::shared_ptr<WatchSink>> sinks_;
+  bool is_stopped_ = false;
+};
+
+}  // namespace conclave::server
