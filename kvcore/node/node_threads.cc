@@ -119,77 +119,48 @@ Result<void> LogThread::recycle_segments(std::optional<raft::Index> release) {
   return {};
 }
 
-StoreThread::StoreThread(std::shared_ptr<lmdb::Store> store, Callbacks callbacks)
-    : store_(std::move(store)), callbacks_(std::move(callbacks)), thread_([this] { run(); }) {}
-
 StoreThread::~StoreThread() {
-  {
-    const std::lock_guard guard(mutex_);
-    stopping_ = true;
-  }
-  changed_.notify_one();
-  thread_.join();
+  run_soon([this] { return store_->sync(); });
+  thread_.stop();
 }
 
-void StoreThread::add(std::function<Result<void>()> work) {
-  {
-    const std::lock_guard guard(mutex_);
-    waiting_.push_back(std::move(work));
-  }
-  changed_.notify_one();
+void StoreThread::run_soon(std::function<Result<void>()> work) {
+  thread_.run_soon([this, work = std::move(work)] {
+    if (has_failed_) return;
+    const Result<void> done = work();
+    has_failed_ = !done;
+    if (has_failed_) callbacks_.failed(done.error());
+  });
 }
 
 void StoreThread::commit(std::shared_ptr<const mvcc::Batch> batch) {
-  add([this, batch = std::move(batch)] { return commit_now(*batch); });
+  run_soon([this, batch = std::move(batch)]() -> Result<void> {
+    const auto begun = std::chrono::steady_clock::now();
+    if (Result<void> committed = store_->commit(*batch); !committed) return committed;
+    commit_times_.add(std::chrono::steady_clock::now() - begun);
+    callbacks_.committed(store_->size_bytes(), store_->size_in_use_bytes());
+    return {};
+  });
 }
 
 void StoreThread::defragment() {
-  add([this] { return defragment_now(); });
+  run_soon([this]() -> Result<void> {
+    Result<void> done = store_->defragment();
+    if (!done && store_->failed()) return done;
+    callbacks_.defragmented(done.has_value(), store_->size_bytes(), store_->size_in_use_bytes());
+    return {};
+  });
 }
 
 void StoreThread::replace(std::shared_ptr<lmdb::Store> store,
                           std::function<Result<void>()> exchange, std::function<void()> done) {
-  add([this, store = std::move(store), exchange = std::move(exchange),
-       done = std::move(done)]() -> Result<void> {
+  run_soon([this, store = std::move(store), exchange = std::move(exchange),
+            done = std::move(done)]() -> Result<void> {
     if (Result<void> exchanged = exchange(); !exchanged) return exchanged;
     store_ = store;
     done();
     return {};
   });
-}
-
-void StoreThread::run_soon(std::function<Result<void>()> work) {
-  add(std::move(work));
-}
-
-void StoreThread::run() {
-  for (;;) {
-    std::function<Result<void>()> work;
-    {
-      std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
-      if (waiting_.empty()) break;
-      work = std::move(waiting_.front());
-      waiting_.pop_front();
-    }
-    if (Result<void> done = work(); !done) return callbacks_.failed(done.error());
-  }
-  if (Result<void> synced = store_->sync(); !synced) callbacks_.failed(synced.error());
-}
-
-Result<void> StoreThread::commit_now(const mvcc::Batch& batch) {
-  const auto begun = std::chrono::steady_clock::now();
-  if (Result<void> committed = store_->commit(batch); !committed) return committed;
-  commit_times_.add(std::chrono::steady_clock::now() - begun);
-  callbacks_.committed(store_->size_bytes(), store_->size_in_use_bytes());
-  return {};
-}
-
-Result<void> StoreThread::defragment_now() {
-  const Result<void> done = store_->defragment();
-  if (!done && store_->failed()) return done;
-  callbacks_.defragmented(done.has_value(), store_->size_bytes(), store_->size_in_use_bytes());
-  return {};
 }
 
 }  // namespace conclave::server

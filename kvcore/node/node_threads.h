@@ -3,15 +3,16 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/metrics.h"
+#include "conclave/base/os/work_thread.h"
 #include "conclave/lmdb/store.h"
 #include "conclave/replica/storage/disk_order.h"
 #include "conclave/wal/log.h"
@@ -79,7 +80,8 @@ class StoreThread {
     std::function<void(const Error&)> failed;
   };
 
-  StoreThread(std::shared_ptr<lmdb::Store> store, Callbacks callbacks);
+  StoreThread(std::shared_ptr<lmdb::Store> store, Callbacks callbacks)
+      : store_(std::move(store)), callbacks_(std::move(callbacks)) {}
   ~StoreThread();  // finishes its jobs, then syncs
 
   void commit(std::shared_ptr<const mvcc::Batch> batch);
@@ -94,22 +96,11 @@ class StoreThread {
   const DurationHistogram& commit_times() const { return commit_times_; }
 
  private:
-  void run();
-  void add(std::function<Result<void>()> work);
-  Result<void> commit_now(const mvcc::Batch& batch);
-  Result<void> defragment_now();
-
   std::shared_ptr<lmdb::Store> store_;  // used only by the thread
   const Callbacks callbacks_;
   DurationHistogram commit_times_;
-
-  // Protected by mutex_.
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<std::function<Result<void>()>> waiting_;
-  bool stopping_ = false;
-
-  std::thread thread_;
+  bool has_failed_ = false;  // used only by the thread
+  WorkThread thread_;
 };
 
 }  // namespace conclave::server
