@@ -330,7 +330,7 @@ void CoreThread::update_marks() {
   if (!knows_removal_ && replica_->is_removed()) {
     knows_removal_ = true;
     store_thread_->run_soon([this] {
-      const Result<void> marked = directory_.mark_removed();
+      const Result<void> marked = directory_.set(Mark::removed);
       // The notice comes last, since an operator who reads it may end the process at once.
       if (marked)
         notice_(
@@ -340,7 +340,7 @@ void CoreThread::update_marks() {
   }
   if (repairs_ && replica_->is_repaired()) {
     repairs_ = false;
-    store_thread_->run_soon([this] { return directory_.end_repair(); });
+    store_thread_->run_soon([this] { return directory_.clear(Mark::repairing); });
     notice_("this member has caught up and votes again");
   }
 }
@@ -475,7 +475,7 @@ void CoreThread::fail(const Error& error) {
   disk_order_ = {};
   Result<void> marked;
   if (replica_->has_lost_log()) marked = directory_.mark_damaged(error.message);
-  if (replica_->is_removed()) marked = directory_.mark_removed();
+  if (replica_->is_removed()) marked = directory_.set(Mark::removed);
   if (!marked) notice_(marked.error().message);
   status_.is_ready = false;
   replica_->abandon(api::Refusal::timeout);

@@ -1,9 +1,8 @@
 #include "conclave/node/data_directory.h"
 
+#include <array>
 #include <filesystem>
-#include <fstream>
 #include <optional>
-#include <sstream>
 #include <system_error>
 
 #include <errno.h>
@@ -59,10 +58,9 @@ std::string with_checksum(std::string bytes) {
 
 // Returns the text that with_checksum() was given, or nothing if the file is incomplete or damaged.
 std::optional<std::string> read_checked(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream content;
-  content << file.rdbuf();
-  std::string bytes = content.str();
+  Result<std::string> content = read_file(path);
+  if (!content) return std::nullopt;
+  std::string bytes = *std::move(content);
   constexpr std::size_t kChecksumBytes = 4;
   if (bytes.size() < kChecksumBytes) return std::nullopt;
   const std::string checksum = bytes.substr(bytes.size() - kChecksumBytes);
@@ -119,8 +117,9 @@ Result<bool> DataDirectory::has_store() const {
 }
 
 Result<bool> DataDirectory::has_later_files() const {
-  for (const std::string& file : {member(), store() + "/data.mdb", store() + "/data.mdb-lock",
-                                  installing(), repairing(), damaged(), removed(), alone()}) {
+  for (const std::string& file :
+       {member(), store() + "/data.mdb", store() + "/data.mdb-lock", installing(),
+        path_of(Mark::repairing), damaged(), path_of(Mark::removed), path_of(Mark::alone)}) {
     if (Result<bool> is_there = exists(file); !is_there || *is_there) return is_there;
   }
   return false;
@@ -286,49 +285,24 @@ Result<std::optional<std::string>> DataDirectory::damage() const {
   return std::optional(read_checked(damaged()).value_or("found while the member ran"));
 }
 
-Result<void> DataDirectory::mark_removed() const {
-  return write_durably(removed(), "1\n");
+std::string DataDirectory::path_of(Mark mark) const {
+  constexpr std::array kNames{"/removed", "/alone", "/restoring", "/repairing"};
+  return path_ + kNames.at(static_cast<std::size_t>(mark));
 }
 
-Result<bool> DataDirectory::is_removed() const {
-  return exists(removed());
+Result<bool> DataDirectory::has(Mark mark) const {
+  return exists(path_of(mark));
 }
 
 Result<void> DataDirectory::mark_alone() const {
-  if (Result<void> kept = remove_durably(removed()); !kept) return kept;
-  return write_durably(alone(), "1\n");
+  if (Result<void> kept = clear(Mark::removed); !kept) return kept;
+  return set(Mark::alone);
 }
 
-Result<bool> DataDirectory::is_marked_alone() const {
-  return exists(alone());
-}
-
-Result<void> DataDirectory::unmark_alone() const {
-  return remove_durably(alone());
-}
-
-Result<void> DataDirectory::begin_restore() const {
-  return write_durably(restoring(), "1\n");
-}
-
-Result<bool> DataDirectory::is_restoring() const {
-  return exists(restoring());
-}
-
-Result<void> DataDirectory::end_restore() const {
-  return remove_durably(restoring());
-}
-
-// A mark that is there stays, since writing it again would remove it for a moment.
 Result<void> DataDirectory::mark_repairing() const {
-  const Result<bool> is_marked = is_repairing();
+  const Result<bool> is_marked = has(Mark::repairing);
   if (!is_marked) return is_marked.error();
-  if (*is_marked) return wal::PosixDisk().sync_directory(path_);
-  return write_durably(repairing(), "1\n");
-}
-
-Result<bool> DataDirectory::is_repairing() const {
-  return exists(repairing());
+  return *is_marked ? wal::PosixDisk().sync_directory(path_) : set(Mark::repairing);
 }
 
 Result<std::string> DataDirectory::put_aside() const {
@@ -355,10 +329,6 @@ Result<std::string> DataDirectory::put_aside() const {
   if (Result<void> synced = wal::PosixDisk().sync_directory(path_); !synced) return synced.error();
   if (Result<void> removed = remove_durably(damaged()); !removed) return removed.error();
   return aside;
-}
-
-Result<void> DataDirectory::end_repair() const {
-  return remove_durably(repairing());
 }
 
 }  // namespace conclave::server

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -8,6 +9,9 @@
 #include "conclave/raft/log.h"
 
 namespace conclave::server {
+
+// The files below whose mere presence says something.
+enum class Mark : std::uint8_t { removed, alone, restoring, repairing };
 
 // The files in a member's data directory, and the operations on them that must survive a crash at
 // any point:
@@ -74,34 +78,22 @@ class DataDirectory {
   Result<void> mark_damaged(const std::string& reason) const;
   Result<std::optional<std::string>> damage() const;
 
-  // Records that the member was removed from the cluster. Later starts with this directory fail.
-  Result<void> mark_removed() const;
-  Result<bool> is_removed() const;
-
-  // Records that --force-new-cluster was carried out.
+  // Setting and clearing a mark is durable.
+  std::string path_of(Mark mark) const;
+  Result<bool> has(Mark mark) const;
+  Result<void> set(Mark mark) const { return write_durably(path_of(mark), "1\n"); }
+  Result<void> clear(Mark mark) const { return remove_durably(path_of(mark)); }
+  // Sets `alone`, and clears `removed`.
   Result<void> mark_alone() const;
-  Result<bool> is_marked_alone() const;
-  Result<void> unmark_alone() const;
-  std::string alone() const { return path_ + "/alone"; }
-
-  Result<void> begin_restore() const;
-  Result<bool> is_restoring() const;
-  Result<void> end_restore() const;
-
+  // Sets `repairing`, without a moment in which a mark that was there is missing.
   Result<void> mark_repairing() const;
-  Result<bool> is_repairing() const;
-  // Moves log and store to damaged-N, durably, and returns its path. From then on is_repairing() is
-  // true.
+  // Moves log and store to damaged-N, durably, and returns its path. From then on the mark `repairing` is set.
   Result<std::string> put_aside() const;
-  Result<void> end_repair() const;
 
  private:
   std::string replaced() const { return path_ + "/replaced"; }
   std::string installing() const { return path_ + "/installing"; }
-  std::string repairing() const { return path_ + "/repairing"; }
-  std::string restoring() const { return path_ + "/restoring"; }
   std::string damaged() const { return path_ + "/damaged"; }
-  std::string removed() const { return path_ + "/removed"; }
   std::string member() const { return path_ + "/member"; }
   Result<void> write_durably(const std::string& file, const std::string& bytes) const;
   Result<void> remove_durably(const std::string& file) const;

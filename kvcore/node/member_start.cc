@@ -50,17 +50,17 @@ bool changes_members_after(raft::Index index, const std::vector<raft::Entry>& en
 // option is set: the next start must not give up members that were added afterwards.
 Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& directory) {
   if (!options.force_new_cluster) {
-    const Result<void> unmarked = directory.unmark_alone();
+    const Result<void> unmarked = directory.clear(Mark::alone);
     return unmarked ? Result<bool>(false) : unmarked.error();
   }
-  const Result<bool> was_forced = directory.is_marked_alone();
+  const Result<bool> was_forced = directory.has(Mark::alone);
   if (was_forced && *was_forced) {
     notify(
         options,
         "--force-new-cluster was carried out at an earlier start and changes nothing now: remove "
         "it from the flags. To give up the other members once more, start once without it, or "
         "remove " +
-            directory.alone());
+            directory.path_of(Mark::alone));
   }
   return was_forced ? Result<bool>(!*was_forced) : was_forced;
 }
@@ -157,19 +157,19 @@ Result<void> Start::read_identity() {
 }
 
 Result<void> Start::read_marks() {
-  const Result<bool> is_restoring = directory_.is_restoring();
+  const Result<bool> is_restoring = directory_.has(Mark::restoring);
   if (!is_restoring) return is_restoring.error();
   if (*is_restoring) {
     return Error{Errc::refused, "the restore of a snapshot into " + directory_.path() +
                                     " did not finish: empty the directory, and restore again"};
   }
-  const Result<bool> is_removed = directory_.is_removed();
+  const Result<bool> is_removed = directory_.has(Mark::removed);
   if (!is_removed) return is_removed.error();
   const Result<bool> is_forced = is_to_be_forced(options_, directory_);
   if (!is_forced) return is_forced.error();
   is_forced_ = *is_forced;
   if (*is_removed && !is_forced_) return removed();
-  const Result<bool> is_repairing = directory_.is_repairing();
+  const Result<bool> is_repairing = directory_.has(Mark::repairing);
   if (!is_repairing) return is_repairing.error();
   member_.repairs = *is_repairing;
   return {};

@@ -69,7 +69,7 @@ std::string token_of(const std::string& token, const replica::SnapshotReader& re
 Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::string& file,
                                      NodeOptions options, std::int64_t revision_bump,
                                      const ReadOptions& reading) {
-  if (Result<void> marked = directory.begin_restore(); !marked) return marked.error();
+  if (Result<void> marked = directory.set(Mark::restoring); !marked) return marked.error();
   Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::feed_once, reading);
   if (!input) return input.error();
   auto store = lmdb::Store::open(directory.store());
@@ -91,7 +91,7 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
     return made.error();
   }
   if (auto written = directory.write_member(encode(*identity)); !written) return written.error();
-  if (Result<void> ended = directory.end_restore(); !ended) return ended.error();
+  if (Result<void> ended = directory.clear(Mark::restoring); !ended) return ended.error();
   return summary;
 }
 

@@ -77,15 +77,15 @@ TEST_F(DataDirectoryTest, AnIncompleteSnapshotIsRemoved) {
 
 TEST_F(DataDirectoryTest, DamagedDataArePutAsideAndTheRepairIsRemembered) {
   put(directory_.log(), "log");
-  EXPECT_FALSE(*directory_.is_repairing());
+  EXPECT_FALSE(*directory_.has(Mark::repairing));
   const auto aside = directory_.put_aside();
   ASSERT_TRUE(aside);
   EXPECT_EQ(which(*aside + "/log"), "log");
   EXPECT_EQ(which(*aside + "/store"), "old");
   EXPECT_FALSE(fs::exists(directory_.store()));
-  EXPECT_TRUE(*directory_.is_repairing());
-  ASSERT_TRUE(directory_.end_repair());
-  EXPECT_FALSE(*directory_.is_repairing());
+  EXPECT_TRUE(*directory_.has(Mark::repairing));
+  ASSERT_TRUE(directory_.clear(Mark::repairing));
+  EXPECT_FALSE(*directory_.has(Mark::repairing));
   put(directory_.log(), "again");
   EXPECT_NE(*directory_.put_aside(), *aside);
 }
@@ -98,7 +98,7 @@ TEST_F(DataDirectoryTest, DamageFoundWhileItRanIsRememberedUntilItIsPutAside) {
   EXPECT_TRUE(*directory_.damage());
   ASSERT_TRUE(directory_.put_aside());
   EXPECT_FALSE(*directory_.damage());
-  EXPECT_TRUE(*directory_.is_repairing());
+  EXPECT_TRUE(*directory_.has(Mark::repairing));
 }
 
 TEST_F(DataDirectoryTest, ANewLogMayBeInAnotherDirectory) {

@@ -383,7 +383,7 @@ TEST_F(LostPartsTest, AFirstStartThatWasCutShortGoesOn) {
 
 TEST_F(LostPartsTest, ARestoreThatWasCutShortIsRefused) {
   const NodeOptions options = copy_of("restored");
-  ASSERT_TRUE(DataDirectory(options.data_dir).begin_restore());
+  ASSERT_TRUE(DataDirectory(options.data_dir).set(Mark::restoring));
   for (const char* part : {"member", "log", "store"}) {
     fs::remove_all(at(part));
     const Result<OpenedMember> member = opened(options);
