@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <optional>
-#include <random>
 #include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
+#include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave::server {
 namespace {
@@ -62,11 +63,6 @@ Result<Identity> identity_from_others(const NodeOptions& options) {
 }
 
 }  // namespace
-
-std::uint64_t drawn_from_system() {
-  std::random_device device;
-  return (static_cast<std::uint64_t>(device()) << 32) | device();
-}
 
 std::uint64_t founded_cluster_id(const NodeOptions& options) {
   std::vector<std::string> all;
@@ -153,21 +149,34 @@ Result<LogLabel> decode_label(std::string_view bytes, const std::string& where) 
 
 std::vector<replica::Member> initial_members(const NodeOptions& options) {
   std::vector<replica::Member> members;
-  for (const auto& initial : options.initial_cluster) {
-    replica::Member member;
-    member.id = member_id_of(options, initial.peer_urls);
-    member.name = initial.name;
-    member.peer_urls = initial.peer_urls;
-    members.push_back(std::move(member));
-  }
-  if (members.empty()) {
-    replica::Member alone;
-    alone.id = member_id_of(options, options.peer_urls);
-    alone.name = options.name;
-    alone.peer_urls = options.peer_urls;
-    members.push_back(std::move(alone));
-  }
+  const auto add = [&](const std::string& name, const std::vector<std::string>& peer_urls) {
+    replica::Member& member = members.emplace_back();
+    member.id = member_id_of(options, peer_urls);
+    member.name = name;
+    member.peer_urls = peer_urls;
+  };
+  for (const auto& initial : options.initial_cluster) add(initial.name, initial.peer_urls);
+  if (members.empty()) add(options.name, options.peer_urls);
   return members;
+}
+
+Result<void> check_member_texts(const NodeOptions& options) {
+  std::vector<std::string> texts{options.name};
+  const auto add = [&texts](const std::vector<std::string>& urls) {
+    texts.insert(texts.end(), urls.begin(), urls.end());
+  };
+  add(options.client_urls);
+  add(options.peer_urls);
+  for (const NodeOptions::InitialMember& member : options.initial_cluster) {
+    texts.push_back(member.name);
+    add(member.peer_urls);
+  }
+  for (const std::string& text : texts) {
+    if (is_utf8(text)) continue;
+    return Error{Errc::invalid_argument,
+                 "a member's name or URL is not UTF-8: \"" + as_utf8(text) + "\""};
+  }
+  return {};
 }
 
 Result<Identity> new_identity(const NodeOptions& options) {
@@ -175,7 +184,7 @@ Result<Identity> new_identity(const NodeOptions& options) {
                                             : Identity{founded_cluster_id(options),
                                                        member_id_of(options, options.peer_urls)};
   if (!identity) return identity;
-  identity->data_incarnation = drawn_from_system();
+  identity->data_incarnation = random_seed();
   identity->made_at = kOwnLevel;
   return identity;
 }

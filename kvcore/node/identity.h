@@ -65,8 +65,9 @@ Result<Identity> new_identity(const NodeOptions& options);
 Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory& directory,
                                  const Identity& identity);
 
-// A random number from the system, different in every run.
-std::uint64_t drawn_from_system();
+// Checks the names and URLs that go into the log and the store: no member could read an entry with
+// a text that is not UTF-8. Errors: Errc::invalid_argument, with the text.
+Result<void> check_member_texts(const NodeOptions& options);
 
 // Data outrank --initial-cluster. Members that were first started or restored without it would each
 // serve alone, and look healthy.

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/replica/membership/start_kind.h"
 #include "conclave/wal/recovery.h"
@@ -403,7 +404,7 @@ Result<void> Start::make_replica() {
   replica::Options settings = replica_options(options_, member_.identity);
   // Never derived from the seed: the incarnation distinguishes the requests of this run from those
   // of earlier runs that are still in the log.
-  settings.incarnation = drawn_from_system();
+  settings.incarnation = random_seed();
   settings.repairs = member_.repairs;
   wal::Recovered& log = member_.recovered;
   auto replica = replica::Replica::create(

@@ -6,9 +6,9 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/node/core_thread.h"
 #include "conclave/node/member_start.h"
-#include "conclave/node/member_texts.h"
 
 namespace conclave::server {
 
@@ -100,7 +100,7 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   DataDirectory directory(options.data_dir);
   if (Result<void> made = directory.make(); !made) return made.error();
   if (Result<void> unused = check_not_in_use(directory); !unused) return unused.error();
-  Random random(options.seed != 0 ? options.seed : drawn_from_system());
+  Random random(options.seed != 0 ? options.seed : random_seed());
   const auto ask = [&](const auto& urls) { return ask_patiently(options, urls); };
   Result<OpenedMember> found = open_member(options, directory, ask, random);
   if (!found) return found.error();

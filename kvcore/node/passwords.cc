@@ -1,7 +1,6 @@
 #include "conclave/node/passwords.h"
 
 #include <array>
-#include <charconv>
 #include <memory>
 #include <string_view>
 
@@ -10,6 +9,7 @@
 #include <sys/random.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/node/sha256.h"
 
 namespace conclave::server {
@@ -56,8 +56,7 @@ int bcrypt_cost_of(std::string_view hash) {
   constexpr std::size_t kCostAt = 4;  // "$2b$10$…"
   constexpr int kHighestCost = 31;
   if (!hash.starts_with("$2") || hash.size() < kCostAt + 2) return 0;
-  int cost = 0;
-  std::from_chars(hash.data() + kCostAt, hash.data() + kCostAt + 2, cost);
+  const int cost = leading_integer<int>(hash.substr(kCostAt, 2));
   return cost > 0 && cost <= kHighestCost ? cost : 0;
 }
 

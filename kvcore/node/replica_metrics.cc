@@ -1,16 +1,11 @@
 #include "conclave/node/replica_metrics.h"
 
-#include <cstdio>
 #include <string>
+
+#include "conclave/base/bytes.h"
 
 namespace conclave::server {
 namespace {
-
-std::string hex(std::uint64_t id) {
-  char digits[17];
-  std::snprintf(digits, sizeof(digits), "%llx", static_cast<unsigned long long>(id));
-  return digits;
-}
 
 void write_members(const replica::Replica& replica, MetricsText& text) {
   const raft::Node& raft = replica.raft();

@@ -11,7 +11,6 @@
 #include "conclave/lmdb/store.h"
 #include "conclave/node/data_directory.h"
 #include "conclave/node/identity.h"
-#include "conclave/node/member_texts.h"
 #include "conclave/node/snapshot_input.h"
 #include "conclave/replica/snapshots/snapshot.h"
 #include "conclave/wal/log.h"

@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+struct evp_md_ctx_st;  // OpenSSL's EVP_MD_CTX
+
 namespace conclave::server {
 
 // Computes the SHA-256 of bytes that arrive in pieces.
@@ -16,12 +18,7 @@ class Sha256 {
   std::string end();
 
  private:
-  struct Digest;
-  struct DigestDeleter {
-    void operator()(Digest* digest) const;
-  };
-
-  std::unique_ptr<Digest, DigestDeleter> digest_;
+  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
 };
 
 }  // namespace conclave::server

@@ -28,7 +28,8 @@ constexpr std::size_t kBeginningBytes = 20;
 constexpr std::chrono::milliseconds kInputPollInterval{50};
 
 Error input_failure(const std::string& what) {
-  return {Errc::io, "cannot " + what + ": " + std::generic_category().message(errno)};
+  const int error = errno;
+  return errno_error("cannot " + what, error);
 }
 
 Error input_cancelled() {

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/node/member_texts.h"
+#include "conclave/node/identity.h"
 #include "conclave/node/password_thread.h"
 
 #include "tests/support/process.h"
