@@ -15,7 +15,7 @@ add_custom_command(
 conclave_room(replica
   SOURCES storage/alarms.cc storage/auto_compactor.cc accounts/callers.cc storage/checkpoints.cc membership/cluster_start.cc storage/compactions.cc core.cc
           storage/corruption_checks.cc membership/departure.cc storage/disk_order.cc membership/elections.cc storage/hash_checks.cc leases/lease_driver.cc membership/member_changes.cc
-          leases/lease_walks.cc membership/membership.cc outbox.cc accounts/passwords.cc peer_message.cc writes/proposal.cc writes/proposals.cc membership/publication.cc storage/quota.cc
+          leases/lease_walks.cc membership/membership.cc outbox.cc accounts/passwords.cc accounts/watch_access.cc peer_message.cc writes/proposal.cc writes/proposals.cc membership/publication.cc storage/quota.cc
           reads/read_walks.cc reads/reads.cc membership/recovery.cc replica.cc storage/revision_times.cc snapshots/snapshot.cc
           snapshots/snapshot_exchange.cc writes/state_machine.cc writes/state_machine_accounts.cc reads/state_reader.cc submission.cc
           locks/queue_writes.cc locks/turn_requests.cc locks/turns.cc storage/stall_detector.cc

@@ -89,28 +89,14 @@ Replica::Replica(Options options, const mvcc::Storage& storage, raft::InitialSta
                  StateMachine state, Random random, Instant now)
     : core_(std::move(options), std::move(initial), std::move(state), random),
       watches_(core_.state.store(), watch_limits(core_.options)),
-      elections_(core_),
       members_(core_, elections_, now),
       checkpoints_(core_, storage, now),
-      snapshots_(core_, checkpoints_, queue_writes_),
-      outbox_(core_, snapshots_),
       proposals_(core_, members_,
                  [this](std::uint64_t bytes) { return quota_.has_room_for(bytes); }),
-      publication_(core_, proposals_),
-      leases_(core_, proposals_),
-      quota_(core_, proposals_, checkpoints_),
-      compactions_(core_, proposals_, checkpoints_, quota_),
-      callers_(core_),
-      passwords_(core_, proposals_),
-      reads_(core_, checkpoints_, callers_, passwords_),
-      own_calls_(core_,
-                 [this](RequestId id, const api::AnyCall& call, Instant at,
-                        std::optional<Instant> deadline) { carry_out(id, call, at, deadline); }),
-      turns_(core_, callers_, proposals_, own_calls_),
-      corruption_(core_, proposals_, reads_),
-      recovery_(core_, proposals_),
-      departure_(core_),
-      level_rise_(core_, proposals_, checkpoints_) {
+      own_calls_(core_, [this](RequestId id, const api::AnyCall& call, Instant at,
+                               std::optional<Instant> deadline) {
+        submissions_.carry_out(id, call, at, deadline);
+      }) {
   watches_.set_progress_interval(core_.options.progress_interval);
 }
 
@@ -149,6 +135,11 @@ std::optional<Refusal> Replica::refuse_watches() const {
   if (config.is_voter(core_.options.self.id)) return std::nullopt;
   return config.is_learner(core_.options.self.id) ? Refusal::not_supported_for_learner
                                                   : Refusal::no_leader;
+}
+
+void Replica::submit(RequestId id, const api::AnyCall& call, Instant now) {
+  notice_leader(now);
+  submissions_.submit(id, call, callers(), now);
 }
 
 void Replica::tick(Instant now) {
@@ -299,6 +290,20 @@ Output Replica::take_output() {
   return std::exchange(core_.output, {});
 }
 
+Result<void> Replica::apply_slice(Instant now) {
+  raft::Index last_applied = 0;
+  while (backlog_.can_continue()) {
+    const Result<const raft::Entry*> entry = backlog_.prepare_next();
+    if (!entry) return entry.error();
+    if (*entry == nullptr) break;
+    last_applied = (*entry)->index;
+    if (Result<void> applied = apply(**entry, now); !applied) return applied;
+    core_.clock.note_observed(now);
+  }
+  if (last_applied != 0) core_.raft.applied(last_applied);
+  return {};
+}
+
 Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
   checkpoints_.entry_applied();
   if (entry.term > core_.state.applied_term()) proposals_.lose_before(entry.term);
@@ -321,7 +326,7 @@ Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
   core_.clock.observe(core_.state.cluster_time_ms());
   if (concerns_accounts(proposal) && !outcome->refusal) {
     callers_.applied(proposal, entry.index);
-    if (!proposal.has_login()) check_watchers();
+    if (!proposal.has_login()) watch_access_.check_watchers();
   }
   if (ours) quota_.settled(proposal.sequence());
   if (!ours && !outcome->refusal) queue_writes_.applied(proposal);
@@ -337,11 +342,25 @@ Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
   return {};
 }
 
+void Replica::answer_applied(const PendingCalls::Pending& call, const Proposal& proposal,
+                             StateMachine::Outcome& outcome, Instant now) {
+  if (outcome.refusal) return core_.answer(call.id, outcome.refusal);
+  core_.fill_header(&header_of(*call.response));
+  if (outcome.rest_of_response) {
+    outcome.rest_of_response->keep(backlog_.keep_proposal());
+    reads_.complete_write(call.id, call.response, *outcome.rest_of_response, backlog_.slice(), now);
+  } else if (proposal.has_compact() && proposal.compact().physical()) {
+    compactions_.await_removal(call.id, proposal.compact().revision(), call.deadline);
+  } else {
+    core_.answer(call.id, std::nullopt);
+  }
+}
+
 Result<void> Replica::apply_config(const raft::Entry& entry) {
   const Result<raft::ConfigChange> change = raft::decode_config_change(entry.payload);
   Proposal proposal;
   if (!change || (!change->context.empty() && !parse_proposal(change->context, proposal))) {
-    return Error{Errc::corrupt, "log entry " + std::to_string(entry.index) + " cannot be read"};
+    return unreadable_entry(entry.index);
   }
   const bool fits = raft::apply_change(core_.raft.config(), *change).has_value();
   const auto config = core_.raft.apply_config_change(entry.index, *change);
@@ -431,20 +450,7 @@ void Replica::finish_installation() {
   turns_.store_replaced();
   leases_.store_replaced();
   callers_.store_replaced();
-  check_watchers();
-}
-
-// Cancels the watchers of users who have lost the right to read the range, or whose password was
-// changed. (In etcd such watchers go on.)
-void Replica::check_watchers() {
-  const auth::Accounts& accounts = core_.state.accounts();
-  if (!accounts.enabled()) return;
-  watches_.cancel_if([&](const watch::Reader& reader, const mvcc::WatchSpec& spec) {
-    const auth::Needs needs{{auth::Need::Kind::read, spec.key, spec.range_end}};
-    const auto refusal =
-        accounts.refusal_of({reader.user, reader.revision}, needs, core_.state.lessor());
-    return refusal ? api::status_text(*refusal) : std::string();
-  });
+  watch_access_.check_watchers();
 }
 
 void Replica::drain() {

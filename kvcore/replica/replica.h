@@ -15,6 +15,7 @@
 #include "conclave/raft/node.h"
 #include "conclave/replica/accounts/callers.h"
 #include "conclave/replica/accounts/passwords.h"
+#include "conclave/replica/accounts/watch_access.h"
 #include "conclave/replica/core.h"
 #include "conclave/replica/leases/lease_driver.h"
 #include "conclave/replica/locks/own_calls.h"
@@ -34,6 +35,7 @@
 #include "conclave/replica/storage/corruption_checks.h"
 #include "conclave/replica/storage/quota.h"
 #include "conclave/replica/storage/stall_detector.h"
+#include "conclave/replica/submission.h"
 #include "conclave/replica/writes/backlog.h"
 #include "conclave/replica/writes/proposals.h"
 #include "conclave/watch/streams.h"
@@ -142,10 +144,14 @@ class Replica {
   // Creates a watcher, if the client may read what it wants to watch. A watcher is cancelled when
   // its client loses that right.
   void watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request,
-             const api::Credentials* credentials, Instant now);
+             const api::Credentials* credentials, Instant now) {
+    watch_access_.create(stream, std::move(request), credentials, now);
+  }
   // Cancels a watcher, after any watch() of the stream that still waits for the client's login.
   void cancel_watch(watch::StreamId stream, std::int64_t watch_id,
-                    const api::Credentials* credentials, Instant now);
+                    const api::Credentials* credentials, Instant now) {
+    watch_access_.cancel(stream, watch_id, credentials, now);
+  }
   // Everything else about watches.
   watch::Streams& watches() { return watches_; }
   const watch::Streams& watches() const { return watches_; }
@@ -206,31 +212,20 @@ class Replica {
   std::size_t waiting_for_turns() const { return turns_.parked(); }
 
  private:
-  struct Submission;
-
   Replica(Options options, const mvcc::Storage& storage, raft::InitialState initial,
           StateMachine state, Random random, Instant now);
-
-  // submission.cc
-  std::optional<api::Refusal> refuse_for_role(const api::AnyCall& call) const;
-  std::optional<api::Refusal> refuse_for_load(const api::AnyCall& call) const;
-  void carry_out(RequestId id, const api::AnyCall& call, Instant now,
-                 std::optional<Instant> deadline = std::nullopt);
 
   std::optional<Error> reason_to_end(Instant now);
   void notice_leader(Instant now);
   void detect_stall();
   void take_ready(Instant now);
-  Result<void> apply_slice(Instant now);  // backlog.cc, as answer_applied()
+  Result<void> apply_slice(Instant now);
   Result<void> apply(const raft::Entry& entry, Instant now);
   Result<void> apply_config(const raft::Entry& entry);
   void answer_applied(const PendingCalls::Pending& call, const Proposal& proposal,
                       StateMachine::Outcome& outcome, Instant now);
   void finish_installation();
   void go_on_with_own_calls(Instant now);
-  void watch_if_allowed(watch::StreamId stream, const etcdserverpb::WatchCreateRequest& request,
-                        const api::Credentials* credentials, Instant now);
-  void check_watchers();
 
   // Every part in which callers wait offers callers(), expire(now) and abandon(refusal).
   template <class Self, class Visit>
@@ -242,25 +237,28 @@ class Replica {
   StallDetector stall_detector_{core_.options.tick};
   QueueWrites queue_writes_{core_};
   watch::Streams watches_;
-  Elections elections_;
+  Elections elections_{core_};
   MemberChanges members_;
   Checkpoints checkpoints_;
-  SnapshotExchange snapshots_;
-  Outbox outbox_;
+  SnapshotExchange snapshots_{core_, checkpoints_, queue_writes_};
+  Outbox outbox_{core_, snapshots_};
   Proposals proposals_;
-  Publication publication_;
-  LeaseDriver leases_;
-  Quota quota_;
-  Compactions compactions_;
-  Callers callers_;
-  Passwords passwords_;
-  Reads reads_;
+  Publication publication_{core_, proposals_};
+  LeaseDriver leases_{core_, proposals_};
+  Quota quota_{core_, proposals_, checkpoints_};
+  Compactions compactions_{core_, proposals_, checkpoints_, quota_};
+  Callers callers_{core_};
+  Passwords passwords_{core_, proposals_};
+  Reads reads_{core_, checkpoints_, callers_, passwords_};
   OwnCalls own_calls_;
-  Turns turns_;
-  CorruptionChecks corruption_;
-  Recovery recovery_;
-  Departure departure_;
-  LevelRise level_rise_;
+  Turns turns_{core_, callers_, proposals_, own_calls_};
+  CorruptionChecks corruption_{core_, proposals_, reads_};
+  Recovery recovery_{core_, proposals_};
+  Departure departure_{core_};
+  LevelRise level_rise_{core_, proposals_, checkpoints_};
+  WatchAccess watch_access_{core_, callers_, watches_};
+  Submissions submissions_{{core_, callers_, checkpoints_, corruption_, leases_, members_,
+                            own_calls_, passwords_, proposals_, quota_, reads_, turns_}};
 };
 
 }  // namespace conclave::replica

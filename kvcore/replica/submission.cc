@@ -1,4 +1,5 @@
-// The calls of clients on their way in: each is refused, or handed to the part that carries it out.
+#include "conclave/replica/submission.h"
+
 #include <algorithm>
 #include <memory>
 #include <string_view>
@@ -8,7 +9,6 @@
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/mvcc/validate.h"
-#include "conclave/replica/replica.h"
 
 namespace conclave::replica {
 namespace {
@@ -52,11 +52,9 @@ etcdserverpb::Member member_of(std::uint64_t id) {
   return member;
 }
 
-}  // namespace
-
 // Carries out one call. Each overload returns a refusal, or nothing if the answer will come.
-struct Replica::Submission {
-  Replica& replica;
+struct Submission {
+  const Submissions::Parts& parts;
   const RequestId id;
   const Instant now;
   const std::optional<Instant> deadline;  // of a write; none: the usual one
@@ -90,7 +88,7 @@ struct Replica::Submission {
     *proposal.mutable_lease_grant() = *call.request;
     while (proposal.lease_grant().id() == 0) {
       // A positive id, which looks the same whether a client prints it as signed or as unsigned.
-      const auto drawn = static_cast<std::int64_t>(replica.core_.random.next() >> 1);
+      const auto drawn = static_cast<std::int64_t>(parts.core.random.next() >> 1);
       if (!state().lessor().exists(drawn)) proposal.mutable_lease_grant()->set_id(drawn);
     }
     return propose(call, proposal);
@@ -100,7 +98,7 @@ struct Replica::Submission {
   }
   std::optional<Refusal> operator()(const api::LeaseKeepAliveCall& call) {
     if (auto refusal = refuse(call)) return refusal;
-    replica.leases_.renew({id, call.request->id(), call.response, now + options().request_timeout});
+    parts.leases.renew({id, call.request->id(), call.response, now + options().request_timeout});
     return std::nullopt;
   }
   std::optional<Refusal> operator()(const api::LeaseTimeToLiveCall& call) {
@@ -112,7 +110,7 @@ struct Replica::Submission {
   std::optional<Refusal> operator()(const api::HashKvCall& call) { return read(call, true); }
   std::optional<Refusal> operator()(const api::DefragmentCall& call) {
     if (auto refusal = refuse(call)) return refusal;
-    replica.checkpoints_.defragment(id);
+    parts.checkpoints.defragment(id);
     return std::nullopt;
   }
   std::optional<Refusal> operator()(const api::AlarmCall& call) {
@@ -123,7 +121,7 @@ struct Replica::Submission {
   }
   std::optional<Refusal> operator()(const api::MoveLeaderCall& call) {
     if (auto refusal = refuse(call)) return refusal;
-    return replica.members_.move_leader(id, call.request->targetid(), now);
+    return parts.members.move_leader(id, call.request->targetid(), now);
   }
 
   std::optional<Refusal> operator()(const api::MemberListCall& call) {
@@ -133,7 +131,7 @@ struct Replica::Submission {
     if (!are_urls(call.request->peerurls())) return Refusal::member_urls_invalid;
     etcdserverpb::Member member;
     do {
-      member.set_id(replica.core_.random.next());
+      member.set_id(parts.core.random.next());
     } while (member.id() == 0 || state().membership().find(member.id()) != nullptr);
     *member.mutable_peerurls() = call.request->peerurls();
     member.set_islearner(call.request->islearner());
@@ -159,19 +157,19 @@ struct Replica::Submission {
                                                  : Refusal::downgrade_version_malformed;
     }
     // As in etcd, CANCEL succeeds although no downgrade is under way.
-    replica.core_.fill_header(call.response->mutable_header());
+    parts.core.fill_header(call.response->mutable_header());
     call.response->mutable_header()->set_revision(state().store().current_revision());
     const std::string_view version = api::kStorageVersion;
     call.response->set_version(std::string(version.substr(0, version.rfind('.'))));
-    replica.core_.answer(id, std::nullopt);
+    parts.core.answer(id, std::nullopt);
     return std::nullopt;
   }
 
   std::optional<Refusal> operator()(const api::LockCall& call) {
-    return replica.turns_.enter(id, call, now);
+    return parts.turns.enter(id, call, now);
   }
   std::optional<Refusal> operator()(const api::CampaignCall& call) {
-    return replica.turns_.enter(id, call, now);
+    return parts.turns.enter(id, call, now);
   }
   std::optional<Refusal> operator()(const api::UnlockCall& call) {
     etcdserverpb::DeleteRangeRequest request;
@@ -257,26 +255,26 @@ struct Replica::Submission {
   }
 
  private:
-  const Options& options() const { return replica.core_.options; }
-  const StateMachine& state() const { return replica.core_.state; }
+  const Options& options() const { return parts.core.options; }
+  const StateMachine& state() const { return parts.core.state; }
 
   std::optional<Refusal> read(const api::AnyCall& call, bool serializable) {
     if (serializable) {
-      replica.reads_.read_applied(id, call, now);
+      parts.reads.read_applied(id, call, now);
     } else {
-      replica.reads_.read_linearizable(id, call, now);
+      parts.reads.read_linearizable(id, call, now);
     }
     return std::nullopt;
   }
   // Checks the client's rights to a call that this member carries out without a log entry.
   std::optional<Refusal> refuse(const api::AnyCall& call) {
     if (!state().accounts().enabled()) return std::nullopt;
-    return replica.callers_.refusal_of(call, now);
+    return parts.callers.refusal_of(call, now);
   }
   // Records the user in the proposal, so that the state machine can check rights when it applies
   // it.
   std::optional<Refusal> name_caller(const api::Credentials* credentials, Proposal& proposal) {
-    const api::Reply<auth::Caller> caller = replica.callers_.identify(credentials, now);
+    const api::Reply<auth::Caller> caller = parts.callers.identify(credentials, now);
     if (!caller) return caller.error();
     proposal.mutable_caller()->set_user(caller->user);
     proposal.mutable_caller()->set_revision(caller->revision);
@@ -288,22 +286,22 @@ struct Replica::Submission {
     } else if (state().accounts().enabled()) {
       if (auto refusal = name_caller(call.credentials, proposal)) return refusal;
     }
-    return replica.proposals_.propose(id, call.response, proposal, now, deadline);
+    return parts.proposals.propose(id, call.response, proposal, now, deadline);
   }
   // Makes another call in place of this one. `convert` fills this call's response (the header is
   // already set) from the other's, or returns a refusal.
   template <class Step, class ApiCall, class Convert>
   std::optional<Refusal> pass_on(const ApiCall& call, typename Step::Request request,
                                  Convert convert) {
-    const auto then = [&core = replica.core_, id = id, call, convert](
-                          std::optional<Refusal> refusal, const auto& answer, Instant) {
+    const auto then = [&core = parts.core, id = id, call, convert](std::optional<Refusal> refusal,
+                                                                   const auto& answer, Instant) {
       if (!refusal) {
         *call.response->mutable_header() = answer.header();
         refusal = convert(answer, *call.response);
       }
       core.answer(id, refusal);
     };
-    replica.own_calls_.make<Step>(OwnCalls::client_of(call), std::move(request), now, then);
+    parts.own_calls.make<Step>(OwnCalls::client_of(call), std::move(request), now, then);
     return std::nullopt;
   }
   template <class Call>
@@ -332,8 +330,8 @@ struct Replica::Submission {
       if (auto refusal = refuse(call)) return refusal;
       if (auto refusal = name_caller(call.credentials, proposal)) return refusal;
     }
-    return replica.passwords_.hash(id, call.response, call.request->password(), std::move(proposal),
-                                   now);
+    return parts.passwords.hash(id, call.response, call.request->password(), std::move(proposal),
+                                now);
   }
   std::optional<Refusal> change_members(const auto& call, MemberChange::Kind kind,
                                         etcdserverpb::Member member) {
@@ -345,90 +343,62 @@ struct Replica::Submission {
   }
 };
 
-void Replica::submit(RequestId id, const api::AnyCall& call, Instant now) {
-  notice_leader(now);
-  if (auto refusal = refuse_for_role(call)) return core_.answer(id, refusal);
-  if (auto refusal = refuse_for_load(call)) return core_.answer(id, refusal);
-  if (!quota_.has_room_for(added_bytes(call))) return quota_.refuse(id, now);
+}  // namespace
+
+void Submissions::submit(RequestId id, const api::AnyCall& call, std::size_t waiting, Instant now) {
+  if (auto refusal = refuse_for_role(call)) return parts_.core.answer(id, refusal);
+  if (auto refusal = refuse_for_load(call, waiting)) return parts_.core.answer(id, refusal);
+  if (!parts_.quota.has_room_for(added_bytes(call))) return parts_.quota.refuse(id, now);
   const api::Credentials* credentials = Callers::shown_by(call);
-  if (needs_credentials() && callers_.is_ahead(credentials)) {
+  if (parts_.core.state.accounts().enabled() && parts_.callers.is_ahead(credentials)) {
     const auto* response =
         std::visit([](const auto& each) -> const Message* { return each.response; }, call);
-    const auto go_on = [this, id, call](Instant later) { carry_out(id, call, later); };
-    return callers_.wait(*credentials, {id, response, go_on}, now);
+    const auto go_on = [this, id, call](Instant later) {
+      carry_out(id, call, later, std::nullopt);
+    };
+    return parts_.callers.wait(*credentials, {id, response, go_on}, now);
   }
-  carry_out(id, call, now);
+  carry_out(id, call, now, std::nullopt);
 }
 
-void Replica::carry_out(RequestId id, const api::AnyCall& call, Instant now,
-                        std::optional<Instant> deadline) {
-  if (auto refusal = std::visit(Submission{*this, id, now, deadline}, call)) {
+void Submissions::carry_out(RequestId id, const api::AnyCall& call, Instant now,
+                            std::optional<Instant> deadline) {
+  if (auto refusal = std::visit(Submission{parts_, id, now, deadline}, call)) {
     const bool is_own_quota =
-        refusal == Refusal::no_space && !core_.state.alarms().any(etcdserverpb::NOSPACE);
-    if (is_own_quota) return quota_.refuse(id, now);  // by what the write copies
-    core_.answer(id, refusal);
+        refusal == Refusal::no_space && !parts_.core.state.alarms().any(etcdserverpb::NOSPACE);
+    if (is_own_quota) return parts_.quota.refuse(id, now);  // by what the write copies
+    parts_.core.answer(id, refusal);
   }
 }
 
-void Replica::watch(watch::StreamId stream, etcdserverpb::WatchCreateRequest request,
-                    const api::Credentials* credentials, Instant now) {
-  if (!needs_credentials() || request.start_revision() < 0) {  // the latter is refused
-    return watches_.create(stream, std::move(request));
-  }
-  if (!callers_.is_ahead(credentials)) return watch_if_allowed(stream, request, credentials, now);
-  // The stream, and the credentials with it, may be gone when `go_on` is called.
-  const auto kept = std::make_shared<const api::Credentials>(*credentials);
-  const auto go_on = [this, stream, request = std::move(request), kept](Instant later) {
-    watch_if_allowed(stream, request, kept.get(), later);
-  };
-  callers_.wait(*kept, {std::nullopt, nullptr, go_on}, now);
-}
-
-void Replica::cancel_watch(watch::StreamId stream, std::int64_t watch_id,
-                           const api::Credentials* credentials, Instant now) {
-  const auto cancel = [this, stream, watch_id](Instant) { watches_.cancel(stream, watch_id); };
-  if (!needs_credentials() || !callers_.is_ahead(credentials)) return cancel(now);
-  callers_.wait(*credentials, {std::nullopt, nullptr, cancel}, now);
-}
-
-void Replica::watch_if_allowed(watch::StreamId stream,
-                               const etcdserverpb::WatchCreateRequest& request,
-                               const api::Credentials* credentials, Instant now) {
-  const api::Reply<auth::Caller> caller = callers_.identify(credentials, now);
-  const auto refusal = caller ? core_.state.accounts().refusal_of(*caller, auth::needs_of(request),
-                                                                  core_.state.lessor())
-                              : std::optional(caller.error());
-  if (refusal) return watches_.refuse(stream, api::status_text(*refusal));
-  watches_.create(stream, request, {caller->user, caller->revision});
-}
-
-std::optional<Refusal> Replica::refuse_for_role(const api::AnyCall& call) const {
+std::optional<Refusal> Submissions::refuse_for_role(const api::AnyCall& call) const {
   // Nothing was proposed, so clients of a cluster may ask another member.
-  if (core_.draining) return core_.is_grouped() ? Refusal::no_leader : Refusal::stopped;
-  if (corruption_.holds_back()) return Refusal::no_leader;
-  const raft::ConfigState& config = core_.raft.config();
-  if (config.is_voter(core_.options.self.id)) {
+  if (parts_.core.draining) return parts_.core.is_grouped() ? Refusal::no_leader : Refusal::stopped;
+  if (parts_.corruption.holds_back()) return Refusal::no_leader;
+  const raft::ConfigState& config = parts_.core.raft.config();
+  if (config.is_voter(parts_.core.options.self.id)) {
     // A stalled member could forward these calls, but would never learn their outcome.
     const bool is_futile =
-        core_.stall.is_behind &&
+        parts_.core.stall.is_behind &&
         (api::writes(call) || std::holds_alternative<api::LeaseKeepAliveCall>(call));
     return is_futile ? std::optional(Refusal::no_leader) : std::nullopt;
   }
   // A member that has just joined has no state yet to answer from.
-  if (!config.is_learner(core_.options.self.id)) return Refusal::no_leader;
+  if (!config.is_learner(parts_.core.options.self.id)) return Refusal::no_leader;
   return api::learner_answers(call) ? std::nullopt
                                     : std::optional(Refusal::not_supported_for_learner);
 }
 
-std::optional<Refusal> Replica::refuse_for_load(const api::AnyCall& call) const {
-  if (callers() >= core_.options.max_waiting_calls) return Refusal::too_many_requests;
+std::optional<Refusal> Submissions::refuse_for_load(const api::AnyCall& call,
+                                                    std::size_t waiting) const {
+  if (waiting >= parts_.core.options.max_waiting_calls) return Refusal::too_many_requests;
   if (!api::writes(call)) return std::nullopt;
   // A write that waits for a leader, or for its answer, is in memory twice: as the call and as the
   // proposal.
-  if (proposals_.bytes() >= 4 * core_.options.max_uncommitted_bytes) {
+  if (parts_.proposals.bytes() >= 4 * parts_.core.options.max_uncommitted_bytes) {
     return Refusal::too_many_requests;
   }
-  return proposals_.refuse_for_growth();
+  return parts_.proposals.refuse_for_growth();
 }
 
 }  // namespace conclave::replica

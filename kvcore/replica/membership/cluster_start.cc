@@ -10,14 +10,10 @@
 namespace conclave::replica {
 namespace {
 
-Error unreadable(const raft::Entry& entry) {
-  return {Errc::corrupt, "log entry " + std::to_string(entry.index) + " cannot be read"};
-}
-
 Result<void> apply_change_of_members(StateMachine& state, const raft::Entry& entry) {
   const Result<raft::ConfigChange> change = raft::decode_config_change(entry.payload);
   Proposal proposal;
-  if (!change || !parse_proposal(change->context, proposal)) return unreadable(entry);
+  if (!change || !parse_proposal(change->context, proposal)) return unreadable_entry(entry.index);
   const raft::ConfigState before = state.membership().config();
   const Result<raft::ConfigState> after = raft::apply_change(before, *change);
   const bool changes_members = after && proposal.has_member_change();
@@ -38,7 +34,7 @@ Result<void> apply(StateMachine& state, const raft::Entry& entry) {
     return {};
   }
   Proposal proposal;
-  if (!parse_proposal(entry.payload, proposal)) return unreadable(entry);
+  if (!parse_proposal(entry.payload, proposal)) return unreadable_entry(entry.index);
   const Result<StateMachine::Outcome> outcome = state.apply(entry, proposal, nullptr);
   if (!outcome) return outcome.error();
   if (!proposal.has_alone()) return {};

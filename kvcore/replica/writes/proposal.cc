@@ -15,6 +15,10 @@ bool parse_proposal(const std::string& payload, Proposal& proposal) {
   return proposal.ParseFromCodedStream(&input) && input.ConsumedEntireMessage();
 }
 
+Error unreadable_entry(std::uint64_t index) {
+  return {Errc::corrupt, "log entry " + std::to_string(index) + " cannot be read"};
+}
+
 std::optional<api::AnyCall> call_of(const Proposal& proposal) {
   switch (proposal.request_case()) {
     case Proposal::kPut:

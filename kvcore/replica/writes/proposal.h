@@ -5,6 +5,7 @@
 #include <string>
 
 #include "conclave/api/calls.h"
+#include "conclave/base/error.h"
 #include "conclave/replica/proposal.pb.h"
 
 namespace conclave::replica {
@@ -16,6 +17,8 @@ inline constexpr std::uint32_t kProposalVersion = 1;
 // readers refuse a message that is nested deeper than 100 levels, while a proposal holds a request
 // of up to three times as many. An entry that was accepted must be readable for ever.
 bool parse_proposal(const std::string& payload, Proposal& proposal);
+// The error for a log entry whose payload cannot be parsed.
+Error unreadable_entry(std::uint64_t index);
 
 // Returns the client's call that the proposal carries out, without response and credentials. The
 // state machine checks the rights for that call; if there is none, it checks no rights.
