@@ -8,6 +8,6 @@ add_custom_command(
   COMMENT "protoc record.proto")
 
 conclave_room(auth
-  SOURCES accounts.cc accounts_record.cc key_spans.cc needs.cc tokens.cc
+  SOURCES accounts.cc key_spans.cc needs.cc tokens.cc
           ${AUTH_OUT}/record.pb.cc ${AUTH_OUT}/record.pb.h
   DEPENDS base api lease)

@@ -17,7 +17,7 @@ conclave_room(replica
           storage/corruption_checks.cc membership/departure.cc storage/disk_order.cc membership/elections.cc storage/hash_checks.cc leases/lease_driver.cc membership/member_changes.cc
           leases/lease_walks.cc membership/membership.cc outbox.cc accounts/passwords.cc accounts/watch_access.cc peer_message.cc writes/proposal.cc writes/proposals.cc membership/publication.cc storage/quota.cc
           reads/read_walks.cc reads/reads.cc membership/recovery.cc replica.cc storage/revision_times.cc snapshots/snapshot.cc
-          snapshots/snapshot_exchange.cc writes/state_machine.cc writes/state_machine_accounts.cc reads/state_reader.cc submission.cc
+          snapshots/snapshot_exchange.cc writes/state_machine.cc reads/state_reader.cc submission.cc
           locks/queue_writes.cc locks/turn_requests.cc locks/turns.cc storage/stall_detector.cc
           membership/cluster_level.cc membership/start_kind.cc
           writes/backlog.cc writes/entry_walk.cc writes/write_costs.cc

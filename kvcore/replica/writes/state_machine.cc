@@ -5,6 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/planted_bugs.h"
+#include "conclave/replica/answer.h"
 #include "conclave/replica/peer_message.h"
 
 namespace conclave::replica {
@@ -12,13 +13,9 @@ namespace {
 
 constexpr std::string_view kAppliedKey = "applied";  // index, term, cluster time: three u64/i64 LE
 constexpr std::string_view kAlarmsKey = "alarms";    // alarms.cc
-constexpr std::string_view kAccountsKey = "accounts";     // auth/accounts_record.cc
+constexpr std::string_view kAccountsKey = "accounts";     // auth/accounts.cc
 constexpr std::string_view kMembersKey = "members";       // membership.cc
 constexpr std::string_view kTimesKey = "revision_times";  // revision_times.cc
-
-mvcc::LeaseChecker checker_of(const lease::Lessor& lessor) {
-  return [&lessor](std::int64_t id) { return lessor.exists(id); };
-}
 
 std::string position(raft::Index index, raft::Term term, std::int64_t cluster_time_ms) {
   std::string bytes;
@@ -26,6 +23,36 @@ std::string position(raft::Index index, raft::Term term, std::int64_t cluster_ti
   append_le<std::uint64_t>(bytes, term);
   append_le<std::int64_t>(bytes, cluster_time_ms);
   return bytes;
+}
+
+api::Reply<void> change_accounts(auth::Accounts& accounts, const Proposal& proposal) {
+  switch (proposal.request_case()) {
+    case Proposal::kAuthEnable:
+      return accounts.apply(proposal.auth_enable());
+    case Proposal::kAuthDisable:
+      return accounts.apply(proposal.auth_disable());
+    case Proposal::kUserAdd:
+      return accounts.apply(proposal.user_add());
+    case Proposal::kUserDelete:
+      return accounts.apply(proposal.user_delete());
+    case Proposal::kUserChangePassword:
+      return accounts.apply(proposal.user_change_password());
+    case Proposal::kUserGrantRole:
+      return accounts.apply(proposal.user_grant_role());
+    case Proposal::kUserRevokeRole:
+      return accounts.apply(proposal.user_revoke_role());
+    case Proposal::kRoleAdd:
+      return accounts.apply(proposal.role_add());
+    case Proposal::kRoleDelete:
+      return accounts.apply(proposal.role_delete());
+    case Proposal::kRoleGrantPermission:
+      return accounts.apply(proposal.role_grant_permission());
+    case Proposal::kRoleRevokePermission:
+      return accounts.apply(proposal.role_revoke_permission());
+    default:
+      CONCLAVE_CHECK(false, "an entry that does not concern accounts");
+      return {};
+  }
 }
 
 }  // namespace
@@ -41,7 +68,8 @@ Result<raft::Index> StateMachine::stored_index(const mvcc::Storage& storage) {
 
 Result<Membership> StateMachine::stored_membership(const mvcc::Storage& storage) {
   StateMachine state(storage);
-  if (Result<void> loaded = state.load_membership(); !loaded) return loaded.error();
+  if (Result<void> loaded = state.load_part(kMembersKey, state.membership_); !loaded)
+    return loaded.error();
   return std::move(state.membership_);
 }
 
@@ -50,10 +78,6 @@ Result<void> StateMachine::load_part(std::string_view key, Part& part) {
   const Result<std::optional<std::string>> stored = storage_->get(mvcc::Table::meta, key);
   if (!stored) return stored.error();
   return *stored ? part.restore(**stored) : Result<void>();
-}
-
-Result<void> StateMachine::load_membership() {
-  return load_part(kMembersKey, membership_);
 }
 
 Result<void> StateMachine::load_position() {
@@ -77,7 +101,7 @@ Result<void> StateMachine::load() {
   if (Result<void> loaded = load_part(kAccountsKey, accounts_); !loaded) return loaded;
   if (Result<void> loaded = load_part(kAlarmsKey, alarms_); !loaded) return loaded;
   if (Result<void> loaded = load_part(kTimesKey, revision_times_); !loaded) return loaded;
-  if (Result<void> loaded = load_membership(); !loaded) return loaded;
+  if (Result<void> loaded = load_part(kMembersKey, membership_); !loaded) return loaded;
   Result<void> restored;
   const Result<void> scanned = storage_->scan(mvcc::Table::leases, "", "",
                                               [&](std::string_view key, std::string_view value) {
@@ -163,36 +187,29 @@ void StateMachine::keep_only(const Member& self, std::int64_t revision_bump) {
 Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& proposal,
                                                           google::protobuf::Message* response) {
   if (EntryWalk::is_needed_for(proposal)) return finish_walk(proposal, response);
-  Outcome outcome;
-  outcome.refusal = refusal_of(proposal);
-  if (outcome.refusal) return outcome;
+  if (const auto refusal = refusal_of(proposal)) return Outcome{refusal};
   if (concerns_accounts(proposal)) return apply_to_accounts(proposal, response);
   switch (proposal.request_case()) {
     case Proposal::kPut:
       return apply_put(proposal.put(), response);
     case Proposal::kCompact: {
       auto compacted = store_->compact(proposal.compact());
-      if (!compacted) {
-        outcome.refusal = compacted.error();
-        return outcome;
-      }
+      if (!compacted) return Outcome{compacted.error()};
       revision_times_.forget_before(store_->compact_revision());
       if (response != nullptr) response->CopyFrom(*compacted);
-      return outcome;
+      return Outcome{};
     }
     case Proposal::kLeaseGrant:
       return apply_lease_grant(proposal.lease_grant(), response);
     case Proposal::kLeaseRenew: {
       const auto& ids = proposal.lease_renew().ids();
-      outcome.renewed = lessor_.renew(std::span(ids.data(), static_cast<std::size_t>(ids.size())),
-                                      cluster_time_ms_);
-      return outcome;
+      return Outcome{.renewed = lessor_.renew({ids.data(), static_cast<std::size_t>(ids.size())},
+                                              cluster_time_ms_)};
     }
     case Proposal::kAlarmChange:
       return apply_alarm_change(proposal.alarm_change(), response);
     case Proposal::kMemberPublish:
-      outcome.refusal = membership_.apply(proposal.member_publish());
-      return outcome;
+      return Outcome{membership_.apply(proposal.member_publish())};
     default:  // a member_change comes in entries of kind config_change
       break;
   }
@@ -207,15 +224,44 @@ std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) c
   return alarms_.refusal_of(proposal);
 }
 
+// The member that proposed the entry may not have known yet that authentication is on. Then the
+// entry names no user, and is refused.
+std::optional<api::Refusal> StateMachine::refuse_for_rights(const Proposal& proposal) const {
+  if (proposal.by_member() || CONCLAVE_PLANTED(entry_needs_no_right)) return std::nullopt;
+  const std::optional<api::AnyCall> call = call_of(proposal);
+  if (!call) return std::nullopt;
+  const auth::Caller caller{proposal.caller().user(), proposal.caller().revision()};
+  return accounts_.refusal_of(caller, auth::needs_of(*call), lessor_);
+}
+
+// Returns the token in the response.
+api::Reply<void> StateMachine::log_in(const Login& login, google::protobuf::Message* response) {
+  if (!accounts_.enabled()) return api::Refusal::authentication_not_enabled;
+  if (!accounts_.is_valid({login.caller().user(), login.caller().revision()})) {
+    return api::Refusal::authentication_failed;
+  }
+  if (response != nullptr) {
+    static_cast<etcdserverpb::AuthenticateResponse*>(response)->set_token(
+        token_of(login, applied_index_ + 1));
+  }
+  return {};
+}
+
+StateMachine::Outcome StateMachine::apply_to_accounts(const Proposal& proposal,
+                                                      google::protobuf::Message* response) {
+  const api::Reply<void> done = proposal.has_login() ? log_in(proposal.login(), response)
+                                                     : change_accounts(accounts_, proposal);
+  if (!done) return {done.error()};
+  if (response != nullptr) header_of(*response).set_revision(store_->current_revision());
+  return {};
+}
+
 StateMachine::Outcome StateMachine::apply_put(const etcdserverpb::PutRequest& request,
                                               google::protobuf::Message* response) {
+  const auto exists = [this](std::int64_t id) { return lessor_.exists(id); };
+  auto applied = store_->put(request, exists, static_cast<etcdserverpb::PutResponse*>(response));
+  if (!applied) return {applied.error()};
   Outcome outcome;
-  auto applied =
-      store_->put(request, checker_of(lessor_), static_cast<etcdserverpb::PutResponse*>(response));
-  if (!applied) {
-    outcome.refusal = applied.error();
-    return outcome;
-  }
   apply_lease_changes(applied->lease_changes, lessor_);
   if (applied->events != nullptr) {
     add_to_totals(*applied->events);
@@ -265,17 +311,15 @@ void StateMachine::add_to_totals(const mvcc::RevisionEvents& events) {
 
 StateMachine::Outcome StateMachine::apply_lease_grant(
     const etcdserverpb::LeaseGrantRequest& request, google::protobuf::Message* response) {
-  Outcome outcome;
-  auto granted = lessor_.grant(request.id(), request.ttl(), cluster_time_ms_);
-  if (!granted) {
-    outcome.refusal = granted.error();
-  } else if (response != nullptr) {
+  const auto granted = lessor_.grant(request.id(), request.ttl(), cluster_time_ms_);
+  if (!granted) return {granted.error()};
+  if (response != nullptr) {
     auto* answer = static_cast<etcdserverpb::LeaseGrantResponse*>(response);
     answer->set_id(granted->id);
     answer->set_ttl(granted->ttl_s);
     answer->mutable_header()->set_revision(store_->current_revision());
   }
-  return outcome;
+  return {};
 }
 
 // A request that exceeded the quota may wait for this entry, so raising the alarm yields no_space.
@@ -338,18 +382,13 @@ std::vector<mvcc::Write> StateMachine::position_of(const SnapshotHead& head) {
 }
 
 std::shared_ptr<const mvcc::Batch> StateMachine::take_batch() {
-  if (std::optional<std::string> alarms = alarms_.take_write()) {
-    store_->add_write({mvcc::Table::meta, std::string(kAlarmsKey), std::move(alarms)});
-  }
-  if (std::optional<std::string> accounts = accounts_.take_write()) {
-    store_->add_write({mvcc::Table::meta, std::string(kAccountsKey), std::move(accounts)});
-  }
-  if (std::optional<std::string> times = revision_times_.take_write()) {
-    store_->add_write({mvcc::Table::meta, std::string(kTimesKey), std::move(times)});
-  }
-  if (std::optional<std::string> members = membership_.take_write()) {
-    store_->add_write({mvcc::Table::meta, std::string(kMembersKey), std::move(members)});
-  }
+  const auto add_if_changed = [this](std::string_view key, std::optional<std::string> record) {
+    if (record) store_->add_write({mvcc::Table::meta, std::string(key), std::move(record)});
+  };
+  add_if_changed(kAlarmsKey, alarms_.take_write());
+  add_if_changed(kAccountsKey, accounts_.take_write());
+  add_if_changed(kTimesKey, revision_times_.take_write());
+  add_if_changed(kMembersKey, membership_.take_write());
   for (lease::RecordWrite& write : lessor_.take_writes()) {
     store_->add_write({mvcc::Table::leases, std::move(write.key), std::move(write.value)});
   }

@@ -36,11 +36,11 @@ class StateMachine {
  public:
   // The effects of one entry, besides the response.
   struct Outcome {
-    std::optional<api::Refusal> refusal;
-    std::vector<mvcc::SharedEvents> events;  // in the order of revisions
-    std::vector<lease::Renewed> renewed;     // of a lease_renew, in the order of its ids
+    std::optional<api::Refusal> refusal{};
+    std::vector<mvcc::SharedEvents> events{};  // in the order of revisions
+    std::vector<lease::Renewed> renewed{};     // of a lease_renew, in the order of its ids
     // Set if the response still lacks records. It refers to the proposal and the response.
-    std::optional<mvcc::ResponseWalk> rest_of_response;
+    std::optional<mvcc::ResponseWalk> rest_of_response{};
   };
 
   explicit StateMachine(const mvcc::Storage& storage);
@@ -119,11 +119,9 @@ class StateMachine {
 
  private:
   Result<void> load_position();
-  Result<void> load_membership();
   template <class Part>
   Result<void> load_part(std::string_view key, Part& part);
   Result<Outcome> apply_request(const Proposal& proposal, google::protobuf::Message* response);
-  // state_machine_accounts.cc
   Outcome apply_to_accounts(const Proposal& proposal, google::protobuf::Message* response);
   api::Reply<void> log_in(const Login& login, google::protobuf::Message* response);
 
