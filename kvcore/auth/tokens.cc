@@ -1,18 +1,15 @@
 #include "conclave/auth/tokens.h"
 
-#include <charconv>
 #include <utility>
+
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::auth {
 
 std::optional<std::uint64_t> Tokens::index_of(std::string_view token) {
   const std::size_t dot = token.find('.');
   if (dot == std::string_view::npos) return std::nullopt;
-  const char* const end = token.data() + token.size();
-  std::uint64_t index = 0;
-  const auto read = std::from_chars(token.data() + dot + 1, end, index);
-  if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
-  return index;
+  return parse_integer<std::uint64_t>(token.substr(dot + 1));
 }
 
 void Tokens::add(std::string token, std::string user, Instant now) {

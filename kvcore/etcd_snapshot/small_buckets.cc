@@ -223,11 +223,7 @@ Result<void> import_alarms(const SmallBuckets& buckets, SnapshotHead& head) {
     etcdserverpb::AlarmMember alarm;
     if (!alarm.ParseFromString(key)) return damaged_at(value.offset, "an alarm cannot be read");
     if (alarm.alarm() != etcdserverpb::CORRUPT) continue;
-    replica::AlarmChange change;
-    change.mutable_request()->set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-    change.mutable_request()->set_memberid(alarm.memberid());
-    change.mutable_request()->set_alarm(alarm.alarm());
-    alarms.apply(change, nullptr);
+    alarms.apply(replica::alarm_change(etcdserverpb::CORRUPT, alarm.memberid()), nullptr);
   }
   head.set_alarms(alarms.encode());
   return {};

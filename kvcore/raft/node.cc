@@ -9,26 +9,6 @@
 
 namespace conclave::raft {
 
-std::string_view name_of(Refusal refusal) {
-  switch (refusal) {
-    case Refusal::not_leader:
-      return "not_leader";
-    case Refusal::no_leader:
-      return "no_leader";
-    case Refusal::transferring:
-      return "transferring";
-    case Refusal::too_many_uncommitted:
-      return "too_many_uncommitted";
-    case Refusal::change_in_progress:
-      return "change_in_progress";
-    case Refusal::impossible_change:
-      return "impossible_change";
-    case Refusal::not_a_member:
-      return "not_a_member";
-  }
-  return "unnamed";
-}
-
 Node::Node(Options options, InitialState initial, Random random)
     : options_(options),
       random_(random),

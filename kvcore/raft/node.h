@@ -145,7 +145,6 @@ enum class Refusal : std::uint8_t {
   impossible_change,     // the change does not fit the configuration
   not_a_member,          // this node, or the named successor, has no vote
 };
-std::string_view name_of(Refusal refusal);
 
 // A leader's view of one node, for status pages and tests.
 struct ProgressView {

@@ -55,4 +55,9 @@ void Core::fill_header(etcdserverpb::ResponseHeader* header) const {
   header->set_raft_term(raft.term());
 }
 
+void Core::fill_current_header(etcdserverpb::ResponseHeader* header) const {
+  fill_header(header);
+  header->set_revision(state.store().current_revision());
+}
+
 }  // namespace conclave::replica

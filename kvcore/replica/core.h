@@ -55,6 +55,8 @@ struct Core {
   }
   // Fills in every field but the revision.
   void fill_header(etcdserverpb::ResponseHeader* header) const;
+  // The same with the revision of the applied state.
+  void fill_current_header(etcdserverpb::ResponseHeader* header) const;
 
  private:
   void answer_carried_out(Answer answer);

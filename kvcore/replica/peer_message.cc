@@ -76,13 +76,11 @@ std::optional<raft::Message> decode(RaftMessage& encoded) {
 }  // namespace
 
 void encode(const raft::ConfigState& config, GroupConfig& encoded) {
-  const auto fill = [](const std::set<raft::NodeId>& from, auto* to) {
-    to->Add(from.begin(), from.end());
-  };
-  fill(config.voters, encoded.mutable_voters());
-  fill(config.voters_outgoing, encoded.mutable_voters_outgoing());
-  fill(config.learners, encoded.mutable_learners());
-  fill(config.learners_next, encoded.mutable_learners_next());
+  encoded.mutable_voters()->Add(config.voters.begin(), config.voters.end());
+  encoded.mutable_voters_outgoing()->Add(config.voters_outgoing.begin(),
+                                         config.voters_outgoing.end());
+  encoded.mutable_learners()->Add(config.learners.begin(), config.learners.end());
+  encoded.mutable_learners_next()->Add(config.learners_next.begin(), config.learners_next.end());
   encoded.set_auto_leave(config.auto_leave);
 }
 

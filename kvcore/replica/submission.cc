@@ -157,8 +157,7 @@ struct Submission {
                                                  : Refusal::downgrade_version_malformed;
     }
     // As in etcd, CANCEL succeeds although no downgrade is under way.
-    parts.core.fill_header(call.response->mutable_header());
-    call.response->mutable_header()->set_revision(state().store().current_revision());
+    parts.core.fill_current_header(call.response->mutable_header());
     const std::string_view version = api::kStorageVersion;
     call.response->set_version(std::string(version.substr(0, version.rfind('.'))));
     parts.core.answer(id, std::nullopt);

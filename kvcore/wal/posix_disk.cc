@@ -17,8 +17,7 @@ namespace conclave::wal {
 namespace {
 
 Error error_of(const char* what, const std::string& path, int number) {
-  return Error{Errc::io,
-               std::string(what) + " " + path + ": " + std::generic_category().message(number)};
+  return errno_error(what + (" " + path), number);
 }
 
 class PosixFile final : public File {

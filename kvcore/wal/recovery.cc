@@ -1,13 +1,13 @@
 #include "conclave/wal/recovery.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/planted_bugs.h"
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::wal {
 namespace {
@@ -17,11 +17,8 @@ constexpr std::size_t kIdDigits = 16;
 
 std::optional<std::uint64_t> segment_id(std::string_view name) {
   if (name.size() != kIdDigits + kSuffix.size() || !name.ends_with(kSuffix)) return std::nullopt;
-  std::uint64_t id = 0;
-  const char* end = name.data() + kIdDigits;
-  const auto parsed = std::from_chars(name.data(), end, id, 16);
-  if (parsed.ec != std::errc() || parsed.ptr != end || id == 0) return std::nullopt;
-  return id;
+  const auto id = parse_integer<std::uint64_t>(name.substr(0, kIdDigits), 16);
+  return id.value_or(0) != 0 ? id : std::nullopt;
 }
 
 Error unknown_version(const std::string& path, std::uint32_t version) {

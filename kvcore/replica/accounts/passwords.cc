@@ -90,8 +90,7 @@ std::optional<Refusal> Passwords::finish(UnderWay& call, std::optional<std::stri
     if (core_.options.signed_tokens != nullptr) {
       // A signed token needs no log entry, since no other member has to know of it.
       auto& response = static_cast<etcdserverpb::AuthenticateResponse&>(*call.response);
-      core_.fill_header(response.mutable_header());
-      response.mutable_header()->set_revision(core_.state.store().current_revision());
+      core_.fill_current_header(response.mutable_header());
       response.set_token(*std::move(text));
       core_.answer(call.id, std::nullopt);
       return std::nullopt;

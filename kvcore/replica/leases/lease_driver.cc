@@ -1,10 +1,10 @@
 #include "conclave/replica/leases/lease_driver.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "conclave/base/planted_bugs.h"
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::replica {
 namespace {
@@ -120,10 +120,8 @@ std::int64_t LeaseDriver::time_before_leading() const {
 
 void LeaseDriver::note_leader_time(const raft::Message& message) {
   if (message.kind != raft::MessageKind::heartbeat || message.context.empty()) return;
-  const char* const end = message.context.data() + message.context.size();
-  std::int64_t time_ms = 0;
-  if (std::from_chars(message.context.data(), end, time_ms).ptr != end) return;
-  leader_time_ = std::max(leader_time_, {message.term, time_ms});
+  const auto time_ms = parse_integer<std::int64_t>(message.context);
+  if (time_ms) leader_time_ = std::max(leader_time_, {message.term, *time_ms});
 }
 
 void LeaseDriver::refused(std::uint64_t sequence) {
@@ -137,8 +135,7 @@ void LeaseDriver::applied(const Proposal& proposal, const StateMachine::Outcome&
   const std::vector<LeaseKeeper::Renewal> renewals = keeper_.finish_renewal(proposal.sequence());
   for (std::size_t i = 0; i < renewals.size(); ++i) {
     etcdserverpb::LeaseKeepAliveResponse& response = *renewals[i].response;
-    core_.fill_header(response.mutable_header());
-    response.mutable_header()->set_revision(core_.state.store().current_revision());
+    core_.fill_current_header(response.mutable_header());
     response.set_id(renewals[i].lease);
     response.set_ttl(outcome.renewed[i].ttl_s);
     core_.answer(renewals[i].id, std::nullopt);

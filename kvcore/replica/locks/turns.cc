@@ -252,8 +252,7 @@ void Turns::proceed(Instant now) {
       leave(number, *contender, now);
     } else if (contender->is_awaited && CONCLAVE_PLANTED(turn_taken_unseen)) {
       etcdserverpb::ResponseHeader header;
-      core_.fill_header(&header);
-      header.set_revision(core_.state.store().current_revision());
+      core_.fill_current_header(&header);
       take_turn(number, *contender, header);
     } else {
       look(number, *contender, now, /*serializable=*/false);
@@ -319,10 +318,9 @@ void Turns::give_up(const google::protobuf::Message* response) {
   if (found == by_response_.end()) return;
   const Number number = found->second;
   Contender& contender = contenders_.at(number);
-  answer(contender, Refusal::no_leader);  // the client has gone and does not read it
-  if (!contender.is_parked) return;       // it leaves the queue after the step under way
-  unpark(number, contender);
-  due_.push_back(number);
+  // The client has gone, and does not read the refusal.
+  if (contender.is_parked) return send_away(number, contender, Refusal::no_leader);
+  answer(contender, Refusal::no_leader);  // it leaves the queue after the step under way
 }
 
 void Turns::drain() {

@@ -10,7 +10,7 @@ namespace conclave::replica {
 
 api::Reply<void> StateReader::read(const api::StatusCall& call, Instant) const {
   etcdserverpb::StatusResponse& response = *call.response;
-  fill_header(response);
+  core_.fill_current_header(response.mutable_header());
   response.set_version(std::string(api::kApiVersion));
   api::set_server_name(response);
   api::StatusLevels levels{.cluster = cluster_level(core_.state),
@@ -54,12 +54,12 @@ api::Reply<void> StateReader::read(const api::MemberListCall& call, Instant) con
 }
 
 api::Reply<void> StateReader::read(const api::SnapshotRightCall& call, Instant) const {
-  fill_header(*call.response);
+  core_.fill_current_header(call.response->mutable_header());
   return {};
 }
 
 api::Reply<void> StateReader::read(const api::AlarmCall& call, Instant) const {
-  fill_header(*call.response);
+  core_.fill_current_header(call.response->mutable_header());
   core_.state.alarms().list(call.request->alarm(), *call.response);
   return {};
 }

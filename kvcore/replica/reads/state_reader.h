@@ -23,16 +23,11 @@ class StateReader {
     accounts.read(*call.request, *call.response);
   }
   api::Reply<void> read(const Call& call, Instant) const {
-    fill_header(*call.response);
+    core_.fill_current_header(call.response->mutable_header());
     return core_.state.accounts().read(*call.request, *call.response);
   }
 
  private:
-  template <class Response>
-  void fill_header(Response& response) const {
-    core_.fill_header(response.mutable_header());
-    response.mutable_header()->set_revision(core_.state.store().current_revision());
-  }
   void list_errors(etcdserverpb::StatusResponse& response) const;
 
   const Core& core_;

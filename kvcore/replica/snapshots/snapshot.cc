@@ -211,9 +211,7 @@ Result<void> SnapshotReader::take_end(std::string_view payload) {
 }
 
 Result<void> SnapshotReader::commit() {
-  const Result<void> committed = storage_->commit(batch_);
-  batch_ = {};
-  return committed;
+  return storage_->commit(std::exchange(batch_, {}));
 }
 
 // The quota alarms of the former members mean nothing to the new ones.

@@ -126,6 +126,14 @@ Result<void> Alarms::restore(std::string_view stored) {
   return {};
 }
 
+AlarmChange alarm_change(AlarmType type, std::uint64_t member, bool raises) {
+  AlarmChange change;
+  change.mutable_request()->set_action(raises ? AlarmRequest::ACTIVATE : AlarmRequest::DEACTIVATE);
+  change.mutable_request()->set_memberid(member);
+  change.mutable_request()->set_alarm(type);
+  return change;
+}
+
 std::string text_of(const AlarmMember& alarm) {
   std::string text;
   if (alarm.memberid() != 0) text += "memberID:" + std::to_string(alarm.memberid()) + " ";

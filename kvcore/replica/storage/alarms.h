@@ -59,6 +59,9 @@ class Alarms {
   bool changed_ = false;
 };
 
+// The change with which a member raises or clears an alarm.
+AlarmChange alarm_change(etcdserverpb::AlarmType type, std::uint64_t member, bool raises = true);
+
 // One alarm as etcd's Status lists it.
 std::string text_of(const etcdserverpb::AlarmMember& alarm);
 

@@ -41,10 +41,7 @@ void CorruptionChecks::tick(Instant now) {
   for (const auto& [to, answer] : work.answers) core_.send(to, answer);
   for (const raft::NodeId member : work.differ) {
     Proposal proposal;
-    etcdserverpb::AlarmRequest& alarm = *proposal.mutable_alarm_change()->mutable_request();
-    alarm.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-    alarm.set_alarm(etcdserverpb::CORRUPT);
-    alarm.set_memberid(member);
+    *proposal.mutable_alarm_change() = alarm_change(etcdserverpb::CORRUPT, member);
     proposals_.propose_own(std::move(proposal), now);
   }
   if (!work.hash) return;

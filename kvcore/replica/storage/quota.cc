@@ -63,13 +63,10 @@ void Quota::tick(Instant now) {
 }
 
 bool Quota::propose_alarm(bool raise, Instant now) {
-  using etcdserverpb::AlarmRequest;
   Proposal proposal;
   AlarmChange& change = *proposal.mutable_alarm_change();
+  change = alarm_change(etcdserverpb::NOSPACE, core_.options.self.id, raise);
   change.set_by_quota(true);
-  change.mutable_request()->set_action(raise ? AlarmRequest::ACTIVATE : AlarmRequest::DEACTIVATE);
-  change.mutable_request()->set_memberid(core_.options.self.id);
-  change.mutable_request()->set_alarm(etcdserverpb::NOSPACE);
   const auto sequence = proposals_.propose_own(std::move(proposal), now);
   if (!sequence) return false;
   alarm_sequence_ = *sequence;

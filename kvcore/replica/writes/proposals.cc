@@ -12,12 +12,6 @@ namespace {
 
 using api::Refusal;
 
-std::string serialized(const Proposal& proposal) {
-  std::string payload;
-  proposal.SerializeToString(&payload);
-  return payload;
-}
-
 // The size of a transaction that takes or releases a lock, with room to spare.
 constexpr std::size_t kTurnBytesMax = 2 << 10;
 
@@ -99,7 +93,7 @@ std::optional<Refusal> Proposals::send(Write write, Instant now) {
   if (core_.leads()) {
     refusal = append(write.proposal, cost, payload, now);
   } else {
-    payload = serialized(write.proposal);
+    payload = write.proposal.SerializeAsString();
     if (core_.may_send()) {
       forward(sequence, payload);
       refusal = std::nullopt;
@@ -120,7 +114,7 @@ std::optional<Refusal> Proposals::send(Write write, Instant now) {
 
 void Proposals::delay(const Write& write, std::size_t work) {
   PendingCalls::Pending call{write.id, write.response, write.deadline, core_.raft.term(),
-                             serialized(write.proposal)};
+                             write.proposal.SerializeAsString()};
   call.work = work;
   (work < costs_.long_work() ? delayed_ : delayed_long_).add(next_parked_++, std::move(call));
 }
@@ -157,7 +151,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
   if (const auto refusal = costs_.refuse_for_memory(cost)) return refusal;
   core_.clock.advance(now);
   proposal.set_cluster_time_ms(core_.clock.now_ms());
-  payload = serialized(proposal);
+  payload = proposal.SerializeAsString();
   append_lone(/*has_company=*/true);
   if (proposal.has_member_change()) {
     // The leader checks rights here: the follower may not know yet that authentication is on.
