@@ -222,9 +222,6 @@ class Store {
   friend class ReadWalk;
   friend class RecordPacker;
   friend class HashWalk;
-  // Whether the compares hold, for a transaction and then for those nested in it, in their order.
-  using Branches = std::vector<bool>;
-  using OperationChecker = std::function<api::Reply<void>(const etcdserverpb::RequestOp&)>;
 
   std::int64_t removable() const;
   Result<void> load_revisions();
@@ -235,16 +232,10 @@ class Store {
   std::optional<std::string_view> find_record(Revision revision,
                                               std::unique_ptr<Storage::Lookup>& lookup) const;
 
-  static api::Reply<void> check_lease(const etcdserverpb::PutRequest& request,
-                                      const LeaseChecker& leases);
-  api::Reply<void> check_ignored(const etcdserverpb::PutRequest& request) const;
+  api::Reply<void> check_put(const etcdserverpb::PutRequest& request,
+                             const LeaseChecker& leases) const;
   static api::Reply<void> check_range(const etcdserverpb::RangeRequest& request, std::int64_t now,
                                       std::int64_t compacted);
-  api::Reply<void> check_operations(const etcdserverpb::TxnRequest& request,
-                                    const Branches& branches, std::size_t& next_branch,
-                                    const OperationChecker& check) const;
-  api::Reply<void> check_operations(const etcdserverpb::TxnRequest& request,
-                                    const LeaseChecker& leases, const Branches& branches) const;
 
   const Storage* storage_;
   KeyIndex index_;

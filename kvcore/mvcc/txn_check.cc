@@ -14,8 +14,6 @@ namespace conclave::mvcc {
 namespace {
 
 using etcdserverpb::Compare;
-using etcdserverpb::PutRequest;
-using etcdserverpb::RangeRequest;
 using etcdserverpb::RequestOp;
 using etcdserverpb::TxnRequest;
 
@@ -128,56 +126,6 @@ bool BranchWalk::matches_key(const Compare& compare, const KeyIndex::Entry& entr
   allowance_.take(WalkBudget::kWorkOfValue, record.value().size());
   if (!by_value) return matches_numbers(compare, version, record.lease());
   return matches(compare.result(), record.value() <=> compare.value());
-}
-
-api::Reply<void> Store::check_lease(const PutRequest& request, const LeaseChecker& leases) {
-  if (request.lease() != 0 && !leases(request.lease())) return api::Refusal::lease_not_found;
-  return {};
-}
-
-api::Reply<void> Store::check_ignored(const PutRequest& request) const {
-  if ((request.ignore_value() || request.ignore_lease()) &&
-      index_.find_live(request.key()) == nullptr) {
-    return api::Refusal::key_not_found;
-  }
-  return {};
-}
-
-api::Reply<void> Store::check_range(const RangeRequest& request, std::int64_t now,
-                                    std::int64_t compacted) {
-  if (request.revision() > now) return api::Refusal::future_revision;
-  if (request.revision() != 0 && request.revision() < compacted) return api::Refusal::compacted;
-  return {};
-}
-
-api::Reply<void> Store::check_operations(const TxnRequest& request, const Branches& branches,
-                                         std::size_t& next_branch,
-                                         const OperationChecker& check) const {
-  const bool succeeded = branches[next_branch++];
-  for (const RequestOp& operation : succeeded ? request.success() : request.failure()) {
-    const api::Reply<void> checked =
-        operation.has_request_txn()
-            ? check_operations(operation.request_txn(), branches, next_branch, check)
-            : check(operation);
-    if (!checked) return checked;
-  }
-  return {};
-}
-
-// If several operations are refused, the client gets the same refusal as from etcd: that of the
-// first operation, and for a put the unknown lease before the absent key.
-api::Reply<void> Store::check_operations(const TxnRequest& request, const LeaseChecker& leases,
-                                         const Branches& branches) const {
-  const OperationChecker check = [&](const RequestOp& operation) -> api::Reply<void> {
-    if (operation.has_request_range()) {
-      return check_range(operation.request_range(), current_, compacted_);
-    }
-    if (!operation.has_request_put()) return {};
-    if (auto checked = check_lease(operation.request_put(), leases); !checked) return checked;
-    return check_ignored(operation.request_put());
-  };
-  std::size_t next_branch = 0;
-  return check_operations(request, branches, next_branch, check);
 }
 
 }  // namespace conclave::mvcc

@@ -2,97 +2,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/mvcc/walks/write_walk.h"
 
 namespace conclave::mvcc {
-
-// Goes through the operations once more, and fills in their responses.
-class WriteWalk::Responder {
- public:
-  explicit Responder(const WriteWalk& walk)
-      : walk_(walk), before_(walk.store_->current_ - (walk.changes_.count() > 0 ? 1 : 0)) {}
-
-  // The newest revision that the next operation sees, and that the last one's response names.
-  std::int64_t visible_revision() const { return before_ + (changes_ > 0 ? 1 : 0); }
-
-  void fill(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {
-    const bool succeeded = walk_.compares_ && walk_.compares_->branches()[next_branch_++];
-    response.set_succeeded(succeeded);
-    for (const etcdserverpb::RequestOp& each : succeeded ? request.success() : request.failure()) {
-      etcdserverpb::ResponseOp& answer = *response.add_responses();
-      if (each.has_request_range()) {
-        ResponseWalk::Part& part = add_part();
-        part.range = &each.request_range();
-        part.range_response = answer.mutable_response_range();
-      } else if (each.has_request_put()) {
-        fill(*answer.mutable_response_put());
-      } else if (each.has_request_delete_range()) {
-        fill(*answer.mutable_response_delete_range());
-      } else if (each.has_request_txn()) {
-        answer.mutable_response_txn()->mutable_header();  // present but empty, as in etcd
-        fill(each.request_txn(), *answer.mutable_response_txn());
-      }
-    }
-  }
-
-  void fill(etcdserverpb::PutResponse& response) {
-    const Operation& put = walk_.operations_[next_operation_++];
-    if (put.put->prev_kv() && put.replaced) {
-      ResponseWalk::Part& part = add_part();
-      part.replaced = *put.replaced;
-      part.put_response = &response;
-    }
-    changes_ = put.changes_after;
-    response.mutable_header()->set_revision(visible_revision());
-  }
-
-  void fill(etcdserverpb::DeleteRangeResponse& response) {
-    const Operation& erase = walk_.operations_[next_operation_++];
-    response.set_deleted(erase.changes_after - changes_);
-    if (erase.erase->prev_kv() && response.deleted() > 0) {
-      ResponseWalk::Part& part = add_part();
-      part.erase = erase.erase;
-      part.erase_response = &response;
-    }
-    changes_ = erase.changes_after;
-    response.mutable_header()->set_revision(visible_revision());
-  }
-
-  std::optional<ResponseWalk> rest() {
-    if (parts_.empty()) return std::nullopt;
-    return ResponseWalk(*walk_.store_, before_, std::move(parts_));
-  }
-
- private:
-  ResponseWalk::Part& add_part() {
-    ResponseWalk::Part& part = parts_.emplace_back();
-    part.revision = CONCLAVE_PLANTED(own_changes_unseen) ? before_ : visible_revision();
-    const bool is_amid_changes = part.revision > before_ && changes_ < walk_.changes_.count();
-    if (is_amid_changes && !CONCLAVE_PLANTED(later_changes_seen)) part.changes_seen = changes_;
-    return part;
-  }
-
-  const WriteWalk& walk_;
-  const std::int64_t before_;  // the store's revision before the request
-  std::int64_t changes_ = 0;   // of the operations so far
-  std::size_t next_operation_ = 0;
-  std::size_t next_branch_ = 0;
-  std::vector<ResponseWalk::Part> parts_;
-};
-
-std::optional<ResponseWalk> WriteWalk::respond(etcdserverpb::DeleteRangeResponse& response) const {
-  Responder responder(*this);
-  responder.fill(response);
-  return responder.rest();
-}
-
-std::optional<ResponseWalk> WriteWalk::respond(etcdserverpb::TxnResponse& response) const {
-  Responder responder(*this);
-  responder.fill(*txn_, response);
-  response.mutable_header()->set_revision(responder.visible_revision());
-  return responder.rest();
-}
 
 ResponseWalk::ResponseWalk(const Store& store, std::int64_t before, std::vector<Part> parts)
     : store_(&store), before_(before), compacted_(store.compacted_), parts_(std::move(parts)) {}

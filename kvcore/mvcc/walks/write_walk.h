@@ -86,7 +86,8 @@ class WriteWalk {
   class Responder;
 
   api::Reply<bool> decide(const LeaseChecker& leases, WalkBudget& budget);
-  void list_operations(const etcdserverpb::TxnRequest& txn, std::size_t& next_branch);
+  api::Reply<void> list_operations(const etcdserverpb::TxnRequest& txn, const LeaseChecker& leases,
+                                   std::size_t& next_branch);
   bool erase_some(const etcdserverpb::DeleteRangeRequest& request, WalkBudget& budget);
 
   Store* store_;
