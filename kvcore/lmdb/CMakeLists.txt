@@ -1,4 +1,4 @@
 conclave_room(lmdb
-  SOURCES handles.cc lookup.cc page_check.cc store.cc
+  SOURCES environment.cc handles.cc page_check.cc store.cc
   DEPENDS base mvcc
   LIBRARIES PkgConfig::LMDB)

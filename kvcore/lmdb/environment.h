@@ -16,11 +16,12 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/lmdb/handles.h"
-#include "conclave/lmdb/store.h"
+#include "conclave/mvcc/storage.h"
 
 // The open file of a store, and the form of its values. Only for the sources of this room.
 namespace conclave::lmdb {
 
+inline constexpr MDB_dbi kFreeList = 0;
 inline constexpr std::size_t kKeyBytesMax = 511;
 inline constexpr std::size_t kCrcBytes = sizeof(std::uint32_t);
 
@@ -39,7 +40,7 @@ inline std::optional<std::string_view> checked_value(std::string_view key,
 }
 
 // One open file. The reads share ownership, so that it stays open until the last of them ends.
-struct Store::Environment {
+struct Environment {
   Environment(std::shared_ptr<UniqueFd> directory_lock, std::string directory_name)
       : lock(std::move(directory_lock)), directory(std::move(directory_name)) {}
   ~Environment() {
@@ -73,6 +74,21 @@ struct Store::Environment {
   std::size_t active_reads = 0;
   bool enlarging = false;  // new reads wait
   std::condition_variable reads_changed;
+};
+
+// A read transaction that ends with the scope of this object.
+class Read {
+ public:
+  Read(Environment& environment, MDB_txn* transaction)
+      : environment_(environment), transaction_(transaction) {}
+  Read(const Read&) = delete;
+  Read& operator=(const Read&) = delete;
+  ~Read() { environment_.end_read(transaction_); }
+  MDB_txn* get() const { return transaction_; }
+
+ private:
+  Environment& environment_;
+  MDB_txn* transaction_;
 };
 
 }  // namespace conclave::lmdb

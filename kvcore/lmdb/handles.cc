@@ -100,7 +100,8 @@ Error error_of(const std::string& what, int rc) {
 }
 
 Error system_error(const std::string& what, const std::string& path) {
-  return Error{Errc::io, what + " " + path + ": " + std::generic_category().message(errno)};
+  const int error = errno;
+  return errno_error(what + " " + path, error);
 }
 
 Result<Transaction> begin(MDB_env* environment, unsigned flags, const std::string& path) {

@@ -10,6 +10,8 @@
 
 namespace conclave::lmdb {
 
+struct Environment;
+
 struct Options {
   // The address space that is reserved at first, but at least twice the size of the file. It is
   // doubled whenever the file needs more. This is no limit on the store's size: its owner has to
@@ -56,12 +58,6 @@ class Store final : public mvcc::Storage {
   std::uint64_t size_bytes() const override;
   std::uint64_t size_in_use_bytes() const override;
 
-  // Writes the last committed state, without free pages, as a new store into `directory` and waits
-  // for the disk. Reads and commits go on, but pages are not reused meanwhile. `directory` must not
-  // hold a store. After an error it may hold an incomplete file, which open() does not take for a
-  // store.
-  Result<void> compact_to(const std::string& directory) const;
-
   // Replaces the file by a copy without free pages: writes the copy beside it, syncs and opens it,
   // and renames it over the file. Call it on the committing thread. Reads go on, those under way in
   // the old file. A crash at any point leaves either the old or the new file, both complete and
@@ -77,8 +73,6 @@ class Store final : public mvcc::Storage {
   bool failed() const { return failure_.has_value(); }
 
  private:
-  struct Environment;
-  class CursorLookup;
   explicit Store(std::shared_ptr<Environment> environment);
   std::shared_ptr<Environment> environment() const;
   Error fail(Error error);

@@ -163,7 +163,6 @@ TEST_F(StoreTest, AMapThatCannotGrowIsFinalAndTheRestReadable) {
 }
 
 TEST_F(StoreTest, CompactingLeavesTheDataWithoutItsFreePages) {
-  const std::string copy_directory = fresh_.path() + "/copy";
   const std::unique_ptr<Store> store = open();
   Batch erase;
   Batch fill;
@@ -173,15 +172,13 @@ TEST_F(StoreTest, CompactingLeavesTheDataWithoutItsFreePages) {
   }
   ASSERT_TRUE(store->commit(fill).has_value());
   ASSERT_TRUE(store->commit(erase).has_value());
-  ASSERT_TRUE(store->compact_to(copy_directory).has_value());
-  EXPECT_FALSE(store->compact_to(copy_directory).has_value()) << "a store is there";
-  Result<std::unique_ptr<Store>> copy = Store::open(copy_directory, Options{});
-  ASSERT_TRUE(copy.has_value()) << copy.error().message;
-  EXPECT_EQ(*(*copy)->get(Table::records, "k7"), std::string(5000, 'x'));
-  EXPECT_LT((*copy)->size_bytes(), store->size_bytes() / 10);
-  EXPECT_EQ((*copy)->size_in_use_bytes(), (*copy)->size_bytes());
-  EXPECT_EQ(mode_of(copy_directory + "/data.mdb"), 0600U);
-  put(**copy, "k8", "goes on");
+  const std::uint64_t size_before = store->size_bytes();
+  ASSERT_TRUE(store->defragment().has_value());
+  EXPECT_EQ(*store->get(Table::records, "k7"), std::string(5000, 'x'));
+  EXPECT_LT(store->size_bytes(), size_before / 10);
+  EXPECT_EQ(store->size_in_use_bytes(), store->size_bytes());
+  EXPECT_EQ(mode_of(directory_ + "/data.mdb"), 0600U);
+  put(*store, "k8", "goes on");
 }
 
 TEST_F(StoreTest, APathThatIsAFileOrCannotBeMadeSaysSo) {
