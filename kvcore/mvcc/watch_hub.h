@@ -29,6 +29,11 @@ struct WatchSpec {
 
   friend bool operator==(const WatchSpec&, const WatchSpec&) = default;
   bool wants(const mvccpb::Event& event) const;
+  // Whether both watchers get the same events, encoded in the same way.
+  bool gets_same_events(const WatchSpec& other) const {
+    return key == other.key && range_end == other.range_end && no_put == other.no_put &&
+           no_delete == other.no_delete && prev_kv == other.prev_kv;
+  }
 };
 
 // One revision's events for one watcher.

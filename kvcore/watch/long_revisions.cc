@@ -12,9 +12,7 @@ constexpr mvcc::WalkBudget kLittleOfRevision{.work = 512, .bytes = 64 << 10};
 constexpr mvcc::WalkBudget kStepOfRevision{.work = 16'384, .bytes = 2 << 20};
 
 bool gets_the_same(const mvcc::WatchSpec& left, const mvcc::WatchSpec& right) {
-  return left.key == right.key && left.range_end == right.range_end &&
-         left.no_put == right.no_put && left.no_delete == right.no_delete &&
-         left.prev_kv == right.prev_kv && left.fragment == right.fragment;
+  return left.gets_same_events(right) && left.fragment == right.fragment;
 }
 
 }  // namespace

@@ -21,12 +21,9 @@ constexpr std::size_t kProgressPerTick = 4096;  // a few milliseconds
 }  // namespace
 
 void Streams::request_progress(StreamId stream_id) {
-  const auto found = streams_.find(stream_id);
-  if (found == streams_.end()) return;
-  ++found->second.requests_taken;
+  Stream* const stream = take_request(stream_id);
   // The request is about the watches that exist now.
-  if (!found->second.watchers.empty()) found->second.progress_wanted = true;
-  activate(stream_id, found->second);
+  if (stream != nullptr && !stream->watchers.empty()) stream->progress_wanted = true;
 }
 
 void Streams::tick(Instant now) {

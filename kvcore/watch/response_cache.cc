@@ -3,16 +3,6 @@
 #include <utility>
 
 namespace conclave::watch {
-namespace {
-
-// Whether both watchers get the same events, encoded in the same way.
-bool wants_the_same(const mvcc::WatchSpec& left, const mvcc::WatchSpec& right) {
-  return left.key == right.key && left.range_end == right.range_end &&
-         left.no_put == right.no_put && left.no_delete == right.no_delete &&
-         left.prev_kv == right.prev_kv;
-}
-
-}  // namespace
 
 ResponseCache::Body ResponseCache::find(const mvcc::WatchSpec& spec, const HeaderBase& header,
                                         const mvcc::WatchDelivery& taken) const {
@@ -22,7 +12,7 @@ ResponseCache::Body ResponseCache::find(const mvcc::WatchSpec& spec, const Heade
   for (const Entry& entry : entries_) {
     if (entry.body && entry.first_revision == first && entry.last_revision == last &&
         entry.header_revision == revision && entry.header == header &&
-        wants_the_same(entry.spec, spec)) {
+        entry.spec.gets_same_events(spec)) {
       return entry.body;
     }
   }

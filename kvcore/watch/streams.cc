@@ -99,12 +99,17 @@ std::string_view Streams::refusal_of(const Stream& stream, std::int64_t watch_id
   return {};
 }
 
-void Streams::refuse(StreamId stream_id, std::string_view reason) {
-  const auto found = streams_.find(stream_id);
-  if (found == streams_.end()) return;
+// Counts a request of the stream, and returns that stream; null if it is closed.
+Streams::Stream* Streams::take_request(StreamId id) {
+  const auto found = streams_.find(id);
+  if (found == streams_.end()) return nullptr;
   ++found->second.requests_taken;
-  activate(stream_id, found->second);
-  answer_refused(found->second, reason);
+  activate(id, found->second);
+  return &found->second;
+}
+
+void Streams::refuse(StreamId stream_id, std::string_view reason) {
+  if (Stream* stream = take_request(stream_id)) answer_refused(*stream, reason);
 }
 
 void Streams::answer_refused(Stream& stream, std::string_view reason) {
@@ -117,12 +122,10 @@ void Streams::answer_refused(Stream& stream, std::string_view reason) {
 }
 
 void Streams::create(StreamId stream_id, WatchCreateRequest request, Reader reader) {
-  const auto found = streams_.find(stream_id);
-  if (found == streams_.end()) return;
-  Stream& stream = found->second;
+  Stream* const found = take_request(stream_id);
+  if (found == nullptr) return;
+  Stream& stream = *found;
   if (!reader.user.empty()) stream.reader = std::make_unique<const Reader>(std::move(reader));
-  ++stream.requests_taken;
-  activate(stream_id, stream);
   std::int64_t watch_id = request.watch_id();
   mvcc::WatchSpec spec = spec_of(request);
   if (const auto reason = refusal_of(stream, watch_id, request, spec); !reason.empty()) {
@@ -156,15 +159,15 @@ void Streams::answer(Stream& stream, std::int64_t watch_id, WatchResponse respon
 }
 
 void Streams::cancel(StreamId stream_id, std::int64_t watch_id) {
-  const auto found = streams_.find(stream_id);
-  if (found == streams_.end()) return;
-  Stream& stream = found->second;
-  ++stream.requests_taken;
-  activate(stream_id, stream);
-  if (!stream.watchers.contains(watch_id)) return;
+  Stream* const stream = take_request(stream_id);
+  if (stream != nullptr && stream->watchers.contains(watch_id)) end_watcher(*stream, watch_id, "");
+}
+
+void Streams::end_watcher(Stream& stream, std::int64_t watch_id, std::string reason) {
   remove(stream, watch_id);
   WatchResponse canceled;
   canceled.set_canceled(true);
+  canceled.set_cancel_reason(std::move(reason));
   canceled.mutable_header()->set_revision(store_.current_revision());
   answer(stream, watch_id, std::move(canceled));
 }
@@ -178,12 +181,7 @@ void Streams::cancel_if(const ReasonToCancel& reason_to_cancel) {
       if (spec == nullptr) continue;  // a compaction has cancelled it
       std::string reason = reason_to_cancel(stream.reader ? *stream.reader : nobody, *spec);
       if (reason.empty()) continue;
-      remove(stream, watch_id);
-      WatchResponse canceled;
-      canceled.set_canceled(true);
-      canceled.set_cancel_reason(std::move(reason));
-      canceled.mutable_header()->set_revision(store_.current_revision());
-      answer(stream, watch_id, std::move(canceled));
+      end_watcher(stream, watch_id, std::move(reason));
       activate(id, stream);
     }
   }

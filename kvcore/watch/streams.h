@@ -166,6 +166,8 @@ class Streams {
   };
 
   void activate(StreamId id, Stream& stream);
+  Stream* take_request(StreamId id);
+  void end_watcher(Stream& stream, std::int64_t watch_id, std::string reason);
   std::string_view refusal_of(const Stream& stream, std::int64_t watch_id,
                               const etcdserverpb::WatchCreateRequest& request,
                               const mvcc::WatchSpec& spec) const;
