@@ -8,7 +8,7 @@
 #include <string_view>
 #include <unordered_map>
 
-#include "conclave/client/core/kept_stream.h"
+#include "conclave/client/core/reconnecting_stream.h"
 #include "conclave/store/store.h"
 
 namespace conclave::client {
@@ -65,7 +65,7 @@ class Renewer {
   // The requests on the present stream, oldest first.
   std::unordered_map<LeaseId, std::deque<RequestId>> unanswered_;
 
-  KeptStream stream_;
+  ReconnectingStream stream_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/client/core/kept_stream.h"
+#include "conclave/client/core/reconnecting_stream.h"
 #include "conclave/store/store.h"
 
 namespace conclave::client {
@@ -93,7 +93,7 @@ class WatchHub {
   std::map<WatchId, Entry> entries_;
   WatchId next_id_ = 1;
 
-  KeptStream stream_;
+  ReconnectingStream stream_;
   std::deque<WatchId> creating_;  // in the order of their requests; replies come in the same
   Executor::TimerId silence_timer_ = 0;
   // Watches that have seen a newer revision than the member that accepted them, each with that

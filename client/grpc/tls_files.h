@@ -20,7 +20,7 @@ struct TlsTexts {
 };
 
 // Reads and checks a client's TLS files. gRPC would take unusable ones, and then fail each call as
-// if the store were away.
+// if the store were unreachable.
 //
 // Not thread-safe. Blocks while it reads the files.
 class TlsFiles {

@@ -155,16 +155,16 @@ TxnStream::~TxnStream() {
 
 bool TxnStream::prepare(const std::shared_ptr<grpc::Channel>& channel, std::string_view token) {
   const Instant now = executor_.now();
-  const bool is_wanted = pace_.note_call(now);
+  const bool is_wanted = policy_.note_call(now);
   if (done_) return false;
-  if (call_ && pace_.is_used_up(now)) close();
+  if (call_ && policy_.is_used_up(now)) close();
   if (call_ && channel == channel_ && token == token_) return is_served_ && !call_->is_ending();
   if (call_) {
     // A proxy's transactions have many tokens, so a new stream has to be earned again.
-    pace_.note_end(now, /*was_served=*/true);
+    policy_.note_end(now, /*was_served=*/true);
     close();
   } else if (is_wanted) {
-    pace_.note_open(now);
+    policy_.note_open(now);
     channel_ = channel;
     token_ = token;
     call_ = std::make_shared<Call>(*this);
@@ -181,7 +181,7 @@ void TxnStream::send(const std::string& request, Instant deadline, Channel::Unar
     deadline_timer_ = 0;
     on_end({grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"});
   });
-  pace_.note_sent(request.size());
+  policy_.note_sent(request.size());
   call_->exchange(request);
 }
 
@@ -195,18 +195,19 @@ void TxnStream::on_reply(const std::string& reply) {
 void TxnStream::on_end(const CallStatus& status) {
   const Channel::UnaryDone done = std::exchange(done_, nullptr);
   // A connection that has failed says nothing about the server's methods.
-  pace_.note_end(executor_.now(), is_served_ || status.code == grpc::StatusCode::UNAVAILABLE);
+  policy_.note_end(executor_.now(), is_served_ || status.code == grpc::StatusCode::UNAVAILABLE);
   close();
   if (done) done(status, {});
 }
 
 void TxnStream::close_when_idle() {
   const Instant now = executor_.now();
-  if (!done_ && now >= pace_.idle_at()) return close();
-  idle_timer_ = executor_.run_at(std::max(pace_.idle_at(), now + TxnPace::kIdleLife / 2), [this] {
-    idle_timer_ = 0;
-    close_when_idle();
-  });
+  if (!done_ && now >= policy_.idle_at()) return close();
+  idle_timer_ =
+      executor_.run_at(std::max(policy_.idle_at(), now + TxnStreamPolicy::kIdleLife / 2), [this] {
+        idle_timer_ = 0;
+        close_when_idle();
+      });
 }
 
 void TxnStream::close() {

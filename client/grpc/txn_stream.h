@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "conclave/client/core/channel.h"
-#include "conclave/client/core/txn_pace.h"
+#include "conclave/client/core/txn_stream_policy.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/store/executor.h"
 
@@ -44,7 +44,7 @@ class TxnStream {
 
   Executor& executor_;
   Completions& completions_;
-  TxnPace pace_;
+  TxnStreamPolicy policy_;
   std::shared_ptr<Call> call_;  // null: no stream
   std::shared_ptr<grpc::Channel> channel_;
   std::string token_;

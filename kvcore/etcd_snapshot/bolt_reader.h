@@ -13,7 +13,7 @@
 
 namespace conclave::etcd_snapshot::bolt {
 
-// Reads a file of bbolt that a stranger may have made. Errors are Errc::corrupt and name the byte,
+// Reads a file of bbolt from an untrusted source. Errors are Errc::corrupt and name the byte,
 // or they are the source's.
 
 // Whether a file that begins with these bytes is meant to be one. Twenty bytes tell.

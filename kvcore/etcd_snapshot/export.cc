@@ -12,15 +12,15 @@ namespace {
 Result<bolt::Layout> write_database(const SnapshotFeed& feed, bolt::Writer writer) {
   replica::SnapshotState state;
   HistoryCheck history(false);
-  SnapshotTap tap(history,
-                  [&](mvcc::Table table, const std::string& key, const std::string& value) {
-                    if (table == mvcc::Table::records) return writer.add(key, value);
-                    const Result<lease::Record> record = lease::decode_record(key, value);
-                    if (!record) return Result<void>(record.error());
-                    state.leases.push_back(*record);
-                    return Result<void>();
-                  });
-  replica::SnapshotReader reader(&tap);
+  SnapshotVisitor visitor(history,
+                          [&](mvcc::Table table, const std::string& key, const std::string& value) {
+                            if (table == mvcc::Table::records) return writer.add(key, value);
+                            const Result<lease::Record> record = lease::decode_record(key, value);
+                            if (!record) return Result<void>(record.error());
+                            state.leases.push_back(*record);
+                            return Result<void>();
+                          });
+  replica::SnapshotReader reader(&visitor);
   if (Result<void> fed = feed(reader); !fed) return fed.error();
   state.head = reader.head().value();
   // etcd derives its revision from these. If they fall short, a record without a value holds it.

@@ -24,7 +24,7 @@ Result<void> for_each_item(bolt::Cursor cursor, const ItemVisitor& visit) {
 
 // The bucket `key` as the table of records. Each scan begins where the last one stopped, which is
 // how replica::SnapshotWriter reads.
-class RecordsInFile final : public ForwardingStorage {
+class RecordsInFile final : public NullStorage {
  public:
   explicit RecordsInFile(bolt::Cursor cursor) : cursor_(std::move(cursor)) {}
 

@@ -38,7 +38,7 @@ std::optional<std::string> HistoryCheck::add(std::string_view key, std::string_v
   return std::nullopt;
 }
 
-Result<void> SnapshotTap::commit(const mvcc::Batch& batch) {
+Result<void> SnapshotVisitor::commit(const mvcc::Batch& batch) {
   for (const mvcc::Write& write : batch.writes) {
     if (write.table == mvcc::Table::meta || !write.value) continue;
     const std::string& value = *write.value;

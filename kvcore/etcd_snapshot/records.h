@@ -46,7 +46,7 @@ class HistoryCheck {
 
 // A storage that holds nothing. replica's reader and writer of snapshots work on a storage, and the
 // classes derived from this one stream through them.
-class ForwardingStorage : public mvcc::Storage {
+class NullStorage : public mvcc::Storage {
  public:
   Result<void> commit(const mvcc::Batch&) override { return {}; }
   Result<void> sync() override { return {}; }
@@ -62,12 +62,13 @@ class ForwardingStorage : public mvcc::Storage {
 };
 
 // Hands on each lease and each checked record that a replica::SnapshotReader reads.
-class SnapshotTap final : public ForwardingStorage {
+class SnapshotVisitor final : public NullStorage {
  public:
   using Consumer = std::function<Result<void>(mvcc::Table table, const std::string& key,
                                               const std::string& value)>;
   // `take` may be empty.
-  SnapshotTap(HistoryCheck& history, Consumer take) : history_(&history), take_(std::move(take)) {}
+  SnapshotVisitor(HistoryCheck& history, Consumer take)
+      : history_(&history), take_(std::move(take)) {}
 
   Result<void> commit(const mvcc::Batch& batch) override;
 

@@ -128,23 +128,23 @@ Result<Identity> decode_identity(std::string_view bytes, const std::string& wher
   return Error{Errc::corrupt, where + " does not say which member it belongs to"};
 }
 
-std::string encode(const LogLabel& label) {
-  std::string bytes = encode(label.identity);
-  append_le<std::uint8_t>(bytes, label.replaces_lost_log ? 1 : 0);
-  const std::string founders = label.founders.empty() ? "" : label.founders.encode();
+std::string encode(const LogMetadata& metadata) {
+  std::string bytes = encode(metadata.identity);
+  append_le<std::uint8_t>(bytes, metadata.replaces_lost_log ? 1 : 0);
+  const std::string founders = metadata.founders.empty() ? "" : metadata.founders.encode();
   append_le(bytes, static_cast<std::uint32_t>(founders.size()));
   return bytes + founders;
 }
 
-Result<LogLabel> decode_label(std::string_view bytes, const std::string& where) {
+Result<LogMetadata> decode_metadata(std::string_view bytes, const std::string& where) {
   if (const auto identity = decode_identity(bytes, where); !identity) return identity.error();
   ByteReader reader(bytes);
-  LogLabel label{.identity = read_identity(reader)};
-  label.replaces_lost_log = reader.le<std::uint8_t>().value_or(0) != 0;
+  LogMetadata metadata{.identity = read_identity(reader)};
+  metadata.replaces_lost_log = reader.le<std::uint8_t>().value_or(0) != 0;
   const auto founders = reader.take(reader.le<std::uint32_t>().value_or(0));
-  if (!founders || founders->empty()) return label;
-  if (Result<void> read = label.founders.restore(*founders); !read) return read.error();
-  return label;
+  if (!founders || founders->empty()) return metadata;
+  if (Result<void> read = metadata.founders.restore(*founders); !read) return read.error();
+  return metadata;
 }
 
 std::vector<replica::Member> initial_members(const NodeOptions& options) {

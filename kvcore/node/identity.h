@@ -34,13 +34,13 @@ std::string encode(const Identity& identity);
 Result<Identity> decode_identity(std::string_view bytes, const std::string& where);
 
 // The metadata of a log. Its bytes begin with those of the identity.
-struct LogLabel {
+struct LogMetadata {
   Identity identity;
   bool replaces_lost_log = false;
   replica::Membership founders{};  // only in the log with which a founder began
 };
-std::string encode(const LogLabel& label);
-Result<LogLabel> decode_label(std::string_view bytes, const std::string& where);
+std::string encode(const LogMetadata& metadata);
+Result<LogMetadata> decode_metadata(std::string_view bytes, const std::string& where);
 
 // The members of a new cluster. Every member computes the same ids from the same options.
 std::vector<replica::Member> initial_members(const NodeOptions& options);

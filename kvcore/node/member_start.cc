@@ -101,10 +101,10 @@ class Start {
   const QueryPeers& ask_;
   Random& random_;
   OpenedMember member_;
-  std::optional<Identity> written_;  // what the file `member` says
-  std::optional<LogLabel> label_;    // empty: there is no log
-  bool is_known_ = false;            // the directory has said whose it is
-  bool is_forced_ = false;           // --force-new-cluster is still to be carried out
+  std::optional<Identity> written_;      // what the file `member` says
+  std::optional<LogMetadata> metadata_;  // empty: there is no log
+  bool is_known_ = false;                // the directory has said whose it is
+  bool is_forced_ = false;               // --force-new-cluster is still to be carried out
 };
 
 Error Start::lacks(const std::string& what) const {
@@ -139,18 +139,18 @@ Result<void> Start::read_identity() {
     if (!identity) return identity.error();
     written_ = member_.identity = *identity;
   }
-  const Result<std::optional<std::string>> metadata = directory_.read_log_metadata();
-  if (!metadata) return metadata.error();
-  if (const std::optional<std::string>& bytes = *metadata) {
-    const Result<LogLabel> label = decode_label(*bytes, directory_.log());
-    if (!label) return label.error();
-    if (!written_) member_.identity = label->identity;
-    if (label->identity.member_id != member_.identity.member_id) {
+  const Result<std::optional<std::string>> stored = directory_.read_log_metadata();
+  if (!stored) return stored.error();
+  if (const std::optional<std::string>& bytes = *stored) {
+    const Result<LogMetadata> metadata = decode_metadata(*bytes, directory_.log());
+    if (!metadata) return metadata.error();
+    if (!written_) member_.identity = metadata->identity;
+    if (metadata->identity.member_id != member_.identity.member_id) {
       return Error{Errc::refused, directory_.path() + " holds the log of another member"};
     }
-    label_ = *label;
+    metadata_ = *metadata;
   }
-  is_known_ = written_ || label_;
+  is_known_ = written_ || metadata_;
   if (file) return {};
   if (!is_known_) return file.error();
   notify(options_, directory_.path() + "/member is damaged, and is made anew from the log");
@@ -179,7 +179,8 @@ Result<void> Start::read_marks() {
 Result<void> Start::open_all() {
   if (Result<void> opened = open_parts(); !opened) return opened;
   // Completes a --force-new-cluster that has reached only the log.
-  const auto completed = replica::go_on_alone(*member_.store, member_.recovered.entries);
+  const auto completed =
+      replica::apply_force_new_cluster(*member_.store, member_.recovered.entries);
   if (Result<void> stored = commit_durably(completed, *member_.store); !stored) return stored;
   if (is_forced_) {
     if (Result<void> forced = force(); !forced) return forced;
@@ -201,7 +202,7 @@ Result<void> Start::open_parts() {
   if (!has_store) return has_store.error();
   const Result<bool> has_later_files = directory_.has_later_files();
   if (!has_later_files) return has_later_files.error();
-  replica::FoundParts parts{.has_log = label_.has_value(),
+  replica::FoundParts parts{.has_log = metadata_.has_value(),
                             .has_later_files = *has_later_files,
                             .repairs = member_.repairs && is_known_,
                             .installs = installed.has_value()};
@@ -221,14 +222,14 @@ Result<void> Start::open_parts() {
   const bool must_fit = parts.stored_index > 0 && !installed;
   const auto applied_index = must_fit ? std::optional(parts.stored_index) : std::nullopt;
   if (Result<void> opened = open_log(applied_index); !opened) return opened;
-  if (parts.stored_index == 0 && label_ && label_->replaces_lost_log && !member_.repairs) {
+  if (parts.stored_index == 0 && metadata_ && metadata_->replaces_lost_log && !member_.repairs) {
     if (Result<void> remarked = directory_.mark_repairing(); !remarked) return remarked;
     member_.repairs = true;
   }
   infer_founders();
   parts.has_log = true;
   parts.log_begins_after = member_.recovered.previous_index;
-  parts.knows_founders = label_ && !label_->founders.empty();
+  parts.knows_founders = metadata_ && !metadata_->founders.empty();
   parts.joined = member_.identity.joined;
   parts.repairs = member_.repairs;
   const StartKind kind = replica::kind_of_start(parts);
@@ -257,10 +258,10 @@ Result<void> Start::open_log(std::optional<raft::Index> applied_index) {
   if (!options_.wal_dir.empty()) {
     if (Result<void> placed = directory_.place_log(options_.wal_dir); !placed) return placed;
   }
-  if (!label_) label_ = {.identity = member_.identity, .replaces_lost_log = member_.repairs};
+  if (!metadata_) metadata_ = {.identity = member_.identity, .replaces_lost_log = member_.repairs};
   member_.disk = std::make_unique<wal::PosixDisk>();
   wal::Options options;
-  options.metadata = encode(*label_);
+  options.metadata = encode(*metadata_);
   options.applied_index = applied_index;
   Result<wal::Recovered> recovered = wal::Log::open(*member_.disk, directory_.log(), options);
   if (!recovered) return recovered.error();
@@ -296,7 +297,7 @@ Result<void> Start::begin_first() {
     return checked;
   }
   const auto founders = replica_options(options_, *identity).initial_members;
-  label_ = {.identity = *identity, .founders = replica::Membership(founders)};
+  metadata_ = {.identity = *identity, .founders = replica::Membership(founders)};
   return {};
 }
 
@@ -305,14 +306,15 @@ Result<void> Start::begin_first() {
 // done nothing yet, or has always been alone.
 void Start::infer_founders() {
   const wal::Recovered& log = member_.recovered;
-  if (!label_ || !label_->founders.empty() || log.previous_index != replica::kFounding.index ||
-      options_.bootstrap_error || founded_cluster_id(options_) != member_.identity.cluster_id) {
+  if (!metadata_ || !metadata_->founders.empty() ||
+      log.previous_index != replica::kFounding.index || options_.bootstrap_error ||
+      founded_cluster_id(options_) != member_.identity.cluster_id) {
     return;
   }
   const auto founders = replica_options(options_, member_.identity).initial_members;
   const bool is_untouched = log.entries.empty() && log.hard_state == raft::HardState{};
   if (is_untouched || (founders.size() == 1 && !changes_members_after(0, log.entries))) {
-    label_->founders = replica::Membership(founders);
+    metadata_->founders = replica::Membership(founders);
   }
 }
 
@@ -330,7 +332,7 @@ Result<void> Start::build_store() {
     if (Result<void> marked = directory_.mark_alone(); !marked) return marked;
     is_forced_ = false;
   }
-  const auto founders = label_ ? label_->founders.all() : std::vector<replica::Member>();
+  const auto founders = metadata_ ? metadata_->founders.all() : std::vector<replica::Member>();
   return commit_durably(
       replica::rebuild_store(*member_.store, founders, log.entries, log.hard_state.commit),
       *member_.store);
@@ -369,12 +371,12 @@ Result<void> Start::force() {
     return directory_.mark_alone();
   }
   const raft::Term last_term = log.entries.empty() ? log.previous_term : log.entries.back().term;
-  const raft::Entry entry =
-      replica::alone_entry({std::max(last_term, log.hard_state.term), log.log->last_index()}, self,
-                           replica::kRevisionBump);
+  const raft::Entry entry = replica::force_new_cluster_entry(
+      {std::max(last_term, log.hard_state.term), log.log->last_index()}, self,
+      replica::kRevisionBump);
   log.entries.push_back(entry);
   // The batch is made first: an entry that cannot be applied must not get into the log.
-  const auto batch = replica::go_on_alone(*member_.store, log.entries);
+  const auto batch = replica::apply_force_new_cluster(*member_.store, log.entries);
   if (!batch) return batch.error();
   note_given_up(*before);
   log.hard_state = {.term = entry.term, .commit = entry.index};
@@ -388,12 +390,12 @@ Result<void> Start::force() {
 Result<void> Start::force_without_log() {
   StateMachine before(*member_.store);
   if (Result<void> loaded = before.load(); !loaded) return loaded;
-  const raft::Entry entry = replica::alone_entry({before.applied_term(), before.applied_index()},
-                                                 replica_options(options_, member_.identity).self,
-                                                 replica::kRevisionBump);
+  const raft::Entry entry = replica::force_new_cluster_entry(
+      {before.applied_term(), before.applied_index()},
+      replica_options(options_, member_.identity).self, replica::kRevisionBump);
   notify(options_, "--force-new-cluster: the log is lost, and so are changes that only it had");
   note_given_up(before.membership());
-  const auto batch = replica::go_on_alone(*member_.store, {&entry, 1});
+  const auto batch = replica::apply_force_new_cluster(*member_.store, {&entry, 1});
   if (Result<void> committed = commit_durably(batch, *member_.store); !committed) return committed;
   if (Result<void> opened = open_log(std::nullopt); !opened) return opened;
   return restart_log(member_, {entry.term, entry.index});
@@ -424,7 +426,7 @@ std::vector<std::string> Start::urls_for_repair() const {
     if (const auto stored = StateMachine::stored_membership(*member_.store)) known = *stored;
   }
   if (known.all().size() == 1 || options_.listen_peer_urls.empty()) return {};
-  if (known.empty() && label_ && member_.identity.given_up == 0) known = label_->founders;
+  if (known.empty() && metadata_ && member_.identity.given_up == 0) known = metadata_->founders;
   std::vector<std::string> urls = urls_of_others(options_);
   for (const replica::Member& each : known.all()) {
     if (each.id == member_.identity.member_id) continue;
@@ -465,7 +467,7 @@ Result<void> Start::repair(const Error& damage) {
   if (Result<void> wrote = directory_.write_member(encode(self)); !wrote) return wrote;
   member_.recovered = {};
   member_.store.reset();
-  label_.reset();
+  metadata_.reset();
   const Result<std::string> aside = directory_.put_aside();
   if (!aside) return aside.error();
   notify(options_, "this member is damaged (" + damage.message + "); it was put aside in " +

@@ -50,8 +50,8 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
 namespace {
 
 // The others may be starting at the same time as this member.
-Result<ClusterDescription> ask_patiently(const NodeOptions& options,
-                                         const std::vector<std::string>& urls) {
+Result<ClusterDescription> ask_with_retries(const NodeOptions& options,
+                                            const std::vector<std::string>& urls) {
   constexpr int kElectionTimeouts = 10;
   const Instant end = BootClock::now() + kElectionTimeouts * options.election_timeout;
   for (;;) {
@@ -101,7 +101,7 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   if (Result<void> made = directory.make(); !made) return made.error();
   if (Result<void> unused = check_not_in_use(directory); !unused) return unused.error();
   Random random(options.seed != 0 ? options.seed : random_seed());
-  const auto ask = [&](const auto& urls) { return ask_patiently(options, urls); };
+  const auto ask = [&](const auto& urls) { return ask_with_retries(options, urls); };
   Result<OpenedMember> found = open_member(options, directory, ask, random);
   if (!found) return found.error();
   note_unused_wal_dir(options, directory);

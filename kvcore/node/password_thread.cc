@@ -38,7 +38,7 @@ struct PasswordThread::Shared {
 };
 
 // One thread, and the jobs that wait for it.
-class PasswordThread::Lane : public std::enable_shared_from_this<Lane> {
+class PasswordThread::Worker : public std::enable_shared_from_this<Worker> {
  public:
   void start(std::shared_ptr<Shared> shared) {
     thread_ = std::thread(
@@ -55,11 +55,11 @@ class PasswordThread::Lane : public std::enable_shared_from_this<Lane> {
     changed_.notify_all();
   }
 
-  void stop(std::chrono::steady_clock::time_point patient_until) {
+  void stop(std::chrono::steady_clock::time_point deadline) {
     std::unique_lock lock(mutex_);
     stopping_ = true;
     changed_.notify_all();
-    const bool is_idle = changed_.wait_until(lock, patient_until, [this] { return !is_busy_; });
+    const bool is_idle = changed_.wait_until(lock, deadline, [this] { return !is_busy_; });
     lock.unlock();
     is_idle ? thread_.join() : thread_.detach();
   }
@@ -104,19 +104,19 @@ PasswordThread::~PasswordThread() {
     const std::lock_guard guard(shared_->mutex);
     shared_->done = nullptr;
   }
-  const auto patient_until = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
-  for (const auto& [cost, lane] : lanes_) lane->stop(patient_until);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
+  for (const auto& [cost, worker] : workers_) worker->stop(deadline);
 }
 
 void PasswordThread::run_soon(Job job) {
   int cost = job.hash.empty() ? shared_->options.bcrypt_cost : bcrypt_cost_of(job.hash);
   if (shared_->is_too_costly(job) || shared_->checker.knows(job.password, job.hash)) cost = 0;
-  std::shared_ptr<Lane>& lane = lanes_[cost];
-  if (lane == nullptr) {
-    lane = std::make_shared<Lane>();
-    lane->start(shared_);
+  std::shared_ptr<Worker>& worker = workers_[cost];
+  if (worker == nullptr) {
+    worker = std::make_shared<Worker>();
+    worker->start(shared_);
   }
-  lane->add(std::move(job));
+  worker->add(std::move(job));
 }
 
 }  // namespace conclave::server

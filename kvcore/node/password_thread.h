@@ -45,10 +45,10 @@ class PasswordThread {
 
  private:
   struct Shared;
-  class Lane;
+  class Worker;
 
   const std::shared_ptr<Shared> shared_;
-  std::map<int, std::shared_ptr<Lane>> lanes_;  // by cost
+  std::map<int, std::shared_ptr<Worker>> workers_;  // by cost
 };
 
 }  // namespace conclave::server

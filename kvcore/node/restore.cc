@@ -21,26 +21,26 @@ namespace {
 namespace fs = std::filesystem;
 
 // Joins the reader's commits of a MiB each, since every commit waits for the disk.
-class JoinedCommits final : public etcd_snapshot::ForwardingStorage {
+class BatchedCommits final : public etcd_snapshot::NullStorage {
  public:
-  explicit JoinedCommits(mvcc::Storage& storage) : storage_(&storage) {}
+  explicit BatchedCommits(mvcc::Storage& storage) : storage_(&storage) {}
 
   Result<void> commit(const mvcc::Batch& batch) override {
-    joined_.writes.insert(joined_.writes.end(), batch.writes.begin(), batch.writes.end());
-    joined_.byte_count += batch.byte_count;
-    if (joined_.byte_count < kJoinedBytes) return {};
-    return storage_->commit(std::exchange(joined_, {}));
+    batch_.writes.insert(batch_.writes.end(), batch.writes.begin(), batch.writes.end());
+    batch_.byte_count += batch.byte_count;
+    if (batch_.byte_count < kBatchBytes) return {};
+    return storage_->commit(std::exchange(batch_, {}));
   }
   Result<void> sync() override {
-    const Result<void> committed = storage_->commit(std::exchange(joined_, {}));
+    const Result<void> committed = storage_->commit(std::exchange(batch_, {}));
     return committed ? storage_->sync() : committed;
   }
 
  private:
-  static constexpr std::uint64_t kJoinedBytes = 16 << 20;
+  static constexpr std::uint64_t kBatchBytes = 16 << 20;
 
   mvcc::Storage* storage_;
-  mvcc::Batch joined_;
+  mvcc::Batch batch_;
 };
 
 // The log begins after the snapshot and names no founders, so no store is ever made from it alone.
@@ -48,7 +48,7 @@ Result<void> make_log(const DataDirectory& directory, const Identity& identity,
                       const replica::SnapshotHead& head) {
   wal::PosixDisk disk;
   wal::Options options;
-  options.metadata = encode(LogLabel{.identity = identity});
+  options.metadata = encode(LogMetadata{.identity = identity});
   Result<wal::Recovered> created = wal::Log::open(disk, directory.log(), options);
   if (!created) return created.error();
   wal::Log& log = *created->log;
@@ -73,7 +73,7 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
   if (!input) return input.error();
   auto store = lmdb::Store::open(directory.store());
   if (!store) return store.error();
-  JoinedCommits commits(**store);
+  BatchedCommits commits(**store);
   replica::SnapshotReader reader(&commits);
   if (Result<void> read = input->feed(reader, "restoring"); !read) return read.error();
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
@@ -130,8 +130,8 @@ Result<SnapshotSummary> inspect_snapshot(const std::string& file, const ReadOpti
   if (!input) return input.error();
   if (const std::optional<SnapshotSummary> summary = input->etcd_summary()) return *summary;
   etcd_snapshot::HistoryCheck history(true);
-  etcd_snapshot::SnapshotTap tap(history, {});
-  replica::SnapshotReader reader(&tap);
+  etcd_snapshot::SnapshotVisitor visitor(history, {});
+  replica::SnapshotReader reader(&visitor);
   if (Result<void> read = input->feed(reader, "checking"); !read) return read.error();
   Result<SnapshotSummary> summary = input->finish(reader);
   if (summary) summary->keys = history.key_count();

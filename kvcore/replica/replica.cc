@@ -194,7 +194,7 @@ Result<void> Replica::process(Instant now) {
   proposals_.send_lone(now);
   if (core_.draining) elections_.hand_over();
   recovery_.proceed(now);
-  level_rise_.proceed(now);
+  level_upgrade_.proceed(now);
   backlog_.begin_slice();
   // If this member learns of a leader in the first round, a second one sends the parked writes to
   // it.
@@ -378,7 +378,7 @@ Result<void> Replica::apply_config(const raft::Entry& entry) {
 void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerContent content,
                       Instant now) {
   if (!core_.state.membership().accepts(from, data_incarnation)) return;
-  if (!level_rise_.accepts(from)) return;
+  if (!level_upgrade_.accepts(from)) return;
   members_.contacts().heard(from, now);
   if (auto* message = std::get_if<raft::Message>(&content)) {
     // A snapshot comes with its bytes; see snapshot_arrived().

@@ -81,7 +81,7 @@ class Replica {
   // To be called when a link to `peer` is established.
   void peer_reached(raft::NodeId peer, Instant now) { members_.contacts().heard(peer, now); }
   // To be called with the level that `peer` shows when a link opens, and when its last one closes.
-  void peer_greeted(raft::NodeId peer, Level level) { level_rise_.greeted(peer, level); }
+  void peer_greeted(raft::NodeId peer, Level level) { level_upgrade_.greeted(peer, level); }
   void peer_parted(raft::NodeId peer) { core_.peer_levels.parted(peer); }
   // To be called when the process of `peer` has certainly ended: if it led, another member takes
   // over at once.
@@ -255,7 +255,7 @@ class Replica {
   CorruptionChecks corruption_{core_, proposals_, reads_};
   Recovery recovery_{core_, proposals_};
   Departure departure_{core_};
-  LevelRise level_rise_{core_, proposals_, checkpoints_};
+  LevelUpgrade level_upgrade_{core_, proposals_, checkpoints_};
   WatchAccess watch_access_{core_, callers_, watches_};
   Submissions submissions_{{core_, callers_, checkpoints_, corruption_, leases_, members_,
                             own_calls_, passwords_, proposals_, quota_, reads_, turns_}};

@@ -36,7 +36,7 @@ class Upgrade : public testing::Test {
   int roles_ = 0;
 };
 
-TEST_F(Upgrade, TheLevelRisesWithTheLastMember) {
+TEST_F(Upgrade, TheLevelUpgradesWithTheLastMember) {
   restart(1, kOwnLevel);
   restart(2, kOwnLevel);
   EXPECT_EQ(level(), kFirstLevel);

@@ -55,7 +55,7 @@ bool may_lack_accounts_level(const PeerLevels& levels, const Member& member) {
   return member.data_incarnation != 0 && !levels.had_accounts_level(member.id);
 }
 
-std::vector<Member> members_in_the_way(const Core& core) {
+std::vector<Member> blocking_members(const Core& core) {
   std::vector<Member> members = core.state.membership().all();
   std::erase_if(members, [&](const Member& member) {
     return member.id == core.options.self.id || !may_lack_accounts_level(core.peer_levels, member);
@@ -90,7 +90,7 @@ Level cluster_level(const StateMachine& state) {
 std::optional<api::Refusal> refuse_for_level(const Core& core, const Proposal& proposal) {
   if (!concerns_accounts(proposal) && !proposal.has_txn()) return std::nullopt;
   if (cluster_level(core.state) >= kAccountsLevel || !core.is_grouped()) return std::nullopt;
-  if (CONCLAVE_PLANTED(proposes_above_level) || members_in_the_way(core).empty()) {
+  if (CONCLAVE_PLANTED(proposes_above_level) || blocking_members(core).empty()) {
     return std::nullopt;
   }
   if (proposal.has_txn() && !has_costly_compares(core.state.store(), proposal.txn())) {
@@ -101,7 +101,7 @@ std::optional<api::Refusal> refuse_for_level(const Core& core, const Proposal& p
 
 std::string upgrade_advice(const Core& core) {
   std::string advice;
-  for (const Member& member : members_in_the_way(core)) {
+  for (const Member& member : blocking_members(core)) {
     const std::string name = member.name.empty() ? "" : " (" + member.name + ")";
     const bool is_old = core.peer_levels.last(member.id) == kFirstLevel;
     advice += (advice.empty() ? ": " : "; ") + std::string(is_old ? "upgrade" : "start") +
@@ -120,7 +120,7 @@ Proposal level_proposal(Level level) {
   return proposal;
 }
 
-LevelRise::LevelRise(Core& core, Proposals& proposals, Checkpoints& checkpoints)
+LevelUpgrade::LevelUpgrade(Core& core, Proposals& proposals, Checkpoints& checkpoints)
     : core_(core),
       proposals_(proposals),
       checkpoints_(checkpoints),
@@ -132,7 +132,7 @@ LevelRise::LevelRise(Core& core, Proposals& proposals, Checkpoints& checkpoints)
 
 // A program that states no level records none either. So a member that has just been upgraded
 // learns the level only from a new entry.
-void LevelRise::greeted(raft::NodeId peer, Level level) {
+void LevelUpgrade::greeted(raft::NodeId peer, Level level) {
   const bool is_news = core_.peer_levels.present(peer) != level;
   if (is_news && level >= kStatedLevel && core_.state.membership().level() == kAccountsLevel) {
     repeats_ = true;
@@ -140,13 +140,13 @@ void LevelRise::greeted(raft::NodeId peer, Level level) {
   core_.peer_levels.greeted(peer, level);
 }
 
-bool LevelRise::accepts(raft::NodeId peer) const {
+bool LevelUpgrade::accepts(raft::NodeId peer) const {
   const Level level = core_.peer_levels.last(peer);
   return level == kUnknownLevel || level >= core_.state.membership().level();
 }
 
 // The lowest level of all members, learners included; kUnknownLevel if one is not linked.
-Level LevelRise::level_of_all() const {
+Level LevelUpgrade::level_of_all() const {
   const raft::ConfigState& config = core_.state.membership().config();
   Level lowest = core_.options.level;
   for (const auto* group : {&config.voters, &config.voters_outgoing, &config.learners}) {
@@ -160,7 +160,7 @@ Level LevelRise::level_of_all() const {
   return lowest;
 }
 
-Level LevelRise::level_to_propose() const {
+Level LevelUpgrade::level_to_propose() const {
   const Level present = cluster_level(core_.state);
   if (!core_.is_grouped() && present == kFirstLevel && !core_.options.rises_alone) return present;
   const Level all = level_of_all();
@@ -170,7 +170,7 @@ Level LevelRise::level_to_propose() const {
   return std::max(present, all);
 }
 
-void LevelRise::proceed(Instant now) {
+void LevelUpgrade::proceed(Instant now) {
   const Level recorded = core_.state.membership().level();
   // Older programs refuse the directory from the moment that the store has the level.
   if (recorded > flushed_) checkpoints_.flush();

@@ -24,9 +24,9 @@ std::string upgrade_advice(const Core& core);
 Proposal level_proposal(Level level);
 
 // Proposes the next level once all members have reached it.
-class LevelRise {
+class LevelUpgrade {
  public:
-  LevelRise(Core& core, Proposals& proposals, Checkpoints& checkpoints);
+  LevelUpgrade(Core& core, Proposals& proposals, Checkpoints& checkpoints);
 
   void greeted(raft::NodeId peer, Level level);
   // Whether to take the messages of this member.

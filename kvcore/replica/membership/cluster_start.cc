@@ -46,12 +46,12 @@ Result<void> apply(StateMachine& state, const raft::Entry& entry) {
   return {};
 }
 
-// The index of the last alone_entry() after `applied`; 0: there is none.
-raft::Index last_alone_index(std::span<const raft::Entry> log, raft::Index applied) {
-  constexpr std::size_t kAloneEntryBytesMax = 64 << 10;
+// The index of the last force_new_cluster_entry() after `applied`; 0: there is none.
+raft::Index last_forced_index(std::span<const raft::Entry> log, raft::Index applied) {
+  constexpr std::size_t kForcedEntryBytesMax = 64 << 10;
   Proposal proposal;
   for (auto entry = log.rbegin(); entry != log.rend() && entry->index > applied; ++entry) {
-    if (entry->kind == raft::EntryKind::normal && entry->payload.size() <= kAloneEntryBytesMax &&
+    if (entry->kind == raft::EntryKind::normal && entry->payload.size() <= kForcedEntryBytesMax &&
         parse_proposal(entry->payload, proposal) && proposal.has_alone()) {
       return entry->index;
     }
@@ -82,18 +82,19 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
 
 // All members, which is this one, have its level. The entry's version also keeps older programs
 // from passing over it.
-raft::Entry alone_entry(raft::LogPosition last, const Member& self, std::int64_t revision_bump) {
+raft::Entry force_new_cluster_entry(raft::LogPosition last, const Member& self,
+                                    std::int64_t revision_bump) {
   Proposal proposal = level_proposal(kOwnLevel);
   *proposal.mutable_alone()->mutable_self() = record_of(self);
   proposal.mutable_alone()->set_revision_bump(revision_bump);
   return {.term = last.term + 1, .index = last.index + 1, .payload = proposal.SerializeAsString()};
 }
 
-Result<std::shared_ptr<const mvcc::Batch>> go_on_alone(const mvcc::Storage& storage,
-                                                       std::span<const raft::Entry> log) {
+Result<std::shared_ptr<const mvcc::Batch>> apply_force_new_cluster(
+    const mvcc::Storage& storage, std::span<const raft::Entry> log) {
   const Result<raft::Index> stored = StateMachine::stored_index(storage);
   if (!stored) return stored.error();
-  const raft::Index last = last_alone_index(log, *stored);
+  const raft::Index last = last_forced_index(log, *stored);
   if (last == 0) return std::shared_ptr<const mvcc::Batch>();
   StateMachine state(storage);
   if (Result<void> loaded = state.load(); !loaded) return loaded.error();

@@ -42,12 +42,14 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
 // Caveat: changes that this member had not received are lost. Clients may have seen their
 // revisions, so the new ones begin `revision_bump` higher and everything older counts as compacted:
 // fences go on growing, and watchers are told.
-raft::Entry alone_entry(raft::LogPosition last, const Member& self, std::int64_t revision_bump);
+raft::Entry force_new_cluster_entry(raft::LogPosition last, const Member& self,
+                                    std::int64_t revision_bump);
 
-// Applies `log` up to its last alone_entry(); null if the store has that already, or there is none.
-// Call it at each start, since raft cannot apply such an entry. Errors: as of apply_log().
-Result<std::shared_ptr<const mvcc::Batch>> go_on_alone(const mvcc::Storage& storage,
-                                                       std::span<const raft::Entry> log);
+// Applies `log` up to its last force_new_cluster_entry(); null if the store has that already, or
+// there is none. Call it at each start, since raft cannot apply such an entry. Errors: as of
+// apply_log().
+Result<std::shared_ptr<const mvcc::Batch>> apply_force_new_cluster(
+    const mvcc::Storage& storage, std::span<const raft::Entry> log);
 
 // Applies the entries of `log` that `state` lacks, up to `last`. Errors: Errc::corrupt: an entry
 // cannot be read, or the log does not go on where the state ends; those of the store.

@@ -41,20 +41,20 @@ ReadWalks::FirstStep ReadWalks::plan_first_step(RequestId id) const {
 bool ReadWalks::end_first_step(const FirstStep& step, mvcc::WalkBudget left, std::uint64_t bytes,
                                bool is_complete) {
   const std::uint64_t client = client_of(step.room);
-  bool stands = step.has_room || bytes < api::ResponseRoom::kShortBytes;
-  if (stands && !is_complete) {
+  bool keeps_response = step.has_room || bytes < api::ResponseRoom::kShortBytes;
+  if (keeps_response && !is_complete) {
     const auto queue = queues_.find(client);
-    stands = queue == queues_.end() || queue->second.entries.size() < count_max(client);
+    keeps_response = queue == queues_.end() || queue->second.entries.size() < count_max(client);
   }
-  if (step.room == nullptr) return stands;
+  if (step.room == nullptr) return keeps_response;
   const std::uint64_t work = work_of(step.budget, left, bytes);
   (first_work_ < kFirstWorkPerTurn ? first_work_ : late_work_[client]) += work;
-  if (!stands) {
+  if (!keeps_response) {
     step.room->start_over();
   } else if (is_complete && bytes >= api::ResponseRoom::kShortBytes) {
     step.room->grew(bytes, true);
   }
-  return stands;
+  return keeps_response;
 }
 
 void ReadWalks::add(RequestId id, google::protobuf::Message* response, Walk walk, Instant now) {

@@ -126,7 +126,7 @@ std::uint64_t Checkpoints::awaited_batch() const {
 
 void Checkpoints::expire(Instant now) {
   shrinking_due_ = !paused_ && !defragmentation_out_ && !core_.draining &&
-                   shrinking_.is_due(size_bytes_, size_in_use_bytes_, now);
+                   auto_defragmenter_.is_due(size_bytes_, size_in_use_bytes_, now);
 }
 
 void Checkpoints::begin_defragmentation() {

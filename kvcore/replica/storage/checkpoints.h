@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "conclave/replica/core.h"
-#include "conclave/replica/storage/file_shrinking.h"
+#include "conclave/replica/storage/auto_defragmenter.h"
 
 namespace conclave::replica {
 
@@ -80,7 +80,7 @@ class Checkpoints {
 
   std::vector<RequestId> defragmentations_;
   bool defragmentation_out_ = false;
-  FileShrinking shrinking_{core_.options.quota_bytes};
+  AutoDefragmenter auto_defragmenter_{core_.options.quota_bytes};
   bool shrinking_due_ = false;
 };
 

@@ -15,7 +15,7 @@ namespace conclave::replica {
 // When a busy lock is released, two clients write next: the former holder queues again, and the new
 // one releases. Whichever comes first would otherwise have a commit to itself, for which the other
 // has to wait. So a write waits only right after a release, only if the last two releases were of
-// different keys, and only while such waits end in company. In a quiet store nothing waits.
+// different keys, and only while such waits end in a shared commit. In a quiet store nothing waits.
 class GroupCommit {
  public:
   // `window`: how long after a release's commit a write may begin to wait, and for how long.
@@ -42,8 +42,8 @@ class GroupCommit {
     }
     return true;
   }
-  void end_wait(bool had_company) {
-    if (had_company) {
+  void end_wait(bool was_shared) {
+    if (was_shared) {
       credit_ = std::min(credit_ + 1, kCreditMax);
       if (credit_ == kCreditMax) pause_ = kFirstPause;
     } else if (credit_ >= kCostOfLoneWait) {
@@ -54,7 +54,7 @@ class GroupCommit {
   }
 
  private:
-  // So waits go on while four of five have company.
+  // So waits go on while four of five end in a shared commit.
   static constexpr int kCostOfLoneWait = 4;
   static constexpr int kCreditMax = 16;
   // In chances that are skipped.

@@ -259,30 +259,31 @@ TEST_F(TxnStreamClient, ALostServerLeavesTheOutcomeUnknown) {
   handler_.answer(0);
 }
 
-TEST(TxnPace, OnlyABusyClientWantsAStream) {
-  client::TxnPace pace;
+TEST(TxnStreamPolicy, OnlyABusyClientWantsAStream) {
+  client::TxnStreamPolicy pace;
   Instant now{};
-  for (int i = 0; i < 10; ++i) EXPECT_FALSE(pace.note_call(now += client::TxnPace::kIdleLife));
+  for (int i = 0; i < 10; ++i)
+    EXPECT_FALSE(pace.note_call(now += client::TxnStreamPolicy::kIdleLife));
   EXPECT_FALSE(pace.note_call(now));
   EXPECT_FALSE(pace.note_call(now));
   EXPECT_TRUE(pace.note_call(now));
 }
 
-TEST(TxnPace, AStreamIsUsedUpByItsAge) {
-  client::TxnPace pace;
+TEST(TxnStreamPolicy, AStreamIsUsedUpByItsAge) {
+  client::TxnStreamPolicy pace;
   const Instant start{};
   pace.note_open(start);
-  EXPECT_FALSE(pace.is_used_up(start + client::TxnPace::kStreamLife / 2));
-  EXPECT_TRUE(pace.is_used_up(start + client::TxnPace::kStreamLife));
+  EXPECT_FALSE(pace.is_used_up(start + client::TxnStreamPolicy::kStreamLife / 2));
+  EXPECT_TRUE(pace.is_used_up(start + client::TxnStreamPolicy::kStreamLife));
 }
 
-TEST(TxnPace, AStoreWithoutTheMethodIsAskedAgainOnlyAfterAPause) {
-  client::TxnPace pace;
+TEST(TxnStreamPolicy, AStoreWithoutTheMethodIsAskedAgainOnlyAfterAPause) {
+  client::TxnStreamPolicy pace;
   const Instant start{};
   pace.note_end(start, /*was_served=*/false);
   Instant now = start;
   while (!pace.note_call(now)) now += std::chrono::milliseconds(500);
-  EXPECT_EQ(now - start, client::TxnPace::kPauseAfterRefusal);
+  EXPECT_EQ(now - start, client::TxnStreamPolicy::kPauseAfterRefusal);
 }
 
 }  // namespace

@@ -5,7 +5,7 @@ conclave_test(replica_test
           log_release_test.cc membership_test.cc peer_message_test.cc power_cut_test.cc read_round_test.cc read_walks_test.cc
           repair_test.cc replica_test.cc revision_times_test.cc snapshot_test.cc state_machine_test.cc
           cluster_level_test.cc
-          turns_test.cc file_shrinking_test.cc
+          turns_test.cc auto_defragmenter_test.cc
           slices_test.cc group_commit_test.cc
   LINKS conclave_test_member
   LABELS core)

@@ -82,7 +82,7 @@ TEST_F(LevelGateTest, TheLogTellsTheLevelOfAMemberThatIsAway) {
     MemberChanges members(core, elections, {});
     Proposals proposals(core, members, [](std::uint64_t) { return true; });
     Checkpoints checkpoints(core, storage_, {});
-    const LevelRise rise(core, proposals, checkpoints);
+    const LevelUpgrade rise(core, proposals, checkpoints);
     EXPECT_EQ(!refuse_for_level(core, role_add()), is_marked);
   }
 }

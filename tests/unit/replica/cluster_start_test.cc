@@ -42,8 +42,9 @@ class ClusterStartTest : public testing::Test {
     return state;
   }
   void force(std::uint64_t id) {
-    log_.push_back(alone_entry({log_.back().term, log_.back().index}, member(id), 1000));
-    const auto alone = go_on_alone(storage_, log_);
+    log_.push_back(
+        force_new_cluster_entry({log_.back().term, log_.back().index}, member(id), 1000));
+    const auto alone = apply_force_new_cluster(storage_, log_);
     ASSERT_TRUE(alone) << alone.error().message;
     ASSERT_TRUE(storage_.commit(**alone));
   }
@@ -60,9 +61,9 @@ TEST_F(ClusterStartTest, TheFirstMembersAreInTheStore) {
 }
 
 TEST_F(ClusterStartTest, AMemberThatGoesOnAloneKeepsItsWholeLog) {
-  EXPECT_EQ(*go_on_alone(storage_, log_), nullptr);
+  EXPECT_EQ(*apply_force_new_cluster(storage_, log_), nullptr);
   force(2);
-  EXPECT_EQ(*go_on_alone(storage_, log_), nullptr) << "it is carried out once";
+  EXPECT_EQ(*apply_force_new_cluster(storage_, log_), nullptr) << "it is carried out once";
   const StateMachine state = stored();
   EXPECT_EQ(state.applied_index(), 6U);
   EXPECT_EQ(state.applied_term(), 5U);
@@ -100,8 +101,8 @@ TEST_F(ClusterStartTest, AStoreThatIsMadeFromTheLogIsAloneAsWell) {
 }
 
 TEST_F(ClusterStartTest, ALogWithAGapIsRefusedAndNothingChanged) {
-  log_.push_back(alone_entry({4, 5}, member(1), 1000));
-  const auto alone = go_on_alone(storage_, std::span(log_).subspan(1));
+  log_.push_back(force_new_cluster_entry({4, 5}, member(1), 1000));
+  const auto alone = apply_force_new_cluster(storage_, std::span(log_).subspan(1));
   ASSERT_FALSE(alone);
   EXPECT_EQ(alone.error().code, Errc::corrupt);
   EXPECT_EQ(StateMachine::stored_membership(storage_)->all().size(), 3U);

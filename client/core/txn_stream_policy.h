@@ -9,7 +9,7 @@ namespace conclave::client {
 
 // Decides when a connection's transactions are worth a stream (api/txn_stream.h). A command that
 // takes one lock never opens one, and a store without the method is seldom asked.
-class TxnPace {
+class TxnStreamPolicy {
  public:
   // A stream ends after this long without a transaction, since gRPC pings while a call is open.
   static constexpr Duration kIdleLife = std::chrono::seconds(1);

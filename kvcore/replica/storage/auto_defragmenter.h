@@ -11,9 +11,9 @@ namespace conclave::replica {
 // Decides when a member defragments its store by itself. The quota counts only the pages in use,
 // but etcd's alerts compare it with the size of the file, which does not shrink when history is
 // removed. So a file of more than 95 % of the quota is shrunk once the data take less than 90 %.
-class FileShrinking {
+class AutoDefragmenter {
  public:
-  explicit FileShrinking(std::uint64_t quota_bytes) : quota_bytes_(quota_bytes) {}
+  explicit AutoDefragmenter(std::uint64_t quota_bytes) : quota_bytes_(quota_bytes) {}
 
   // Call it at every tick. True: defragment now.
   bool is_due(std::uint64_t size_bytes, std::uint64_t size_in_use_bytes, Instant now) {

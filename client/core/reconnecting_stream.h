@@ -20,7 +20,7 @@ namespace conclave::client {
 // once, and after a pause when all have failed. The owner sends again what the old one has lost.
 //
 // Threads: the executor's tasks.
-class KeptStream {
+class ReconnectingStream {
  public:
   struct Owner {
     std::function<bool()> needs_it;
@@ -34,13 +34,13 @@ class KeptStream {
   };
 
   // `method` must outlive the object.
-  KeptStream(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller,
-             Random& random, std::string_view method, Backoff backoff, Owner owner);
+  ReconnectingStream(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller,
+                     Random& random, std::string_view method, Backoff backoff, Owner owner);
   // Does not call the owner.
-  ~KeptStream();
+  ~ReconnectingStream();
 
-  KeptStream(const KeptStream&) = delete;
-  KeptStream& operator=(const KeptStream&) = delete;
+  ReconnectingStream(const ReconnectingStream&) = delete;
+  ReconnectingStream& operator=(const ReconnectingStream&) = delete;
 
   bool is_open() const { return stream_ != nullptr; }
   Instant opened_at() const { return opened_at_; }

@@ -1,4 +1,4 @@
-#include "conclave/client/core/kept_stream.h"
+#include "conclave/client/core/reconnecting_stream.h"
 
 #include <utility>
 
@@ -6,8 +6,9 @@
 
 namespace conclave::client {
 
-KeptStream::KeptStream(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller,
-                       Random& random, std::string_view method, Backoff backoff, Owner owner)
+ReconnectingStream::ReconnectingStream(Executor& executor, Endpoints& endpoints, Dialer& dialer,
+                                       Caller& caller, Random& random, std::string_view method,
+                                       Backoff backoff, Owner owner)
     : executor_(&executor),
       endpoints_(&endpoints),
       dialer_(&dialer),
@@ -21,17 +22,17 @@ KeptStream::KeptStream(Executor& executor, Endpoints& endpoints, Dialer& dialer,
   });
 }
 
-KeptStream::~KeptStream() {
+ReconnectingStream::~ReconnectingStream() {
   executor_->cancel(reopen_timer_);
   dialer_->cancel(connecting_);
 }
 
-const std::string& KeptStream::last_failure() {
+const std::string& ReconnectingStream::last_failure() {
   if (connecting_ != 0) last_failure_ = dialer_->failure().message;
   return last_failure_;
 }
 
-void KeptStream::open() {
+void ReconnectingStream::open() {
   if (stream_ || opening_) return;
   opening_ = true;
   caller_->with_token([this, alive = std::weak_ptr(alive_)](const Result<std::string>& token) {
@@ -48,7 +49,7 @@ void KeptStream::open() {
   });
 }
 
-void KeptStream::connect_with(const std::string& token) {
+void ReconnectingStream::connect_with(const std::string& token) {
   if (dialer_->connected()) return open_with(token);
   opening_ = true;
   connecting_ = dialer_->wait([this, token] {
@@ -58,7 +59,7 @@ void KeptStream::connect_with(const std::string& token) {
   });
 }
 
-void KeptStream::open_with(const std::string& token) {
+void ReconnectingStream::open_with(const std::string& token) {
   endpoint_ = endpoints_->current();
   opened_at_ = executor_->now();
   token_ = token;
@@ -68,41 +69,41 @@ void KeptStream::open_with(const std::string& token) {
   owner_.opened();
 }
 
-void KeptStream::succeeded() {
+void ReconnectingStream::succeeded() {
   failures_ = 0;
   backoff_.reset();
 }
 
-void KeptStream::leave_silent_endpoint() {
+void ReconnectingStream::leave_silent_endpoint() {
   const Endpoints::Index silent = endpoint_;
   leave_endpoint();
   endpoints_->stalled(silent);
 }
 
-void KeptStream::renew_token() {
+void ReconnectingStream::renew_token() {
   caller_->forget_token(token_);
   reopen(/*endpoint_failed=*/false);
 }
 
-void KeptStream::drop() {
+void ReconnectingStream::drop() {
   stream_.reset();
   owner_.dropped();
 }
 
-void KeptStream::stop_dialing() {
+void ReconnectingStream::stop_dialing() {
   if (connecting_ == 0) return;
   dialer_->cancel(std::exchange(connecting_, 0));
   opening_ = false;
 }
 
-void KeptStream::close() {
+void ReconnectingStream::close() {
   executor_->cancel(std::exchange(reopen_timer_, 0));
   stop_dialing();
   opening_ = false;
   drop();
 }
 
-void KeptStream::reopen(bool endpoint_failed) {
+void ReconnectingStream::reopen(bool endpoint_failed) {
   if (endpoint_failed) endpoints_->failed(endpoint_);
   drop();
   if (!owner_.needs_it() || opening_) return;
@@ -116,7 +117,7 @@ void KeptStream::reopen(bool endpoint_failed) {
   });
 }
 
-void KeptStream::closed(const CallStatus& status) {
+void ReconnectingStream::closed(const CallStatus& status) {
   last_failure_ = endpoints_->name(endpoint_) + ": " + status.message;
   const Verdict verdict = judge(status);
   if (verdict.fate == Fate::refused && verdict.code != Errc::unavailable) {
@@ -127,7 +128,7 @@ void KeptStream::closed(const CallStatus& status) {
   renew_token();
 }
 
-void KeptStream::refuse(const Error& error) {
+void ReconnectingStream::refuse(const Error& error) {
   drop();
   owner_.refused(error);
 }
