@@ -87,7 +87,8 @@ class DataDirectory {
   Result<void> mark_alone() const;
   // Sets `repairing`, without a moment in which a mark that was there is missing.
   Result<void> mark_repairing() const;
-  // Moves log and store to damaged-N, durably, and returns its path. From then on the mark `repairing` is set.
+  // Moves log and store to damaged-N, durably, and returns its path. From then on the mark
+  // `repairing` is set.
   Result<std::string> put_aside() const;
 
  private:

@@ -59,8 +59,8 @@ class CoreQueue {
 
   // For the core thread. Blocks until there is work and no front is attached.
   void acquire();
-  // For a front's thread. Returns its host if it is attached and has work, and otherwise the time at
-  // which to try again.
+  // For a front's thread. Returns its host if it is attached and has work, and otherwise the time
+  // at which to try again.
   Result<std::shared_ptr<const Host>, TimePoint> try_acquire();
   // `next_step`: when the replica must be driven again, even if no work comes.
   void release(TimePoint next_step);

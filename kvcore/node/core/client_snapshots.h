@@ -4,8 +4,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <utility>
 
-#include "conclave/node/core_queue.h"
+#include "conclave/node/core/core_queue.h"
 #include "conclave/replica/output.h"
 
 namespace conclave::server {
@@ -18,8 +19,8 @@ class ClientSnapshots {
  public:
   using Opened = std::function<void(std::shared_ptr<SnapshotPieces>)>;
   struct Callbacks {
-    // Runs `work` on a thread that may wait for the disk; false if the core has ended. Called on any
-    // thread.
+    // Runs `work` on a thread that may wait for the disk; false if the core has ended. Called on
+    // any thread.
     std::function<bool(std::function<void()> work)> run_in_background;
     std::function<void(std::uint64_t number)> closed;
   };
