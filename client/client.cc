@@ -1,15 +1,18 @@
 #include "conclave/client/client.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <limits>
 #include <thread>
 #include <utility>
+#include <vector>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
 #include "conclave/client/convert.h"
-#include "conclave/client/grpc/password_file.h"
 
 namespace conclave {
 
@@ -18,6 +21,40 @@ using client::GrpcChannelFactory;
 using client::StoreCore;
 
 namespace {
+
+// The first line without its line end, and then as it stands if that differs: a script may have
+// stored the password with the CR.
+Result<std::vector<std::string>> passwords_in(const std::filesystem::path& path) {
+  const Result<std::string> bytes = read_file(path);
+  if (!bytes) return Error{Errc::io, "the password file: " + bytes.error().message};
+  const std::string text = saved_text(*bytes);
+  std::vector<std::string> passwords{text.substr(0, text.find('\n'))};
+  if (passwords.front().empty()) {
+    return Error{Errc::io, "the first line of the password file " + path.string() + " is empty"};
+  }
+  const std::string as_given = bytes->substr(0, bytes->find('\n'));
+  if (as_given != passwords.front() && is_utf8(as_given)) passwords.push_back(as_given);
+  return passwords;
+}
+
+// Takes the password of `credentials` from the first line of a file, and has the file read again
+// for each login unless it is a pipe. Errors: io: it cannot be read, or its first line is empty.
+Result<void> use_password_file(const std::string& path, client::Credentials& credentials) {
+  const Result<std::vector<std::string>> passwords = passwords_in(path);
+  if (!passwords) return passwords.error();
+  credentials.password = passwords->front();
+  credentials.fallback_password = passwords->back();
+  std::error_code unknown;
+  if (!std::filesystem::is_regular_file(path, unknown)) return {};  // a pipe is read only once
+  // The process may change its directory.
+  credentials.read_passwords = [file = std::filesystem::absolute(path, unknown)] {
+    std::error_code missing;
+    if (!std::filesystem::is_regular_file(file, missing)) return std::vector<std::string>();
+    const Result<std::vector<std::string>> current = passwords_in(file);
+    return current ? *current : std::vector<std::string>();
+  };
+  return {};
+}
 
 Result<client::Credentials> credentials_of(const ClientOptions& options,
                                            client::LoopExecutor& loop) {
@@ -28,7 +65,7 @@ Result<client::Credentials> credentials_of(const ClientOptions& options,
   if (!is_utf8(options.user)) return Error{Errc::invalid_argument, "the user must be UTF-8"};
   if (options.user.empty()) return credentials;
   if (!options.password_file.empty()) {
-    const Result<void> read = client::use_password_file(options.password_file, credentials);
+    const Result<void> read = use_password_file(options.password_file, credentials);
     if (!read) return read.error();
   }
   if (!is_utf8(credentials.password) || !is_utf8(credentials.fallback_password)) {
