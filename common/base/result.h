@@ -1,10 +1,11 @@
 #pragma once
 
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <type_traits>
 #include <utility>
-#include <variant>
+#include <variant>  // programs may rely on getting it from here
 
 #include "conclave/base/check.h"
 #include "conclave/base/error.h"
@@ -39,12 +40,10 @@ class [[nodiscard]] Result {
   using value_type = T;
   using error_type = E;
 
-  Result(T value)
-      : state_(std::in_place_index<0>, std::move(value)) {}  // NOLINT: implicit on purpose
-  Result(E error)
-      : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT: implicit on purpose
+  Result(T value) : value_(std::in_place, std::move(value)) {}  // NOLINT: implicit on purpose
+  Result(E error) : error_(std::in_place, std::move(error)) {}  // NOLINT: implicit on purpose
 
-  bool has_value() const noexcept { return state_.index() == 0; }
+  bool has_value() const noexcept { return !error_.has_value(); }
   explicit operator bool() const noexcept { return has_value(); }
 
   T& operator*() & { return checked(); }
@@ -60,29 +59,31 @@ class [[nodiscard]] Result {
 
   const E& error() const& {
     CONCLAVE_CHECK(!has_value(), "error() of a Result that holds a value");
-    return std::get<1>(state_);
+    return *error_;
   }
   E&& error() && {
     CONCLAVE_CHECK(!has_value(), "error() of a Result that holds a value");
-    return std::get<1>(std::move(state_));
+    return *std::move(error_);
   }
 
  private:
   T& checked() {
     CONCLAVE_CHECK(has_value(), "value of a Result that holds an error");
-    return std::get<0>(state_);
+    return *value_;
   }
   const T& checked() const {
     CONCLAVE_CHECK(has_value(), "value of a Result that holds an error");
-    return std::get<0>(state_);
+    return *value_;
   }
   void throw_if_error() const {
     if constexpr (std::is_same_v<E, Error>) {
-      if (!has_value()) throw Failure(std::get<1>(state_));
+      if (!has_value()) throw Failure(*error_);
     }
   }
 
-  std::variant<T, E> state_;
+  // Exactly one of the two is set. A std::variant would take much longer to compile.
+  std::optional<T> value_;
+  std::optional<E> error_;
 };
 
 // Success without a value: `return {};`.
@@ -93,23 +94,22 @@ class [[nodiscard]] Result<void, E> {
   using error_type = E;
 
   Result() = default;
-  Result(E error)
-      : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT: implicit on purpose
+  Result(E error) : error_(std::in_place, std::move(error)) {}  // NOLINT: implicit on purpose
 
-  bool has_value() const noexcept { return state_.index() == 0; }
+  bool has_value() const noexcept { return !error_.has_value(); }
   explicit operator bool() const noexcept { return has_value(); }
   void value() const {
     if constexpr (std::is_same_v<E, Error>) {
-      if (!has_value()) throw Failure(std::get<1>(state_));
+      if (!has_value()) throw Failure(*error_);
     }
   }
   const E& error() const& {
     CONCLAVE_CHECK(!has_value(), "error() of a Result that holds success");
-    return std::get<1>(state_);
+    return *error_;
   }
 
  private:
-  std::variant<std::monostate, E> state_;
+  std::optional<E> error_;
 };
 
 }  // namespace conclave
