@@ -116,7 +116,7 @@ std::string StoredPlan::encode() const {
   fields.set_lines("waves", lines);
   lines.clear();
   for (const auto& [service, instances] : terms.keep_up) {
-    lines.push_back(std::to_string(instances) + " " + service);
+    lines.push_back(std::to_string(instances).append(" ").append(service));
   }
   fields.set_lines("keep_up", lines);
   if (cluster) fields.set("cluster", hex(*cluster));
