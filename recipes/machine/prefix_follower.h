@@ -158,24 +158,6 @@ class PrefixFollower {
   std::vector<FollowAction> actions_;
 };
 
-// For a machine that embeds a follower: calls `take` with each Loaded, Advanced and FollowFailed,
-// and adds the follower's requests to those of the machine.
-template <class Action, class Take>
-void follow(PrefixFollower& follower, std::vector<Action>& actions, Take take) {
-  for (FollowAction& action : follower.take_actions()) {
-    std::visit(
-        [&]<class One>(One& one) {
-          if constexpr (std::same_as<One, Loaded> || std::same_as<One, Advanced> ||
-                        std::same_as<One, FollowFailed>) {
-            take(one);
-          } else {
-            actions.emplace_back(std::move(one));
-          }
-        },
-        action);
-  }
-}
-
 // The base of a machine that embeds a follower. `Own` are the machine's further actions and facts.
 // The machine must not use SendGet or WatchId{} itself.
 template <class... Own>
@@ -183,7 +165,7 @@ class FollowingMachine {
  public:
   using Action = std::variant<SendGet, StartWatch, StopWatch, Own...>;
 
-  void start(Instant now) {
+  virtual void start(Instant now) {
     follower_.start(now);
     take_updates(now);
   }
@@ -195,7 +177,7 @@ class FollowingMachine {
     follower_.on_watch(now, notice);
     take_updates(now);
   }
-  void on_timer(Instant now) {
+  virtual void on_timer(Instant now) {
     follower_.on_timer(now);
     take_updates(now);
   }
@@ -208,7 +190,17 @@ class FollowingMachine {
   // Passes the follower's updates to take(), and its requests to the driver. A machine overrides it
   // to act after each input.
   virtual void take_updates(Instant now) {
-    follow(follower_, actions_, [&](const auto& update) { take(now, update); });
+    for (FollowAction& action : follower_.take_actions()) {
+      std::visit(
+          [&]<class One>(One& one) {
+            if constexpr (std::constructible_from<Action, One>) {
+              actions_.emplace_back(std::move(one));
+            } else {
+              take(now, one);
+            }
+          },
+          action);
+    }
   }
   virtual void take(Instant now, const Loaded& loaded) = 0;
   virtual void take(Instant now, const Advanced& advanced) = 0;

@@ -50,7 +50,7 @@ class RegistrationMachine final
   // To be called before each answer and notice; see machine/prefix_follower.h.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  void on_timer(Instant now);
+  void on_timer(Instant now) override;
 
   Instant timer() const { return std::min(follower_.timer(), retry_at_); }
 

@@ -57,7 +57,7 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
   void leave(Instant now);
 
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  void on_timer(Instant now);
+  void on_timer(Instant now) override;
 
   Instant timer() const;
 

@@ -41,7 +41,7 @@ class DirectoryMachine final : public machine::FollowingMachine<Published> {
   DirectoryMachine(DirectoryConfig config, std::optional<DirectoryCopy> copy = {},
                    bool recent = false);
 
-  void start(Instant now);
+  void start(Instant now) override;
   // To be called before each answer and notice, with the id of the cluster that gave it; 0: not
   // known.
   void on_cluster(Instant now, std::uint64_t cluster_id);

@@ -16,9 +16,9 @@ constexpr Instant kStart{1h};
 class ObserverMachineTest : public ::testing::Test {
  protected:
   void collect() {
-    for (ObserverAction& action : machine_.take_actions()) {
-      if (auto* get = std::get_if<SendGet>(&action)) get_ = *get;
-      if (auto* watch = std::get_if<StartWatch>(&action)) watch_ = watch->watch;
+    for (ObserverMachine::Action& action : machine_.take_actions()) {
+      if (auto* get = std::get_if<machine::SendGet>(&action)) get_ = *get;
+      if (auto* watch = std::get_if<machine::StartWatch>(&action)) watch_ = watch->watch;
       if (auto* changed = std::get_if<Changed>(&action)) changes_.push_back(changed->change);
       if (std::get_if<ObserverFailed>(&action) != nullptr) failed_ = true;
     }
@@ -54,7 +54,7 @@ class ObserverMachineTest : public ::testing::Test {
   }
 
   ObserverMachine machine_{"e", 0};
-  SendGet get_;
+  machine::SendGet get_;
   Watch watch_;
   std::vector<LeaderChange> changes_;
   bool failed_ = false;
