@@ -10,7 +10,8 @@ conclave_room(runner
           permit/rollout_run.cc permit/semaphore_policy.cc permit/settling.cc permit/state_directory.cc
           policies/election.cc policies/election_checks.cc policies/election_setup.cc policies/election_wait.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
-          supervisor/queue_text.cc supervisor/signals.cc supervisor/supervisor.cc supervisor/wait_machine.cc
+          supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
+          supervisor/wait_machine.cc
   DEPENDS base api store client machine session lock election once semaphore rollout registry tls
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_lightly(conclave_runner)

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <csignal>
 #include <system_error>
+#include <utility>
 
 #include <sys/wait.h>
 
@@ -25,77 +26,98 @@ std::string failure_of(int wait_status) {
   return status == 0 ? "" : "exit status " + std::to_string(status);
 }
 
-// The ways in which a run ends.
-enum class Way : std::uint8_t {
+enum class EndKind : std::uint8_t {
   own,          // the command has ended by itself
   interrupted,  // by an outage, a shutdown or a user, none of which is the run's fault
   broken,       // it has failed, but not come to its end
 };
-struct Case {
-  Way way;
+struct ClassifiedEnd {
+  EndKind kind;
   std::string failure;
 };
 
-Case case_of(const RunEnding& ending) {
+ClassifiedEnd classify(const RunEnding& ending) {
   const CommandEnd& end = ending.end;
   if (is_cut_off(end) && !CONCLAVE_PLANTED(free_after_outage)) {
-    return {Way::interrupted, "ended because the store was out of reach"};
+    return {EndKind::interrupted, "ended because the store was out of reach"};
   }
   if (!end.started) {
-    return {Way::broken,
+    return {EndKind::broken,
             "could not be started: " + std::generic_category().message(end.error_number)};
   }
-  if (end.cause == EndCause::abandoned) return {Way::broken, "its guardian was killed"};
-  if (end.cause == EndCause::overtime) return {Way::broken, "ran for longer than it may"};
+  if (end.cause == EndCause::abandoned) return {EndKind::broken, "its guardian was killed"};
+  if (end.cause == EndCause::overtime) return {EndKind::broken, "ran for longer than it may"};
   const std::string failure = failure_of(end.wait_status);
   const int fatal = fatal_signal(end.wait_status);
   // A command that handles the signal of a shutdown may exit with any status in mid-work, also 0.
   const bool told = end.signal != 0 && !CONCLAVE_PLANTED(free_after_signal);
   if (asks_for_end(fatal) || (told && (ending.durable || !failure.empty()))) {
-    return {Way::interrupted, failure};
+    return {EndKind::interrupted, failure};
   }
-  if (fatal != 0) return {Way::broken, failure};
-  if (!failure.empty()) return {Way::own, failure};
+  if (fatal != 0) return {EndKind::broken, failure};
+  if (!failure.empty()) return {EndKind::own, failure};
   switch (ending.settled) {
     case Settled::yes:
       break;
     case Settled::interrupted:
-      return {Way::interrupted, "interrupted before it had settled"};
+      return {EndKind::interrupted, "interrupted before it had settled"};
     case Settled::lost:
-      return {Way::interrupted, "lost before it had settled"};
+      return {EndKind::interrupted, "lost before it had settled"};
     case Settled::check_cannot_run:
-      return {Way::broken, "the check whether it has settled cannot be run"};
+      return {EndKind::broken, "the check whether it has settled cannot be run"};
   }
-  return {Way::own, ""};
+  return {EndKind::own, ""};
 }
 
 }  // namespace
 
-Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost) {
+Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost,
+                 const std::string& handed_over) {
+  const auto report = [](ExitStatus status, std::string line) {
+    return Report{{.status = static_cast<int>(status)}, std::move(line)};
+  };
+  if (end.cause == EndCause::abandoned && !handed_over.empty()) {
+    return report(ExitStatus::lost,
+                  "handing over " + handed_over + "; " + command + " has been ended");
+  }
   const std::string fate = command + (!end.started       ? " was not started"
                                       : end.out_of_reach ? " runs on as another user"
                                                          : " has been ended");
-  switch (end.cause) {
-    case EndCause::lost:
-    case EndCause::deadline:
-      return {{.status = kLostStatus},
-              (lost.empty() ? "no answer from the store in time" : "lost " + lost) + "; " + fate};
-    case EndCause::abandoned:
-      return {{.status = kGuardianKilledStatus}, "the guardian process was killed; " + fate};
-    case EndCause::overtime:
-      return {{.status = kOvertimeStatus}, "--max-runtime has passed; " + fate};
-    case EndCause::none:
-    case EndCause::leftovers:
-      break;
+  if (is_cut_off(end)) {
+    const std::string cause = lost.empty() ? "no answer from the store in time" : "lost " + lost;
+    return report(ExitStatus::lost, cause + "; " + fate);
+  }
+  if (end.cause == EndCause::abandoned) {
+    return report(ExitStatus::failed, "the guardian process was killed; " + fate);
+  }
+  if (end.cause == EndCause::overtime) {
+    return report(ExitStatus::overtime, "--max-runtime has passed; " + fate);
   }
   if (!end.started) {
-    return {{.status = end.error_number == ENOENT ? kNotFoundStatus : kCannotExecuteStatus},
-            "cannot run " + command + ": " + std::generic_category().message(end.error_number)};
+    return report(
+        end.error_number == ENOENT ? ExitStatus::not_found : ExitStatus::cannot_execute,
+        "cannot run " + command + ": " + std::generic_category().message(end.error_number));
   }
   if (WIFSIGNALED(end.wait_status)) {
     return {{.status = 128 + WTERMSIG(end.wait_status), .signal = WTERMSIG(end.wait_status)}};
   }
-  return {{.status = WEXITSTATUS(end.wait_status)}};
+  const int status = WEXITSTATUS(end.wait_status);
+  if (!is_ambiguous(status)) return {{.status = status}};
+  return {{.status = status},
+          "exit status " + std::to_string(status) + " is that of " + command + " itself"};
+}
+
+Report report_of_failed_wait(const std::string& what, const Error& error, int timeout_status,
+                             const std::function<std::string()>& obstacle) {
+  if (error.code == Errc::timed_out || error.code == Errc::would_block) {
+    const std::string why = obstacle();
+    return {{.status = timeout_status},
+            why.empty() ? "timed out: " + what + " was not acquired in time"
+                        : (error.code == Errc::timed_out ? "timed out: " : "") + why};
+  }
+  const std::string message = "no " + what.substr(what.find(' ') + 1) + ": " + error.message;
+  return {{.status = static_cast<int>(status_of(error.code)),
+           .failed_wait = Error{error.code, message, error.reason}}};
 }
 
 bool is_cut_off(const CommandEnd& end) {
@@ -107,9 +129,9 @@ bool came_too_late(const CommandEnd& end) {
 }
 
 RunResult result_of(const RunEnding& ending) {
-  const Case found = case_of(ending);
-  if (!ending.durable || found.way == Way::own) return {.failure = found.failure};
-  return {.failure = found.way == Way::broken ? found.failure : "", .frees = false};
+  const ClassifiedEnd found = classify(ending);
+  if (!ending.durable || found.kind == EndKind::own) return {.failure = found.failure};
+  return {.failure = found.kind == EndKind::broken ? found.failure : "", .frees = false};
 }
 
 }  // namespace conclave::runner

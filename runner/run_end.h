@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -15,9 +16,6 @@ namespace conclave::runner {
 // The exit statuses that stand for what has happened to the command.
 inline constexpr int kGuardianKilledStatus = static_cast<int>(ExitStatus::failed);
 inline constexpr int kLostStatus = static_cast<int>(ExitStatus::lost);
-inline constexpr int kOvertimeStatus = static_cast<int>(ExitStatus::overtime);
-inline constexpr int kCannotExecuteStatus = static_cast<int>(ExitStatus::cannot_execute);
-inline constexpr int kNotFoundStatus = static_cast<int>(ExitStatus::not_found);
 
 // How the runner's process ends after its command: with an exit status or, if not 0, by a signal.
 struct Outcome {
@@ -28,10 +26,16 @@ struct Outcome {
 
 struct Report {
   Outcome outcome{};
-  std::string line{};  // for stderr; empty: the command has ended by itself
+  std::string line{};  // for stderr; may be empty
 };
 // `lost`: what was held ("the lock deploy") if it is known to be lost; otherwise empty.
-Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost);
+// `handed_over`: the same if it was asked back.
+Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost,
+                 const std::string& handed_over = "");
+// For a wait that has not acquired `what`. If its time has run out, `obstacle` is asked who holds
+// the turn, and may return "".
+Report report_of_failed_wait(const std::string& what, const Error& error, int timeout_status,
+                             const std::function<std::string()>& obstacle);
 
 // How the wait between the command's success and the release has ended.
 enum class Settled : std::uint8_t {

@@ -12,7 +12,7 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/runner/policies/rollout_watch.h"
-#include "conclave/runner/poll_store.h"
+#include "conclave/runner/supervisor/retry.h"
 
 namespace conclave::cli {
 namespace {

@@ -12,7 +12,7 @@
 #include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/cli/semaphore/semaphore_text.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/runner/poll_store.h"
+#include "conclave/runner/supervisor/retry.h"
 
 namespace conclave::cli {
 namespace {

@@ -1,6 +1,5 @@
 #include "conclave/runner/permit/rollout_policy.h"
 
-#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <stop_token>
@@ -15,6 +14,7 @@
 #include "conclave/runner/permit/background_keeper.h"
 #include "conclave/runner/permit/checkpoint.h"
 #include "conclave/runner/permit/state_directory.h"
+#include "conclave/runner/supervisor/retry.h"
 
 namespace conclave::runner {
 namespace {
@@ -125,14 +125,10 @@ class RolloutPolicy {
       }
     };
     Result<void> ended;
-    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-      std::stop_source over;
-      const auto end_wait = [&over] { over.request_stop(); };
-      const std::stop_callback signalled(stop, end_wait);
-      const std::stop_callback revoked(lost, end_wait);
-      ended = machine::run_operation(store_, machine_.drainer(goal), over.get_token(), deadline,
-                                     tell_fact);
-    });
+    const auto change = [&](const std::stop_token& stop) {
+      ended = machine::run_operation(store_, machine_.drainer(goal), stop, deadline, tell_fact);
+    };
+    const int signal = supervisor_.interruptible(change, lost);
     if (undoes) return machine_.on_drain_undone(ended, signal);
     return goal == DrainGoal::drain ? machine_.on_drained(ended, signal, lost.stop_requested())
                                     : machine_.on_put_back(ended, signal, lost.stop_requested());
@@ -208,12 +204,13 @@ Result<std::string> read_boot_id(const std::string& file, bool is_needed) {
 
 // The guardians of a process that has just ended hold its lock for a moment longer.
 Result<bool> lock_patiently(StateDirectory& directory, const std::string& name) {
-  const Instant end = BootClock::now() + std::chrono::seconds(3);
-  for (;;) {
-    Result<bool> locked = directory.try_lock(name);
-    if (!locked || *locked || BootClock::now() >= end) return locked;
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
+  Result<bool> locked = false;
+  retry({}, BootClock::now() + std::chrono::seconds(3), [&]() -> std::optional<Duration> {
+    locked = directory.try_lock(name);
+    if (!locked || *locked) return std::nullopt;
+    return std::chrono::milliseconds(50);
+  });
+  return locked;
 }
 
 }  // namespace

@@ -26,17 +26,14 @@ Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn,
                   (check_ ? " until this check succeeds: " + printable(options_->until)
                           : " for another " + go_duration(options_->settle)));
   bool can_check = true;
-  const int signal = supervisor.interruptible([&](const std::stop_token& stop) {
-    std::stop_source over;
-    const auto end_wait = [&over] { over.request_stop(); };
-    const std::stop_callback signalled(stop, end_wait);
-    const std::stop_callback lost(turn.lost, end_wait);
+  const auto settle = [&](const std::stop_token& stop) {
     if (check_) {
-      can_check = until_check_succeeds(turn, over.get_token());
+      can_check = until_check_succeeds(turn, stop);
     } else {
-      sleep_for(options_->settle, over.get_token());
+      sleep_for(options_->settle, stop);
     }
-  });
+  };
+  const int signal = supervisor.interruptible(settle, turn.lost);
   if (signal != 0) return {Settled::interrupted, signal};
   if (turn.lost.stop_requested()) return {Settled::lost};
   return {can_check ? Settled::yes : Settled::check_cannot_run};

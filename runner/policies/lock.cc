@@ -42,60 +42,36 @@ std::string obstacle_of_locks(Store& store, const LockRequest& request) {
   return {};
 }
 
-// Moves a lock that was acquired into `into`.
-template <class Handle>
-Result<void> keep_lock(Result<Handle> lock, std::optional<Handle>& into,
-                       const LockRequest& request) {
-  if (lock) {
-    into.emplace(*std::move(lock));
-    return {};
-  }
-  const Error& error = lock.error();
+// The store does not say which of several names the user has no right to.
+Error with_lock_rights(const Error& error, const LockRequest& request) {
   if (request.names.size() == 1 || error.reason != ErrorReason::missing_right) return error;
-  // The store does not say which of several names the user has no right to.
-  return Error{error.code,
-               error.message + "; the user needs readwrite on NAME/ for each of the names"};
+  return {error.code, error.message + "; the user needs readwrite on NAME/ for each of the names"};
 }
 
-class LockPolicy final : public TurnPolicy {
- public:
-  using Print = std::function<int(Client&, const std::string& key)>;
-  LockPolicy(Client& client, const LockRequest& request, const Print& print)
-      : client_(client), request_(request), print_(print) {}
-
-  std::string what() const override { return locks_text(request_); }
-
-  // With one name and without --shared, a MultiMutex makes the requests of a Mutex.
-  Result<void> acquire(Session& session, const WaitTerms& terms) override {
-    MultiMutex mutex(session, request_.names, {.label = request_.label, .shared = request_.shared});
-    return keep_lock(terms.only_if_free
-                         ? mutex.try_acquire()
-                         : mutex.acquire(terms.queue_options(request_.names.front())),
-                     lock_, request_);
+// Holds the lock while COMMAND runs or, without COMMAND, until a signal comes, and releases it.
+Result<Outcome> hold_and_release(Supervisor& supervisor, MultiLock& lock, const HeldTurn& turn,
+                                 const PrintLock& print) {
+  Outcome outcome;
+  if (supervisor.command() == nullptr) {
+    outcome.status = print(supervisor.client(), lock.key());
+    const auto held = outcome.status == 0 ? supervisor.hold_until_signal(turn) : Result<void>();
+    if (!held) return held.error();
+  } else {
+    const CommandEnd end = supervisor.run_command(turn);
+    outcome = supervisor.outcome_of(end, turn);
+    if (is_cut_off(end)) {
+      // Releasing a lost lock returns the reason for the loss. If the store only does not answer,
+      // the lock ends with its lease.
+      const Result<void> reason = turn.lost.stop_requested() ? lock.release() : Result<void>();
+      if (!reason) remark(reason.error().message);
+      return outcome;
+    }
   }
-
-  HeldTurn held() const override {
-    const MultiLock& lock = lock_.value();
-    HeldTurn turn{.what = what(),
-                  .valid_until = [&lock] { return lock.valid_until(); },
-                  .lost = lock.lost(),
-                  .environment = fence_variables(lock.key(), lock.fence(), "CONCLAVE_LOCK_NAME",
-                                                 request_.names.front())};
-    turn.environment.emplace_back("CONCLAVE_LOCK_TOKEN",
-                                  locks::token_of({lock.key(), lock.fence()}));
-    return turn;
+  if (const Result<void> released = lock.release(); !released) {
+    remark(turn.what + " ends with its lease only: " + released.error().message);
   }
-
-  std::string obstacle() override { return obstacle_of_locks(client_, request_); }
-  Result<void> release() override { return lock_.value().release(); }
-  int print() override { return print_(client_, lock_.value().key()); }
-
- private:
-  Client& client_;
-  const LockRequest& request_;
-  const Print& print_;
-  std::optional<MultiLock> lock_;
-};
+  return outcome;
+}
 
 }  // namespace
 
@@ -109,10 +85,29 @@ Variables fence_variables(const std::string& key, Fence fence, const std::string
 }
 
 Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& request,
-                          const std::function<int(Client&, const std::string& key)>& print) {
-  return supervise(options, [&](Supervisor& supervisor) {
-    LockPolicy policy(supervisor.client(), request, print);
-    return supervisor.hold(policy);
+                          const PrintLock& print) {
+  const std::string& name = request.names.front();
+  const std::string what = locks_text(request);
+  return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
+    std::optional<MultiLock> lock;
+    // With one name and without --shared, a MultiMutex makes the requests of a Mutex.
+    const auto acquire = [&](Session& session, const WaitTerms& terms) -> Result<HeldTurn> {
+      MultiMutex mutex(session, request.names, {.label = request.label, .shared = request.shared});
+      Result<MultiLock> acquired =
+          terms.only_if_free ? mutex.try_acquire() : mutex.acquire(terms.queue_options(name));
+      if (!acquired) return with_lock_rights(acquired.error(), request);
+      const MultiLock& own = lock.emplace(*std::move(acquired));
+      Variables variables = fence_variables(own.key(), own.fence(), "CONCLAVE_LOCK_NAME", name);
+      variables.emplace_back("CONCLAVE_LOCK_TOKEN", locks::token_of({own.key(), own.fence()}));
+      return HeldTurn{.what = what,
+                      .valid_until = [&own] { return own.valid_until(); },
+                      .lost = own.lost(),
+                      .environment = std::move(variables)};
+    };
+    const auto obstacle = [&] { return obstacle_of_locks(supervisor.client(), request); };
+    const auto give_up = [&] { static_cast<void>(lock.value().release()); };
+    const auto turn = supervisor.acquire({what, acquire, obstacle, give_up});
+    return turn ? hold_and_release(supervisor, lock.value(), *turn, print) : turn.error();
   });
 }
 
@@ -126,25 +121,28 @@ Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest&
                              .shared = request.shared,
                              .also = {request.names.begin() + 1, request.names.end()}};
   return supervise(options, [&](Supervisor& supervisor) -> Outcome {
-    Client& client = supervisor.client();
     std::optional<DetachedLock> lock;
-    const auto waited = supervisor.wait(what, [&](Session& session, const WaitTerms& terms) {
-      return keep_lock(terms.only_if_free ? DetachedLock::try_acquire(session, name, detach)
-                                          : DetachedLock::acquire(session, name, detach,
-                                                                  terms.queue_options(name)),
-                       lock, request);
-    });
-    if (!lock) {
-      if (waited.signal != 0) return {.signal = waited.signal};
-      return supervisor.wait_failed(what, waited.acquired.error(),
-                                    [&] { return obstacle_of_locks(client, request); });
-    }
-    const int status = waited.signal == 0 ? print(*lock) : 0;
+    const auto acquire = [&](Session& session, const WaitTerms& terms) -> Result<HeldTurn> {
+      Result<DetachedLock> acquired =
+          terms.only_if_free
+              ? DetachedLock::try_acquire(session, name, detach)
+              : DetachedLock::acquire(session, name, detach, terms.queue_options(name));
+      if (!acquired) return with_lock_rights(acquired.error(), request);
+      lock.emplace(*std::move(acquired));
+      return HeldTurn{};
+    };
+    const auto obstacle = [&] { return obstacle_of_locks(supervisor.client(), request); };
     // Nobody has the token, so nobody else could release the lock.
-    if ((waited.signal != 0 || status != 0) && !DetachedLock::release(client, name, lock->token)) {
-      remark(what + " may still be held, with the token " + lock->token);
-    }
-    return {.status = status, .signal = waited.signal};
+    const auto give_up = [&] {
+      const std::string& token = lock.value().token;
+      if (DetachedLock::release(supervisor.client(), name, token)) return;
+      remark(what + " may still be held, with the token " + token);
+    };
+    const auto turn = supervisor.acquire({what, acquire, obstacle, give_up});
+    if (!turn) return turn.error();
+    const int status = print(lock.value());
+    if (status != 0) give_up();
+    return {.status = status};
   });
 }
 

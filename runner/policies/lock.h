@@ -15,10 +15,12 @@ struct LockRequest {
   bool shared = false;
 };
 
-// `conclave lock`. Without COMMAND it calls `print` with the lock's key; `print` returns the exit
-// status of printing.
+// Prints the lock's key, and returns the exit status of printing.
+using PrintLock = std::function<int(Client&, const std::string& key)>;
+
+// `conclave lock`. Without COMMAND it calls `print`. Errors: not_held: the lock was lost then.
 Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& request,
-                          const std::function<int(Client&, const std::string& key)>& print);
+                          const PrintLock& print);
 
 // `conclave lock --detach`: the lock stays held for the TTL of `options`, unless `print` fails.
 Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest& request,

@@ -36,9 +36,7 @@ void notify_of(const RolloutWatchOptions& options, GuardedCommand& command,
 Result<Outcome> watch_rollout(const RolloutWatchOptions& options) {
   std::optional<GuardedCommand> command;
   if (!options.exec.empty()) {
-    auto prepared = GuardedCommand::prepare({"/bin/sh", "-c", options.exec},
-                                            {.leave_running = true, .repeated = true},
-                                            options.supervisor.command_line);
+    auto prepared = prepare_repeated({"/bin/sh", "-c", options.exec}, options.supervisor.command_line);
     if (!prepared) return prepared.error();
     command.emplace(*std::move(prepared));
   }
@@ -47,20 +45,20 @@ Result<Outcome> watch_rollout(const RolloutWatchOptions& options) {
   return supervise(options.supervisor, [&](Supervisor& supervisor) -> Result<Outcome> {
     // A watch holds nothing, so it ends like any filter when its reader is gone.
     ::sigaction(SIGPIPE, &on_broken_pipe, nullptr);
-    std::stop_source over;
+    std::stop_source cannot_print;
     int status = 0;
-    const auto on_event = [&](const RolloutEvent& event) {
-      if (over.stop_requested()) return;
-      status = options.print(event);
-      if (status != 0) over.request_stop();
-      if (command) notify_of(options, *command, event, over.get_token());
-    };
     Result<void> ended;
-    supervisor.interruptible([&](const std::stop_token& stop) {
-      const std::stop_callback signalled(stop, [&over] { over.request_stop(); });
+    const auto watch = [&](const std::stop_token& stop) {
+      const auto on_event = [&](const RolloutEvent& event) {
+        if (stop.stop_requested()) return;
+        status = options.print(event);
+        if (status != 0) cannot_print.request_stop();
+        if (command) notify_of(options, *command, event, stop);
+      };
       ended = Rollout(supervisor.client(), options.name)
-                  .watch(on_event, {.stop = over.get_token(), .on_note = remark});
-    });
+                  .watch(on_event, {.stop = stop, .on_note = remark});
+    };
+    supervisor.interruptible(watch, cannot_print.get_token());
     if (!ended) return ended.error();
     return Outcome{.status = status};
   });

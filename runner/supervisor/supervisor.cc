@@ -11,6 +11,7 @@
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/runner/supervisor/retry.h"
 #include "conclave/session/session_core.h"
 
 namespace conclave::runner {
@@ -96,50 +97,31 @@ void Supervisor::tell(const std::string& text) const {
   if (!options_.quiet && !text.empty()) remark(text);
 }
 
-int Supervisor::interruptible(const std::function<void(const std::stop_token&)>& work) const {
+int Supervisor::interruptible(const std::function<void(const std::stop_token&)>& work,
+                              const std::stop_token& also) const {
   StopOnSignal listener(signals_.value());
-  work(listener.token());
+  work(EitherStop(listener.token(), also).token());
   return listener.finish().value_or(0);
 }
 
-Result<Outcome> Supervisor::hold(TurnPolicy& policy) {
-  const std::string what = policy.what();
-  const Waited waited = wait(what, [&](Session& session, const WaitTerms& terms) -> Result<void> {
-    if (Result<void> acquired = policy.acquire(session, terms); !acquired) return acquired;
-    await_renewal(session, terms.stop);
-    if (!command_ || can_start_command(policy.held(), options_.ttl, terms.stop)) return {};
-    // The store has stopped answering just now, and the turn was lost before it was of any use.
-    static_cast<void>(policy.release());
-    return Error{Errc::session_lost, "no answer from the store in time"};
-  });
+Result<HeldTurn, Outcome> Supervisor::acquire(const TurnPolicy& policy) {
+  Result<HeldTurn> turn = HeldTurn{};
+  const Waited waited =
+      wait(policy.what, [&](Session& session, const WaitTerms& terms) -> Result<void> {
+        turn = policy.acquire(session, terms);
+        if (!turn) return turn.error();
+        await_renewal(session, terms.stop);
+        if (!command_ || can_start_command(*turn, options_.ttl, terms.stop)) return {};
+        // The store has stopped answering just now, and the turn was lost before it was of any use.
+        policy.give_up();
+        return Error{Errc::session_lost, "no answer from the store in time"};
+      });
   if (waited.signal != 0) {
-    if (waited.acquired) static_cast<void>(policy.release());
+    if (waited.acquired) policy.give_up();
     return Outcome{.signal = waited.signal};
   }
-  if (!waited.acquired) {
-    return wait_failed(what, waited.acquired.error(), [&] { return policy.obstacle(); });
-  }
-  const HeldTurn turn = policy.held();
-  Outcome outcome;
-  if (command_) {
-    const CommandEnd end = run_command(turn);
-    outcome = outcome_of(end, turn);
-    if (is_cut_off(end) && turn.lost.stop_requested()) {
-      if (const Result<void> reason = policy.release(); !reason) remark(reason.error().message);
-      return outcome;
-    }
-    if (const auto own = policy.after_command(end, outcome)) return *own;
-    // The store does not answer, so the turn ends with its lease.
-    if (is_cut_off(end)) return outcome;
-  } else {
-    outcome.status = policy.print();
-    const Result<void> held = outcome.status == 0 ? hold_until_signal(turn) : Result<void>();
-    if (!held) return held.error();
-  }
-  if (const Result<void> released = policy.release(); !released) {
-    remark(what + " ends with its lease only: " + released.error().message);
-  }
-  return outcome;
+  if (!waited.acquired) return wait_failed(policy.what, waited.acquired.error(), policy.obstacle);
+  return *std::move(turn);
 }
 
 Supervisor::Waited Supervisor::wait(const std::string& what, const Attempt& attempt,
@@ -147,43 +129,38 @@ Supervisor::Waited Supervisor::wait(const std::string& what, const Attempt& atte
   std::optional<Duration> timeout = options_.timeout;
   if (longest) timeout = std::min(timeout.value_or(*longest), *longest);
   WaitMachine machine(what, options_.ttl, BootClock::now(), timeout);
-  Result<void> acquired;
-  const int signal = interruptible(
-      [&](const std::stop_token& stop) { acquired = wait_in_queue(machine, attempt, stop); });
-  return {acquired, signal};
+  std::optional<WaitMachine::Step> failed;
+  const int signal = interruptible([&](const std::stop_token& stop) {
+    retry(stop, machine.deadline().value_or(Instant::max()), [&]() -> std::optional<Duration> {
+      if (failed && machine.is_over(BootClock::now())) return std::nullopt;
+      failed = attempt_once(machine, attempt, stop);
+      if (!failed) return std::nullopt;
+      if (!stop.stop_requested()) tell(failed->notice);
+      session_.reset();
+      return failed->pause;
+    });
+  });
+  return {failed ? failed->error : Result<void>(), signal};
 }
 
-Result<void> Supervisor::wait_in_queue(WaitMachine& machine, const Attempt& attempt,
-                                       const std::stop_token& stop) {
-  for (;;) {
-    SessionOptions options = session_options();
-    if (const auto& deadline = machine.deadline(); deadline && !machine.tries_once()) {
-      const auto left = std::chrono::ceil<milliseconds>(*deadline - BootClock::now());
-      options.open_timeout = std::min(options.open_timeout, std::max(left, milliseconds(1)));
-    }
-    Result<Session> opened = Session::open(client(), options, stop);
-    const WaitTerms terms = terms_of(machine, stop);
-    WaitMachine::Step step;
-    if (opened) {
-      Session& session = session_.emplace(*std::move(opened));
-      session.core()->relax_while_waiting();
-      step = machine.on_session(terms.opened_at);
-      tell(step.notice);
-      // The attempt notices a signal, too.
-      static_cast<void>(terms.pause(step.pause.value_or(Duration(0))));
-      const Result<void> acquired = attempt(session, terms);
-      if (acquired) {
-        await_renewal(session, stop);
-        return {};
-      }
-      step = machine.on_no_turn(BootClock::now(), acquired.error());
-    } else {
-      step = machine.on_no_session(BootClock::now(), opened.error());
-    }
-    if (!stop.stop_requested()) tell(step.notice);
-    session_.reset();
-    if (!step.pause || !terms.pause(*step.pause)) return step.error;
-  }
+std::optional<WaitMachine::Step> Supervisor::attempt_once(WaitMachine& machine,
+                                                          const Attempt& attempt,
+                                                          const std::stop_token& stop) {
+  SessionOptions options = session_options();
+  options.open_timeout = machine.open_timeout(BootClock::now(), options.open_timeout);
+  Result<Session> opened = Session::open(client(), options, stop);
+  if (!opened) return machine.on_no_session(BootClock::now(), opened.error());
+  Session& session = session_.emplace(*std::move(opened));
+  session.core()->relax_while_waiting();
+  const WaitTerms terms = terms_of(machine, stop);
+  const WaitMachine::Step step = machine.on_session(terms.opened_at);
+  tell(step.notice);
+  // The attempt notices a signal, too.
+  static_cast<void>(terms.pause(step.pause.value_or(Duration(0))));
+  const Result<void> acquired = attempt(session, terms);
+  if (!acquired) return machine.on_no_turn(BootClock::now(), acquired.error());
+  await_renewal(session, stop);
+  return std::nullopt;
 }
 
 WaitTerms Supervisor::terms_of(const WaitMachine& machine, std::stop_token stop) const {
@@ -209,15 +186,10 @@ WaitTerms Supervisor::terms_of(const WaitMachine& machine, std::stop_token stop)
 
 Outcome Supervisor::wait_failed(const std::string& what, const Error& error,
                                 const std::function<std::string()>& obstacle) const {
-  if (error.code == Errc::timed_out || error.code == Errc::would_block) {
-    const std::string why = options_.quiet ? "" : obstacle();
-    tell(why.empty() ? "timed out: " + what + " was not acquired in time"
-                     : (error.code == Errc::timed_out ? "timed out: " : "") + why);
-    return {.status = options_.timeout_status};
-  }
-  const std::string message = "no " + what.substr(what.find(' ') + 1) + ": " + error.message;
-  return {.status = static_cast<int>(status_of(error.code)),
-          .failed_wait = Error{error.code, message, error.reason}};
+  const Report report = report_of_failed_wait(what, error, options_.timeout_status,
+                                              [&] { return options_.quiet ? "" : obstacle(); });
+  tell(report.line);
+  return report.outcome;
 }
 
 bool can_start_command(const HeldTurn& turn, Duration ttl, const std::stop_token& stop) {
@@ -260,18 +232,10 @@ CommandEnd Supervisor::run_command(const HeldTurn& turn) {
 }
 
 Outcome Supervisor::outcome_of(const CommandEnd& end, const HeldTurn& turn) const {
-  const std::string& command = options_.command.front();
-  if (end.cause == EndCause::abandoned && turn.asked_back.stop_requested()) {
-    remark("handing over " + turn.what + "; " + command + " has been ended");
-    return {.status = kLostStatus};
-  }
-  const Report report = report_of(end, command, turn.lost.stop_requested() ? turn.what : "");
-  const int status = report.outcome.status;
-  if (!report.line.empty()) {
-    remark(report.line);
-  } else if (is_ambiguous(status)) {
-    remark("exit status " + std::to_string(status) + " is that of " + command + " itself");
-  }
+  const Report report =
+      report_of(end, options_.command.front(), turn.lost.stop_requested() ? turn.what : "",
+                turn.asked_back.stop_requested() ? turn.what : "");
+  if (!report.line.empty()) remark(report.line);
   return report.outcome;
 }
 

@@ -66,27 +66,16 @@ struct HeldTurn {
   Variables environment{};       // for COMMAND
 };
 
-// What differs between the verbs that wait in a queue; see Supervisor::hold(). The policy keeps the
-// handle of what it has acquired.
-class TurnPolicy {
- public:
-  virtual ~TurnPolicy() = default;
-
-  virtual std::string what() const = 0;  // "the lock deploy", for messages
+// What differs between the verbs that wait in a queue; see Supervisor::acquire(). The verb keeps
+// the handle of what it has acquired.
+struct TurnPolicy {
+  std::string what;  // "the lock deploy", for messages
   // Blocks until the turn is acquired. After an outage it is called again with a new session.
-  virtual Result<void> acquire(Session& session, const WaitTerms& terms) = 0;
+  std::function<Result<HeldTurn>(Session&, const WaitTerms&)> acquire;
   // Says who holds the turn after a failed wait: "the lock deploy is held by …"; "" if unknown.
-  virtual std::string obstacle() = 0;
-  virtual HeldTurn held() const = 0;
-  // Gives the turn up. If it is lost, returns the reason for the loss.
-  virtual Result<void> release() = 0;
-  // Without COMMAND: prints what is held, and returns the exit status of that.
-  virtual int print() { return 0; }
-  // Called when COMMAND has ended and the turn is not lost. A policy that returns an outcome has
-  // released the turn or kept it on purpose. Otherwise the supervisor calls release().
-  virtual std::optional<Outcome> after_command(const CommandEnd&, const Outcome&) {
-    return std::nullopt;
-  }
+  std::function<std::string()> obstacle;
+  // Gives up a turn that was acquired, but will not be used.
+  std::function<void()> give_up;
 };
 
 // The life of a process that runs COMMAND for `lock`, `elect`, `semaphore`, `once`, `register` or
@@ -94,9 +83,9 @@ class TurnPolicy {
 // that order, and then calls the verb's policy. A policy is blocking code on the main thread, which
 // uses the other methods.
 //
-//   return supervise(options, [&](Supervisor& supervisor) {
-//     LockPolicy policy(supervisor.client(), names);
-//     return supervisor.hold(policy);
+//   return supervise(options, [&](Supervisor& supervisor) -> Outcome {
+//     const auto turn = supervisor.acquire(policy);
+//     return turn ? supervisor.outcome_of(supervisor.run_command(*turn), *turn) : turn.error();
 //   });
 //
 // Threads: options(), client() and tell() from any, the others from the main thread.
@@ -121,11 +110,11 @@ class Supervisor {
   // Calls remark(), unless --quiet is set.
   void tell(const std::string& text) const;
 
-  // Waits for the turn, holds it while COMMAND runs or, without COMMAND, until a signal comes, and
-  // releases it. Errors: not_held: the turn was lost, and there is no COMMAND.
-  Result<Outcome> hold(TurnPolicy& policy);
+  // Waits until the turn is held, and enough of its lease is left to start COMMAND. If the wait
+  // fails or a signal ends it, returns how this process ends.
+  Result<HeldTurn, Outcome> acquire(const TurnPolicy& policy);
 
-  // The steps of hold() follow, for policies that need another order.
+  // The steps of acquire() follow, for policies that need another order.
 
   struct Waited {
     Result<void> acquired{};
@@ -151,8 +140,10 @@ class Supervisor {
   // Blocks until a signal comes or the turn is asked back. Errors: not_held: the turn is lost.
   Result<void> hold_until_signal(const HeldTurn& turn);
 
-  // Calls `work` with a token that fires when a signal asks for an end. Returns that signal, or 0.
-  int interruptible(const std::function<void(const std::stop_token&)>& work) const;
+  // Calls `work` with a token that fires when a signal asks for an end, or when `also` fires.
+  // Returns that signal, or 0.
+  int interruptible(const std::function<void(const std::stop_token&)>& work,
+                    const std::stop_token& also = {}) const;
 
   // The steps of run_command() follow, for policies that have a loop of their own.
 
@@ -163,8 +154,9 @@ class Supervisor {
   void sleep(Duration most, std::initializer_list<int> descriptors) const;
 
  private:
-  Result<void> wait_in_queue(WaitMachine& machine, const Attempt& attempt,
-                             const std::stop_token& stop);
+  // Opens a session and calls `attempt`. Returns nullopt if that has succeeded.
+  std::optional<WaitMachine::Step> attempt_once(WaitMachine& machine, const Attempt& attempt,
+                                                const std::stop_token& stop);
 
   SupervisorOptions options_;
   std::optional<GuardedCommand> command_;

@@ -1,7 +1,7 @@
 #include "conclave/runner/supervisor/wait_machine.h"
 
 #include <algorithm>
-#include <chrono>
+#include <utility>
 
 #include "conclave/machine/actions.h"
 #include "conclave/runner/planted_bugs.h"
@@ -26,6 +26,13 @@ WaitMachine::WaitMachine(std::string what, Duration ttl, Instant now,
                          std::optional<Duration> timeout)
     : what_(std::move(what)), ttl_(ttl), tries_once_(timeout && *timeout <= Duration(0)) {
   if (timeout) deadline_ = now + *timeout;
+}
+
+std::chrono::milliseconds WaitMachine::open_timeout(Instant now,
+                                                    std::chrono::milliseconds usual) const {
+  if (!deadline_ || tries_once_) return usual;
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(*deadline_ - now);
+  return std::min(usual, std::max(left, std::chrono::milliseconds(1)));
 }
 
 WaitMachine::Step WaitMachine::on_session(Instant now) {

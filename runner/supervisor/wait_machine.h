@@ -1,8 +1,8 @@
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/error.h"
@@ -33,12 +33,14 @@ class WaitMachine {
   // The attempt in the queue has failed. The next step is to open another session.
   Step on_no_turn(Instant now, Error error);
 
+  // How long opening the next session may take, if a request may take `usual`.
+  std::chrono::milliseconds open_timeout(Instant now, std::chrono::milliseconds usual) const;
+  bool is_over(Instant now) const { return deadline_ && now >= *deadline_; }
   bool tries_once() const { return tries_once_; }
   const std::optional<Instant>& deadline() const { return deadline_; }
   bool is_after_outage() const { return is_after_outage_; }
 
  private:
-  bool is_over(Instant now) const { return deadline_ && now >= *deadline_; }
   Step on_refusal(Instant now, Error error);
 
   std::string what_;
