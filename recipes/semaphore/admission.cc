@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "conclave/base/bytes.h"
 #include "conclave/semaphore/planted_bugs.h"
 
 namespace conclave::semaphore {
@@ -27,6 +28,11 @@ Error too_heavy(const Demand& demand, const std::string& what) {
 }
 
 }  // namespace
+
+// One range covers it all, since the keys of the limit and the timers sort between the others.
+Get picture_request(const Keys& keys) {
+  return {.key = keys.holders, .range_end = prefix_end(keys.runs)};
+}
 
 Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs) {
   Picture picture;
@@ -91,6 +97,14 @@ Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderI
   if (pin.machine.empty() || pin.machine == demand.pin.machine || demand.take_over) return {};
   return Error{Errc::refused,
                demand.id + " holds a permit of " + demand.name + " that is pinned to " + who.host};
+}
+
+Compare none_admitted_since(const Keys& keys, std::int64_t revision) {
+  return {.key = keys.holders,
+          .range_end = prefix_end(keys.holders),
+          .target = Compare::Target::create_revision,
+          .relation = Compare::Relation::less,
+          .number = revision + 1};
 }
 
 std::int64_t free_slot(const std::vector<Holder>& holders) {

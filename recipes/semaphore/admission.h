@@ -31,6 +31,8 @@ struct Picture {
   std::vector<Holder> holders{};
   std::vector<Run> runs{};
 };
+// The read of all that a Picture has.
+Get picture_request(const Keys& keys);
 // Reads the state of a semaphore from its keys, which must include the timers. Errc::refused: the
 // limit cannot be read.
 Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs);
@@ -49,6 +51,9 @@ const Holder* holder_of_id(const std::vector<Holder>& holders, const std::string
 
 // Errc::refused: the demand may not take over the durable permit that `who` holds with this pin.
 Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderInfo& who);
+
+// Holds while no holder's key is newer than `revision`.
+Compare none_admitted_since(const Keys& keys, std::int64_t revision);
 
 // The lowest number that no holder has.
 std::int64_t free_slot(const std::vector<Holder>& holders);

@@ -49,6 +49,18 @@ Result<void> Permit::release(Timeout timeout) {
   return give_back(timeout.deadline_from(began) - executor.now());
 }
 
+void Permit::async_release(Handler<void> done) {
+  if (valid()) {
+    // The run stays, so that the next contender counts its failure.
+    if (terms_->has_failed(store().executor().wall_clock_ms())) {
+      terms_->run_end = RunEnd::unfinished;
+    } else if (terms_->has_timer && terms_->run_end == RunEnd::finished) {
+      terms_->run_end = RunEnd::finished_if_in_time;
+    }
+  }
+  Holding::async_release(std::move(done));
+}
+
 Result<void> Permit::release_unused(Timeout timeout) {
   if (valid() && terms_->taken_over) {
     let_go();

@@ -10,7 +10,6 @@
 
 namespace conclave::semaphore {
 
-using machine::is_transient;
 using machine::StartWatch;
 using machine::StopWatch;
 using session::ClaimLost;

@@ -13,14 +13,8 @@ namespace conclave::semaphore {
 using machine::is_transient;
 using machine::kRequestTimeout;
 using machine::SendTxn;
-using machine::StartWatch;
-using machine::StopWatch;
-using session::ClaimLost;
-using session::Ended;
-using session::Granted;
 using session::Moment;
 using session::Waiting;
-using session::WatchId;
 
 namespace {
 
@@ -103,16 +97,27 @@ void PermitMachine::wait_for_room(Instant now, const Error& error) {
   actions_.emplace_back(Waiting{});
 }
 
-HoldTimes PermitMachine::hold_times(const Reading& seen, std::int64_t since_ms,
-                                    std::int64_t now_ms) const {
-  const bool ends = config_.hold_for != Duration::zero();
-  const bool has_timer =
-      config_.hold_for >= kShortestLease && !CONCLAVE_PLANTED(deadline_by_wall_clock);
-  return {.since_ms = since_ms,
-          .deadline_ms = ends ? since_ms + to_ms(config_.hold_for) : 0,
-          .pinned_ms = std::max(now_ms, seen.latest_pin_ms + 1),
-          .has_timer = has_timer,
-          .starts_timer = has_timer};
+Holder PermitMachine::new_holder(const Reading& seen, std::int64_t since_ms,
+                                 std::int64_t now_ms) const {
+  const Demand& demand = config_.demand;
+  Holder own{.weight = demand.weight,
+             .slot = free_slot(seen.holders),
+             .info = demand.info,
+             .pin = demand.pin,
+             .pinned_ms = std::max(now_ms, seen.latest_pin_ms + 1)};
+  own.info.since_ms = since_ms;
+  if (config_.hold_for != Duration::zero()) own.deadline_ms = since_ms + to_ms(config_.hold_for);
+  if (config_.hold_for >= kShortestLease && !CONCLAVE_PLANTED(deadline_by_wall_clock)) {
+    own.timer = requests_.keys().timer(demand.id);
+  }
+  return own;
+}
+
+void PermitMachine::share_terms(const Holder& own) {
+  config_.terms->slot = own.slot;
+  config_.terms->weight = own.weight;
+  config_.terms->deadline_ms = own.deadline_ms;
+  config_.terms->has_timer = !own.timer.empty();
 }
 
 // An operator may change the limit while we wait. So once the user's limit has matched the stored
@@ -179,9 +184,7 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   const bool went_back = seen.revision < std::exchange(seen_revision_, seen.revision);
   // One of our admission requests, not necessarily the latest, succeeded but its response was lost.
   if (seen.own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
-    config_.terms->slot = seen.own_holder->slot;
-    config_.terms->deadline_ms = seen.own_holder->deadline_ms;
-    config_.terms->has_timer = !seen.own_holder->timer.empty();
+    share_terms(*seen.own_holder);
     return grant(moment, seen.own_holder->create_revision, seen.revision);
   }
   if (level_ == Level::outside) return decide_outside(moment, seen);
@@ -216,9 +219,8 @@ void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
   }
   requests_.draw_ticket(seen.revision);
   config_.terms->ticket_revision = seen.revision;
-  const Picture picture{seen.limit, seen.holders, seen.runs};
   const bool to_count =
-      limit->limit.failure_budget > 0 && !uncounted_failures(picture, moment.wall_clock_ms).empty();
+      limit->limit.failure_budget > 0 && !uncounted_failures(seen, moment.wall_clock_ms).empty();
   const bool room = seen.first && !limit->frozen && has_room(*limit, seen.holders, demand) &&
                     zone_has_room(*limit, seen.holders, demand);
   if (config_.only_if_free && !room && !to_count) {
@@ -282,7 +284,7 @@ void PermitMachine::decide_at_gate(Moment moment, const Reading& seen, const Sto
     return leave({Errc::would_block, demand.id + " has got a permit of " + demand.name +
                                          " for another process meanwhile"});
   }
-  if (count_failures(moment, seen, limit, {limit, seen.holders, seen.runs})) return;
+  if (count_failures(moment, seen, limit, seen)) return;
   if (limit.frozen) {
     return sleep(moment.now, seen, {.why = "is frozen", .first = {}, .limit = true});
   }
@@ -323,19 +325,16 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   const auto earlier = std::ranges::find(seen.runs, requests_.run_id(), &Run::id);
   earlier_run_.reset();
   if (earlier != seen.runs.end()) earlier_run_ = *earlier;
-  config_.terms->slot = free_slot(seen.holders);
-  config_.terms->weight = config_.demand.weight;
   config_.terms->taken_up = earlier_run_.has_value();
   config_.terms->taken_over = false;  // that permit is gone
-  const HoldTimes times = hold_times(seen, moment.wall_clock_ms, moment.wall_clock_ms);
-  config_.terms->deadline_ms = times.deadline_ms;
-  config_.terms->has_timer = times.has_timer;
+  const Holder own = new_holder(seen, moment.wall_clock_ms, moment.wall_clock_ms);
+  share_terms(own);
   if (level_ == Level::outside) {
-    return send(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, times));
+    return send(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, own));
   }
   send(moment.now, Asked::admission,
-       left.empty() ? requests_.admit(seen, limit, times)
-                    : requests_.admit_after(left, seen, limit, times));
+       left.empty() ? requests_.admit(seen, limit, own)
+                    : requests_.admit_after(left, seen, limit, own));
 }
 
 void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& earlier) {
@@ -358,31 +357,29 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
                   "ask with that zone");
   }
   has_run_ = true;
-  config_.terms->slot = earlier.slot;
-  config_.terms->weight = earlier.weight;
   config_.terms->taken_up = true;
   config_.terms->taken_over = true;
   // The deadline counts from the first holder's start, so that repeated reboots cannot extend it.
-  HoldTimes times = hold_times(seen, earlier.info.since_ms, moment.wall_clock_ms);
+  Holder own = new_holder(seen, earlier.info.since_ms, moment.wall_clock_ms);
+  own.slot = earlier.slot;
+  own.weight = earlier.weight;
   const auto stored = std::ranges::find(seen.runs, demand.id, &Run::id);
   Run run = stored == seen.runs.end() ? Run{} : *stored;
   const bool counts = seen.limit && seen.limit->limit.failure_budget > 0;
   config_.terms->uncounted = counts && !run.counted && run.state == Run::State::failed;
   if (earlier.is_overdue(moment.wall_clock_ms)) {
     // A later deadline must not undo a failure that status() has shown.
-    if (counts && !run.counted) times.deadline_ms = earlier.deadline_ms;
+    if (counts && !run.counted) own.deadline_ms = earlier.deadline_ms;
   } else if (run.counted) {
     run = Run{.mod_revision = run.mod_revision};  // a new attempt, which may fail anew
   }
-  // Only a deadline of another length starts the timer again.
-  if (times.deadline_ms == earlier.deadline_ms) {
-    times.has_timer = !earlier.timer.empty();
-    times.starts_timer = false;
+  // The same deadline keeps the earlier holder's timer, or goes on without one.
+  if (own.deadline_ms == earlier.deadline_ms) {
+    own.timer = earlier.timer.empty() ? "" : requests_.keys().timer(demand.id);
   }
   config_.terms->earlier_holder = earlier.info;
-  config_.terms->deadline_ms = times.deadline_ms;
-  config_.terms->has_timer = times.has_timer;
-  send(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), times));
+  share_terms(own);
+  send(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), own));
 }
 
 void PermitMachine::own_keys_gone(Moment moment) {

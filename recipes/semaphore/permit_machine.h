@@ -14,6 +14,7 @@
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/permit_requests.h"
 #include "conclave/semaphore/permit_terms.h"
+#include "conclave/semaphore/semaphore.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_machine.h"
 #include "conclave/store/store.h"
@@ -29,6 +30,10 @@ struct PermitConfig {
   Duration hold_for{};                // for a durable permit; then it is overdue. 0: no deadline
   std::shared_ptr<PermitTerms> terms = std::make_shared<PermitTerms>();
 };
+
+// Errors: invalid_argument, naming the option.
+Result<PermitConfig> permit_config(const std::string& name, const SemaphoreOptions& semaphore,
+                                   const PermitOptions& options);
 
 // A claim whose machine is a PermitMachine. The session adds its lease and a nonce.
 std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore> session,
@@ -99,7 +104,9 @@ class PermitMachine final : public session::ClaimMachine {
   void look_later(Instant now, const Error& error);
   void note_unanswered(const Error& error);
   void wait_for_room(Instant now, const Error& error);
-  HoldTimes hold_times(const Reading& seen, std::int64_t since_ms, std::int64_t now_ms) const;
+  // The holder that this contender becomes if its permit began at `since_ms`.
+  Holder new_holder(const Reading& seen, std::int64_t since_ms, std::int64_t now_ms) const;
+  void share_terms(const Holder& own);
   // Counts the failures in `picture` or, if there are none, sets the timer to the next deadline and
   // returns false.
   bool count_failures(session::Moment moment, const Reading& seen, const StoredLimit& limit,

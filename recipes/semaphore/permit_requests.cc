@@ -1,7 +1,6 @@
 #include "conclave/semaphore/permit_requests.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 #include <variant>
 
@@ -16,35 +15,15 @@ namespace {
 using session::read_key;
 
 Get read_prefix(const std::string& prefix) {
-  Get get;
-  get.key = prefix;
-  get.range_end = prefix_end(prefix);
-  return get;
+  return {.key = prefix, .range_end = prefix_end(prefix)};
 }
 
-Compare no_key_in(std::string first, std::string end) {
-  Compare compare;
-  compare.key = std::move(first);
-  compare.range_end = std::move(end);
-  compare.target = Compare::Target::create_revision;
-  return compare;
+Compare no_key_in(const std::string& first, const std::string& end) {
+  return {.key = first, .range_end = end, .target = Compare::Target::create_revision};
 }
 
 Compare empty(const std::string& prefix) {
   return no_key_in(prefix, prefix_end(prefix));
-}
-
-Compare none_newer(const std::string& prefix, std::int64_t revision) {
-  Compare compare = empty(prefix);
-  compare.relation = Compare::Relation::less;
-  compare.number = revision + 1;
-  return compare;
-}
-
-Delete erase(std::string key) {
-  Delete erase;
-  erase.key = std::move(key);
-  return erase;
 }
 
 // The answers of a branch, one after the other.
@@ -183,47 +162,29 @@ Txn PermitRequests::or_look(Level level, std::vector<Compare> compares,
 
 // The value of a waiter's key.
 std::string PermitRequests::waiting() const {
-  return description(demand_.weight, 0, {.since_ms = demand_.info.since_ms});
+  return Holder{.weight = demand_.weight, .info = demand_.info, .pin = demand_.pin}.encode();
 }
 
-// The value of a holder's key.
-std::string PermitRequests::description(std::int64_t weight, std::int64_t slot,
-                                        const HoldTimes& times) const {
-  Holder holder;
-  holder.weight = weight;
-  holder.slot = slot;
-  holder.deadline_ms = times.deadline_ms;
-  holder.info = demand_.info;
-  holder.info.since_ms = times.since_ms;
-  holder.pin = demand_.pin;
-  holder.pinned_ms = times.pinned_ms;
-  if (times.has_timer) holder.timer = keys_.timer(demand_.id);
-  return holder.encode();
-}
-
-void PermitRequests::add_pin_and_timer(std::vector<Op>& writes, const HoldTimes& times) const {
+void PermitRequests::add_pin_and_timer(std::vector<Op>& writes, const Holder& own,
+                                       bool starts_timer) const {
   if (!receipt_key_.empty()) {
     writes.emplace_back(Put{.key = receipt_key_});
     writes.emplace_back(
-        Put{.key = keys_.latest_pin(demand_.id), .value = encode_latest_pin(times.pinned_ms)});
+        Put{.key = keys_.latest_pin(demand_.id), .value = encode_latest_pin(own.pinned_ms)});
   }
-  if (!times.starts_timer) return;
-  const std::chrono::milliseconds length(times.deadline_ms - times.since_ms);
-  writes.emplace_back(machine::start_timer(keys_.timer(demand_.id), length));
+  if (starts_timer && !own.timer.empty()) {
+    writes.emplace_back(machine::start_timer(own.timer, own.hold_for()));
+  }
 }
 
 std::vector<Op> PermitRequests::admission(const Reading& seen, const StoredLimit& limit,
-                                          const HoldTimes& times) const {
-  std::vector<Op> writes;
-  writes.emplace_back(Put{.key = holder_key_,
-                          .value = description(demand_.weight, free_slot(seen.holders), times),
-                          .lease = demand_.durable ? 0 : lease_});
-  add_pin_and_timer(writes, times);
+                                          const Holder& own) const {
+  std::vector<Op> writes{
+      Put{.key = holder_key_, .value = own.encode(), .lease = demand_.durable ? 0 : lease_}};
+  add_pin_and_timer(writes, own, /*starts_timer=*/true);
   if (!seen.limit) writes.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
   if (!demand_.id.empty() || limit.limit.failure_budget > 0) {
-    Run run;
-    run.info = demand_.info;
-    writes.emplace_back(Put{.key = keys_.run(run_id_), .value = run.encode()});
+    writes.emplace_back(Put{.key = keys_.run(run_id_), .value = Run{.info = demand_.info}.encode()});
   }
   return writes;
 }
@@ -238,17 +199,17 @@ std::vector<Compare> PermitRequests::as_read(const Reading& seen) const {
     compares.push_back(modified_at(keys_.limit, seen.limit ? seen.limit->mod_revision : 0));
   }
   if (!CONCLAVE_PLANTED(overlook_newer_holders)) {
-    compares.push_back(none_newer(keys_.holders, seen.revision));
+    compares.push_back(none_admitted_since(keys_, seen.revision));
   }
   return compares;
 }
 
 Txn PermitRequests::admit_at_once(const Reading& seen, const StoredLimit& limit,
-                                  const HoldTimes& times) const {
+                                  const Holder& own) const {
   std::vector<Compare> compares = as_read(seen);
   compares.push_back(empty(keys_.gate));
   if (!demand_.zone.empty()) compares.push_back(empty(keys_.queue(demand_.zone)));
-  return or_look(Level::outside, std::move(compares), admission(seen, limit, times));
+  return or_look(Level::outside, std::move(compares), admission(seen, limit, own));
 }
 
 Txn PermitRequests::enter() const {
@@ -268,38 +229,39 @@ Txn PermitRequests::go_to_gate(const Reading& seen) const {
 
 Txn PermitRequests::leave_gate(const Reading& seen) const {
   return or_look(Level::zone, {created_at(gate_key_, seen.own_gate)},
-                 {erase(gate_key_), look(Level::zone)});
+                 {Delete{.key = gate_key_}, look(Level::zone)});
 }
 
 Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
-                          const HoldTimes& times) const {
+                          const Holder& own) const {
   std::vector<Compare> compares = as_read(seen);
   // Compare the revision and not only the existence: a delayed request may have created the key
   // again.
   compares.push_back(created_at(gate_key_, seen.own_gate));
-  std::vector<Op> writes = admission(seen, limit, times);
-  writes.emplace_back(erase(gate_key_));
-  if (!zone_key_.empty()) writes.emplace_back(erase(zone_key_));
+  std::vector<Op> writes = admission(seen, limit, own);
+  writes.emplace_back(Delete{.key = gate_key_});
+  if (!zone_key_.empty()) writes.emplace_back(Delete{.key = zone_key_});
   return or_look(Level::gate, std::move(compares), std::move(writes));
 }
 
 Txn PermitRequests::admit_after(const std::vector<std::string>& left, const Reading& seen,
-                                const StoredLimit& limit, const HoldTimes& times) const {
-  Txn txn = admit(seen, limit, times);
+                                const StoredLimit& limit, const Holder& own) const {
+  Txn txn = admit(seen, limit, own);
   for (const std::string& key : left) txn.compares.push_back(absent(key));
   txn.compares.push_back(no_key_in(gate_key_ + '\0', prefix_end(keys_.gate)));
   return txn;
 }
 
-Txn PermitRequests::take_over(const Holder& earlier, Run run, const HoldTimes& times) const {
+Txn PermitRequests::take_over(const Holder& earlier, Run run, const Holder& own) const {
   run.info = demand_.info;
   // Rewrite the run because its deadline may have moved. A contender that is about to count it as
   // overdue then fails its compare.
   std::vector<Op> writes{
-      erase(earlier.key),
-      Put{.key = holder_key_, .value = description(earlier.weight, earlier.slot, times)},
+      Delete{.key = earlier.key},
+      Put{.key = holder_key_, .value = own.encode()},
       Put{.key = keys_.run(run_id_), .value = run.encode()}};
-  add_pin_and_timer(writes, times);
+  // Only a deadline of another length starts the timer again.
+  add_pin_and_timer(writes, own, own.deadline_ms != earlier.deadline_ms);
   return or_look(Level::outside,
                  {created_at(earlier.key, earlier.create_revision),
                   modified_at(keys_.run(run_id_), run.mod_revision)},

@@ -20,9 +20,11 @@ enum class Level : std::uint8_t {
 };
 
 // The part of the semaphore's state that look() has read, at one revision.
-struct Reading {
+//
+// The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
+// contender with an id that is at Level::outside and not first reads all holders and its own run.
+struct Reading : Picture {
   std::int64_t revision = 0;
-  std::optional<StoredLimit> limit{};
   std::optional<Holder> own_holder{};  // the contender's own
   // Create revisions of its other keys; 0: it does not exist.
   std::int64_t own_zone = 0;
@@ -31,21 +33,8 @@ struct Reading {
   bool first = false;
   std::string older{};  // the predecessor's key, unless `first`; not read at Level::outside
   std::int64_t older_count = 0;
-  // The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
-  // contender with an id that is at Level::outside and not first reads all holders and its own run.
-  std::vector<Holder> holders{};
-  std::vector<Run> runs{};
   std::vector<KeyValue> timers{};  // of those holders, at least
   std::int64_t latest_pin_ms = 0;  // of the contender's id; read only by a pinned contender
-};
-
-// A permit's start time and deadline, by the wall clock. A deadline of 0 means none.
-struct HoldTimes {
-  std::int64_t since_ms = 0;
-  std::int64_t deadline_ms = 0;
-  std::int64_t pinned_ms = 0;
-  bool has_timer = false;
-  bool starts_timer = false;  // otherwise the timer of an earlier holder goes on
 };
 
 // The transactions of one contender. If the conditions of a transaction do not hold, it reads the
@@ -66,19 +55,19 @@ class PermitRequests {
   bool reads_runs_in_zone() const { return runs_in_zone_; }
 
   Txn look(Level level) const;
-  // Admits a contender that has no key yet, because nobody waits.
-  Txn admit_at_once(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
+  // Admits a contender that has no key yet, because nobody waits. It becomes the holder `own`.
+  Txn admit_at_once(const Reading& seen, const StoredLimit& limit, const Holder& own) const;
   Txn enter() const;
   Txn go_to_gate(const Reading& seen) const;
   Txn leave_gate(const Reading& seen) const;
-  Txn admit(const Reading& seen, const StoredLimit& limit, const HoldTimes& times) const;
+  Txn admit(const Reading& seen, const StoredLimit& limit, const Holder& own) const;
   // The same after events have shown that the holders `left` have gone since the reading, which
   // lacks them. It compares that they have, and that no older waiter has come to the gate.
   Txn admit_after(const std::vector<std::string>& left, const Reading& seen,
-                  const StoredLimit& limit, const HoldTimes& times) const;
+                  const StoredLimit& limit, const Holder& own) const;
   // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
   // guarded by the old key then have no effect.
-  Txn take_over(const Holder& earlier, Run run, const HoldTimes& times) const;
+  Txn take_over(const Holder& earlier, Run run, const Holder& own) const;
   // Stores the failures as counted.
   Txn count(Level level, const Reading& seen, const StoredLimit& limit,
             const std::vector<Run>& failures) const;
@@ -99,9 +88,8 @@ class PermitRequests {
  private:
   std::vector<Compare> as_read(const Reading& seen) const;
   std::vector<Op> admission(const Reading& seen, const StoredLimit& limit,
-                            const HoldTimes& times) const;
-  void add_pin_and_timer(std::vector<Op>& writes, const HoldTimes& times) const;
-  std::string description(std::int64_t weight, std::int64_t slot, const HoldTimes& times) const;
+                            const Holder& own) const;
+  void add_pin_and_timer(std::vector<Op>& writes, const Holder& own, bool starts_timer) const;
   std::string waiting() const;
   Txn or_look(Level level, std::vector<Compare> compares, std::vector<Op> success) const;
 

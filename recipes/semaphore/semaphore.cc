@@ -5,10 +5,12 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
 
@@ -48,22 +50,6 @@ Result<void> check(const std::string& name, const SemaphoreOptions& semaphore,
     return wrong("deadline is for durable permits only");
   }
   return {};
-}
-
-PermitConfig config_of(const std::string& name, const SemaphoreOptions& semaphore,
-                       const PermitOptions& options) {
-  PermitConfig config;
-  config.demand = {.name = name,
-                   .weight = options.weight,
-                   .zone = options.zone,
-                   .id = options.id,
-                   .durable = options.durable,
-                   .info = HolderInfo::of_this_process(semaphore.label),
-                   .limit = semaphore.limit,
-                   .pin = options.pin,
-                   .take_over = options.take_over};
-  config.hold_for = Timeout(options.hold_for).length();
-  return config;
 }
 
 int position_of(const SemaphoreState& state, const std::string& ticket_end) {
@@ -118,6 +104,23 @@ Result<Place> read_place(Store& store, const semaphore::PermitTerms& terms,
 
 }  // namespace
 
+Result<PermitConfig> semaphore::permit_config(const std::string& name,
+                                              const SemaphoreOptions& semaphore,
+                                              const PermitOptions& options) {
+  if (Result<void> good = check(name, semaphore, options); !good) return good.error();
+  return PermitConfig{.demand = {.name = name,
+                                 .weight = options.weight,
+                                 .zone = options.zone,
+                                 .id = options.id,
+                                 .durable = options.durable,
+                                 .info = HolderInfo::of_this_process(semaphore.label),
+                                 .limit = semaphore.limit,
+                                 .pin = options.pin,
+                                 .take_over = options.take_over},
+                      .deadline = options.deadline.value_or(Instant::max()),
+                      .hold_for = Timeout(options.hold_for).length()};
+}
+
 Semaphore::Semaphore(Session& session, std::string name, SemaphoreOptions options)
     : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
 
@@ -129,26 +132,20 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options) {
   }
 }
 
-Result<PermitConfig> Semaphore::checked_config(const PermitOptions& options) const {
-  if (Result<void> good = check(name_, options_, options); !good) return good.error();
-  return config_of(name_, options_, options);
-}
-
 Result<Permit> Semaphore::try_acquire(PermitOptions options) {
   options.deadline = session_->executor().now() + kTryTimeout;
   return acquire(options, true);
 }
 
 Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_free) {
-  if (Result<void> good = check(name_, options_, options); !good) return good.error();
+  Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
+  if (!config) return config.error();
   if (options.stop.stop_requested()) {
     return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};
   }
-  PermitConfig config = config_of(name_, options_, options);
-  config.only_if_free = only_if_free;
-  if (options.deadline) config.deadline = *options.deadline;
-  const std::shared_ptr<semaphore::PermitTerms> terms = config.terms;
-  const std::shared_ptr<session::Claim> claim = semaphore::make_permit(session_, std::move(config));
+  config->only_if_free = only_if_free;
+  const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
+  const auto claim = semaphore::make_permit(session_, *std::move(config));
   session::ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
   Place place;
   Duration told_after{};
@@ -174,6 +171,31 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_fre
   const Result<void> granted = session::wait_for(claim, wait);
   if (!granted) return granted.error();
   return Permit(claim, terms);
+}
+
+void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
+  Executor& executor = session_->executor();
+  if (!executor.runs_here()) return done(forked_child_error());
+  Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
+  if (!config) {
+    return executor.post([done = std::move(done), error = config.error(), &executor] {
+      machine::mark_own_thread(executor);
+      done(error);
+    });
+  }
+  const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
+  const auto claim = semaphore::make_permit(session_, *std::move(config));
+  const AsyncOptions wait{.stop = options.stop, .deadline = options.deadline};
+  session::async_wait_for(claim, wait,
+                          [self = *this, claim, terms, options = std::move(options),
+                           done = std::move(done)](const Result<void>& granted) mutable {
+                            if (granted) return done(Permit(claim, terms));
+                            if (granted.error().code != Errc::would_block) {
+                              return done(granted.error());
+                            }
+                            // Another process with this id was admitted first: wait for it.
+                            self.async_acquire(std::move(options), std::move(done));
+                          });
 }
 
 }  // namespace conclave

@@ -19,10 +19,6 @@
 
 namespace conclave {
 
-namespace semaphore {
-struct PermitConfig;
-}
-
 struct SemaphoreOptions {
   // nullopt: use the stored limit. The first contender that specifies a limit stores it. After that
   // only set_limit() changes it, and acquire() rejects a different one.
@@ -134,7 +130,6 @@ class Semaphore {
 
  private:
   Result<Permit> acquire(const PermitOptions& options, bool only_if_free);
-  Result<semaphore::PermitConfig> checked_config(const PermitOptions& options) const;
 
   std::shared_ptr<session::SessionCore> session_;
   std::string name_;

@@ -70,10 +70,7 @@ Result<void> change_limit(Store& store, const std::string& name, const Change& c
   if (Result<void> good = semaphore::check_part("name", name); !good) return good;
   const Keys keys(name);
   for (int refused = 0; refused < kAttempts;) {
-    // One range read covers holders, limit and runs, since the limit's key sorts between the
-    // others.
-    const Result<GetResult> stored =
-        read(store, {.key = keys.holders, .range_end = prefix_end(keys.runs)});
+    const Result<GetResult> stored = read(store, semaphore::picture_request(keys));
     if (!stored) return stored.error();
     Result<Picture> picture = semaphore::picture_of(keys, stored->kvs);
     if (!picture) {
@@ -103,7 +100,7 @@ Result<void> semaphore::count_failures(Store& store, const std::string& name, Du
   const auto left = [&] { return deadline - store.executor().now(); };
   for (int refused = 0; refused < kAttempts;) {
     const Result<GetResult> stored =
-        read(store, {.key = keys.holders, .range_end = prefix_end(keys.runs)}, left());
+        read(store, picture_request(keys), left());
     if (!stored) return stored.error();
     const Result<Picture> picture = picture_of(keys, stored->kvs);
     // A limit that cannot be read has no budget.
@@ -198,7 +195,7 @@ Result<void> Semaphore::forget(Store& store, const std::string& name, const std:
   const Keys keys(name);
   if (Result<void> counted = semaphore::count_failures(store, name); !counted) return counted;
   const Result<GetResult> stored =
-      read(store, {.key = keys.holders, .range_end = prefix_end(keys.runs)});
+      read(store, semaphore::picture_request(keys));
   if (!stored) return stored.error();
   const Result<Picture> picture = semaphore::picture_of(keys, stored->kvs);
   if (!picture) return picture.error();

@@ -254,13 +254,8 @@ void PinKeeper::reinstate(machine::Clocks clocks) {
   const Holder& own = run_.holder;
   const std::optional<KeyValue>& limit = snapshot_.limit;
   copied_revision_.reset();
-  Compare none_admitted{.key = keys_.holders,
-                        .range_end = prefix_end(keys_.holders),
-                        .target = Compare::Target::create_revision,
-                        .relation = Compare::Relation::less,
-                        .number = snapshot_.revision + 1};
   Txn txn;
-  txn.compares = {modified_at(keys_.limit, revision_of(limit)), std::move(none_admitted)};
+  txn.compares = {modified_at(keys_.limit, revision_of(limit)), semaphore::none_admitted_since(keys_, snapshot_.revision)};
   txn.success = {
       Put{.key = keys_.limit, .value = limit ? limit->value : run_.limit},
       Put{.key = own.key, .value = own.encode()}, Put{.key = keys_.receipt(own.id, own.pin)},
