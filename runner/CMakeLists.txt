@@ -4,10 +4,11 @@ conclave_room(runner
           guardian/repeated_command.cc guardian/terminal.cc health/check_options.cc health/grpc_probe.cc
           health/health_check.cc health/http_probe.cc health/probe.cc health/probe_connection.cc health/shell_line.cc
           hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc hooks/hook_folder.cc hooks/hook_guardian.cc
-          hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc permit/command_permit.cc
-          permit/drain_machine.cc permit/limit_fields.cc permit/permit_acquirer.cc permit/pin_keeper.cc
+          hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc
+          permit/drain_machine.cc permit/limit_fields.cc permit/pin_keeper.cc
           permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_policy.cc
-          permit/rollout_run.cc permit/semaphore_policy.cc permit/settling.cc permit/state_directory.cc
+          permit/rollout_run.cc permit/semaphore_host.cc permit/semaphore_policy.cc permit/settling.cc
+          permit/state_directory.cc
           policies/election.cc policies/election_checks.cc policies/election_setup.cc policies/election_wait.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc

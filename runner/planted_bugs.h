@@ -24,6 +24,12 @@ struct PlantedBugs {
   bool finish_uncounted = false;
   // The checkpoint is copied to the store only when the command changes it.
   bool checkpoint_copied_once = false;
+  // After an outage, a waiter asks for a pinned permit before the hosts at work have theirs back.
+  bool asks_before_reinstatement = false;
+  // A process goes on with a pinned permit that another process of its host still uses.
+  bool shares_token = false;
+  // A process exits with 0 although the store may not have freed its durable permit.
+  bool unrecorded_is_success = false;
   // A rollout's host goes on with its saved run without asking the store.
   bool resumes_unconfirmed = false;
   // It reports a success although it has not rebooted yet.

@@ -5,7 +5,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/runner/permit/permit_acquirer.h"
+#include "conclave/runner/permit/semaphore_policy.h"
 
 namespace conclave::cli {
 

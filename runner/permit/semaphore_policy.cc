@@ -1,161 +1,347 @@
 #include "conclave/runner/permit/semaphore_policy.h"
 
+#include <algorithm>
+#include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
-#include <string>
+#include <thread>
 #include <utility>
+#include <vector>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
+#include "conclave/lock/mutex.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/permit/background_keeper.h"
 #include "conclave/runner/permit/checkpoint.h"
+#include "conclave/runner/permit/pinned_host.h"
+#include "conclave/runner/permit/state_directory.h"
 #include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/runner/supervisor/retry.h"
+#include "conclave/semaphore/semaphore_calls.h"
+#include "conclave/session/store_calls.h"
 
 namespace conclave::runner {
 namespace {
 
-// Does with the permit what run_end.h decides, and says so.
-class SemaphorePolicy final : public TurnPolicy {
+// How long to try to release a permit while the store is unreachable. One that is not durable ends
+// with its lease in any case.
+constexpr std::chrono::seconds kReleaseFor(60);
+// Not for ever: whoever has started the run should learn soon that it has failed.
+constexpr std::chrono::seconds kRecordFor(60);
+
+class SemaphorePolicy {
  public:
   SemaphorePolicy(Supervisor& supervisor, const SemaphoreRunOptions& options,
-                  StateDirectory* directory, Settling& settling)
+                  StateDirectory& directory)
       : supervisor_(supervisor),
+        store_(supervisor.client()),
         options_(options),
-        settling_(settling),
-        acquirer_(supervisor, options, directory) {}
+        directory_(directory),
+        host_{directory, store_.executor(), std::bind_front(&Supervisor::tell, &supervisor), remark},
+        machine_(host_, options, HolderInfo::of_this_process("").host,
+                 options.supervisor.command.front(), random_seed()) {}
 
-  std::string what() const override { return acquirer_.what(); }
-  std::string obstacle() override { return acquirer_.obstacle(); }
-
-  Result<void> acquire(Session& session, const WaitTerms& terms) override {
-    permit_.reset();
-    Result<std::unique_ptr<CommandPermit>> permit = acquirer_.acquire(session, terms);
-    if (!permit) return permit.error();
-    permit_ = *std::move(permit);
-    return {};
-  }
-
-  HeldTurn held() const override {
-    HeldTurn turn{.what = what(),
-                  .valid_until = [this] { return permit_->valid_until(); },
-                  .lost = permit_->lost(),
-                  .environment = options_.environment};
-    const RunAccess access{options_.name, options_.permit.id, permit_->guards()};
-    for (auto& variable : access.variables()) turn.environment.push_back(std::move(variable));
-    turn.environment.emplace_back("CONCLAVE_SLOT", std::to_string(permit_->slot()));
-    // Also if it is empty, so that the command does not inherit that of an outer semaphore.
-    turn.environment.emplace_back(kCheckpointFileVariable, permit_->checkpoint_file().string());
-    return turn;
-  }
-
-  Result<void> release() override {
-    Result<void> given_up = permit_->give_up();
-    // The session is lost, but not the durable permit.
-    if (!given_up && options_.permit.durable && permit_->held()) {
-      return Error{given_up.error().code, stays_held()};
+  Outcome run(Settling& settling) {
+    using EndStep = SemaphoreHostMachine::EndStep;
+    const auto turn =
+        supervisor_.acquire({machine_.what(), std::bind_front(&SemaphorePolicy::acquire, this),
+                             [this] { return obstacle(); }, [this] { give_up(); }});
+    if (!turn) return turn.error();
+    const CommandEnd end = supervisor_.run_command(*turn);
+    const Outcome outcome = supervisor_.outcome_of(end, *turn);
+    EndStep step = machine_.on_command_end(end, outcome, turn->lost.stop_requested());
+    if (step == EndStep::settle) {
+      const Settling::End settled = settling.wait(supervisor_, *turn, end.signal);
+      step = machine_.on_settled(settled.how, settled.signal);
     }
-    if (given_up && options_.pinned) remark(stays_held());
-    return given_up;
-  }
-
-  std::optional<Outcome> after_command(const CommandEnd& end, const Outcome& own) override {
-    if (came_too_late(end)) {
-      static_cast<void>(permit_->give_up());
-      return own;
-    }
-    Outcome outcome = own;
-    RunEnding ending{.end = end, .durable = options_.permit.durable};
-    RunResult result = result_of(ending);
-    if (result.is_success()) {
-      const Settling::End settled = settling_.wait(supervisor_, held(), end.signal);
-      if (settled.how == Settled::lost) return lost_while_settling();
-      ending.settled = settled.how;
-      result = result_of(ending);
-      if (settled.signal != 0) outcome = {.signal = settled.signal};
-      if (settled.how == Settled::check_cannot_run) {
-        remark(result.failure);
-        outcome = {.status = static_cast<int>(ExitStatus::failed)};
-      }
-    }
-    if (!result.is_pause()) {
-      const Result<void> told = record(result, end.signal != 0 && !options_.pinned);
-      if (!told) return not_finished(told.error(), outcome);
-    }
-    if (!result.frees) remark(stays_held());
-    return outcome;
+    if (step == EndStep::record) record(end.signal != 0);
+    if (step == EndStep::give_up) give_up();
+    return machine_.outcome();
   }
 
  private:
+  using Step = SemaphoreHostMachine::Step;
+
+  // What one attempt has acquired. Destroying it leaves a durable permit held.
+  struct Handles {
+    std::optional<Permit> permit;  // unless it is pinned
+    std::optional<Lock> id_lock;
+    std::optional<EitherStop> lost;    // `permit` or `id_lock`
+    std::optional<PinnedHost> pinned;  // used by the thread of `keeper` while that runs
+    std::optional<BackgroundKeeper> keeper;
+    std::jthread id_holder;
+  };
+
+  Result<HeldTurn> acquire(Session& session, const WaitTerms& terms) {
+    held_ = std::make_unique<Handles>();
+    Step step = machine_.start(terms.after_outage, terms.opened_at);
+    while (step != Step::held && step != Step::failed) step = take(step, session, terms);
+    if (step == Step::held) return options_.pinned ? keep_pinned() : keep_with_session();
+    held_.reset();
+    return machine_.error();
+  }
+
+  Step take(Step step, Session& session, const WaitTerms& terms) {
+    switch (step) {
+      case Step::read: {
+        const auto answer =
+            session::read(store_, semaphore::picture_request(semaphore::Keys(options_.name)));
+        return machine_.on_read(answer, session.valid());
+      }
+      case Step::pause:
+        if (terms.tell && machine_.obstacle() == SemaphoreHostMachine::Obstacle::own_process) {
+          terms.tell(machine_.run().holder.pin.token, "waiting: " + obstacle());
+        }
+        return machine_.on_paused(terms.pause(machine_.pause_length()));
+      case Step::lock_id: {
+        Mutex mutex(session, machine_.id_lock(), {.label = options_.label});
+        Result<Lock> lock = terms.only_if_free
+                                ? mutex.try_acquire()
+                                : mutex.acquire(terms.queue_options(machine_.own_name()));
+        if (!lock) return machine_.on_id_locked(lock.error());
+        held_->id_lock.emplace(*std::move(lock));
+        return machine_.on_id_locked({});
+      }
+      case Step::lock_token:
+        return machine_.on_token_lock(directory_.try_lock(machine_.run().holder.pin.token));
+      case Step::request:
+        return request(session, terms);
+      case Step::confirm: {
+        const PinnedRun& run = machine_.run();
+        const HolderInfo process = HolderInfo::of_this_process(run.holder.info.label);
+        const auto first = held_->pinned.emplace(host_, run, process, machine_.what()).resume();
+        const Result<bool> is_held =
+            first ? run_keeper(*first, terms.stop, keeper_deadline(terms.deadline)) : first.error();
+        return machine_.on_confirmed(is_held, session.valid());
+      }
+      default:
+        return step;
+    }
+  }
+
+  Step request(Session& session, const WaitTerms& terms) {
+    Semaphore semaphore(session, options_.name, {machine_.first_limit(), options_.label});
+    PermitOptions asked = machine_.permit_options();
+    asked.stop = terms.stop;
+    asked.deadline = terms.deadline;
+    if (terms.tell) {
+      asked.on_wait = [this, &terms](const PermitWait& wait) {
+        const SemaphoreState& state = wait.state;
+        // While the semaphore is frozen, a change of its holders is not reported to those who wait.
+        const std::string used = std::to_string(state.used()) + " of " + state.limit.text();
+        const std::string why = wait.store_full ? "full" : state.frozen ? state.frozen_reason : used;
+        terms.tell(std::to_string(wait.position) + " " + why,
+                   waiting_text(options_.name, wait, options_.permit));
+      };
+    }
+    auto permit = terms.only_if_free ? semaphore.try_acquire(asked) : semaphore.acquire(asked);
+    if (!permit) return machine_.on_permit(permit.error());
+    const Step next = machine_.on_permit(permit->taken_over_from());
+    // A pinned permit is durable, so it outlives this handle.
+    if (!options_.pinned) held_->permit.emplace(*std::move(permit));
+    return next;
+  }
+
+  // Says why the last wait has not succeeded in time; "" if unknown.
+  std::string obstacle() const {
+    using Obstacle = SemaphoreHostMachine::Obstacle;
+    const std::string own_permit = "the permit of " + machine_.own_name();
+    switch (machine_.obstacle()) {
+      case Obstacle::nothing_to_resume:
+        return machine_.own_name() + " holds no permit, so there is nothing to resume";
+      case Obstacle::own_process:
+        return own_permit + " is in use by another process of this machine";
+      case Obstacle::id_lock:
+        return obstacle_in_queue(store_, machine_.id_lock(), own_permit);
+      case Obstacle::semaphore:
+        break;
+    }
+    const auto state = semaphore::status_without_queue(store_, options_.name);
+    return state ? name_text(options_.name) + ": " + obstacle_text(*state, options_.permit) : "";
+  }
+
+  // The command lives no longer than the session.
+  HeldTurn keep_with_session() {
+    const Permit& permit = held_->permit.value();
+    const std::optional<Lock>& lock = held_->id_lock;
+    std::vector<Guard> guards{permit.guard()};
+    if (lock) guards.push_back(lock->guard());
+    return {.what = machine_.what(),
+            .valid_until = [&] { return lock ? lock->valid_until() : permit.valid_until(); },
+            .lost = held_->lost.emplace(permit.lost(), lock ? lock->lost() : permit.lost()).token(),
+            .environment = environment(guards, permit.slot(), "")};
+  }
+
+  // The command goes on whatever happens to the store.
+  HeldTurn keep_pinned() {
+    PinnedHost& pinned = held_->pinned.value();
+    const semaphore::Holder own = pinned.holder();
+    Variables variables = environment({Guard(own.key, Fence{own.create_revision})}, own.slot,
+                                      pinned.checkpoint_path().string());
+    const std::stop_token lost = 
+        held_->keeper.emplace(store_, pinned.keep(), std::bind_front(&PinnedHost::on_fact, &pinned)).lost();
+    held_->id_holder = std::jthread(std::bind_front(&SemaphorePolicy::hold_id, this),
+                                    machine_.id_lock(), held_->id_lock.value().lost(), own.info.label);
+    return {.what = machine_.what(), .lost = lost, .environment = std::move(variables)};
+  }
+
+  Variables environment(std::vector<Guard> guards, std::int64_t slot, std::string file) const {
+    Variables all = options_.environment;
+    const RunAccess access{options_.name, options_.permit.id, std::move(guards)};
+    for (auto& variable : access.variables()) all.push_back(std::move(variable));
+    all.emplace_back("CONCLAVE_SLOT", std::to_string(slot));
+    // Also if it is empty, so that the command does not inherit that of an outer semaphore.
+    all.emplace_back(kCheckpointFileVariable, std::move(file));
+    return all;
+  }
+
+  // Holds the lock of the permit's id whenever the store can be reached, so that a host that is to
+  // take over waits for the command's end.
+  void hold_id(const std::stop_token& stop, const std::string& name, const std::stop_token& first_lost,
+               const std::string& label) const {
+    const auto hold = [&stop](const std::stop_token& lost) {
+      sleep_for(Duration::max(), EitherStop(lost, stop).token());
+    };
+    for (hold(first_lost); !stop.stop_requested(); sleep_for(std::chrono::seconds(1), stop)) {
+      Result<Session> session = Session::open(store_, supervisor_.session_options(), stop);
+      if (!session) continue;
+      const auto next = Mutex(*session, name, {.label = label}).acquire(stop);
+      if (next) hold(next->lost());
+    }
+  }
+
+  Result<bool> run_keeper(PinnedHost::Keeper keeper, const std::stop_token& stop,
+                          std::optional<Instant> deadline) {
+    return on_keeper_ended(machine::run_operation<semaphore::PermitKeeper>(
+        store_, std::move(keeper), stop, deadline, std::bind_front(&PinnedHost::on_fact, &held_->pinned.value())));
+  }
+
+  Result<bool> on_keeper_ended(const Result<void>& ended) {
+    PinnedHost& pinned = held_->pinned.value();
+    Result<bool> is_held = pinned.on_ended(ended);
+    if (!is_held && is_held.error().code == Errc::not_held) {
+      static_cast<void>(session::commit(store_, pinned.receipt_removal()));
+    }
+    return is_held;
+  }
+
+  void give_up() {
+    if (options_.pinned) {
+      BackgroundKeeper& keeper = held_->keeper.value();
+      const bool is_held = !keeper.lost().stop_requested();
+      machine_.on_given_up(is_held ? Result<void>() : on_keeper_ended(keeper.stop()).error(), is_held);
+      return;
+    }
+    Permit& permit = held_->permit.value();
+    std::optional<Lock>& lock = held_->id_lock;
+    // Releasing a lost lock or permit returns the reason for the loss.
+    const Result<void> given_up =
+        lock && lock->lost().stop_requested() && !permit.lost().stop_requested()
+            ? lock->release()
+            : permit.release_unused();
+    machine_.on_given_up(given_up, permit.valid());
+  }
+
   // While the store is unreachable, a signal ends the attempts. `hurries`: one has come already.
-  Result<void> record(const RunResult& result, bool hurries) {
-    std::stop_source at_once;
-    at_once.request_stop();
-    Result<void> told;
+  void record(bool hurries) {
+    const RunResult result = machine_.result();
+    Result<void> recorded;
     supervisor_.interruptible([&](const std::stop_token& stop) {
-      told = permit_->finish(result, hurries ? at_once.get_token() : stop);
+      if (options_.pinned) {
+        recorded = record_pinned(result, stop);
+        return;
+      }
+      if (!result.failure.empty()) record_failure(result.failure, hurries, stop);
+      if (result.frees) recorded = held_->permit.value().release(kReleaseFor);
     });
-    return told;
+    machine_.on_recorded(recorded);
   }
 
-  std::string stays_held() const {
-    return what() + " stays held for " + name_text(options_.permit.id) +
-           ", so that its run can go on: start it again, or free it with: " + release_line();
-  }
-  std::string release_line() const {
-    return "conclave semaphore " + shell_word(options_.name) + " --release " +
-           shell_word(options_.permit.id);
-  }
-
-  Outcome lost_while_settling() {
-    Result<void> given_up = release();
-    remark("lost " + what() + " before it had settled" +
-           (given_up ? "" : " (" + given_up.error().message + ")") + "; " +
-           options_.supervisor.command.front() + " had succeeded");
-    return {.status = static_cast<int>(ExitStatus::lost)};
+  // Blocks for however long the store is unreachable or full.
+  Result<void> record_pinned(const RunResult& result, const std::stop_token& stop) {
+    BackgroundKeeper& keeper = held_->keeper.value();
+    const Result<void> kept = keeper.stop();
+    const Result<bool> recorded =
+        keeper.lost().stop_requested()
+            ? on_keeper_ended(kept)
+            : run_keeper(held_->pinned.value().finish(result), stop, std::nullopt);
+    return recorded ? Result<void>() : recorded.error();
   }
 
-  Outcome not_finished(const Error& error, Outcome outcome) const {
-    if (!options_.permit.durable) {
-      remark(what() + " ends with its lease only: " + error.message);
-      return outcome;
-    }
-    const bool taken = error.code == Errc::not_held;
-    // Only a release ends a durable permit, so the user is told.
-    remark(taken
-               ? "lost " + what() + " before the result was recorded: " + error.message
-               : what() + " may still be held (" + error.message + "): start " +
-                     name_text(options_.permit.id) + " again, or free it with: " + release_line());
-    if (outcome.status == 0) {
-      outcome.status = static_cast<int>(taken ? ExitStatus::lost : ExitStatus::unreachable);
-    }
-    return outcome;
+  // A full store admits nobody, so to keep the permit meanwhile holds up no other run.
+  void record_failure(const std::string& reason, bool hurries, const std::stop_token& stop) {
+    Result<void> told;
+    bool has_said = false;
+    retry(stop, BootClock::now() + kRecordFor, [&]() -> std::optional<Duration> {
+      told = held_->permit.value().fail(reason);
+      if (told || !machine::is_store_full(told.error()) || hurries) return std::nullopt;
+      if (!std::exchange(has_said, true)) {
+        remark("the store is full (NOSPACE); waiting up to a minute to record the failure");
+      }
+      return std::chrono::milliseconds(500);
+    });
+    if (!told) remark("the store may not know that the run has failed: " + told.error().message);
   }
 
   Supervisor& supervisor_;
+  Store& store_;
   const SemaphoreRunOptions& options_;
-  Settling& settling_;
-  PermitAcquirer acquirer_;
-  std::unique_ptr<CommandPermit> permit_{};
+  StateDirectory& directory_;
+  const Host host_;
+  SemaphoreHostMachine machine_;
+  std::unique_ptr<Handles> held_{};
 };
 
 }  // namespace
 
-Result<Outcome> run_with_permit(const SemaphoreRunOptions& options) {
-  std::optional<StateDirectory> directory;
-  if (options.pinned) {
-    Result<StateDirectory> opened = StateDirectory::open(options.state_directory);
-    if (!opened) {
-      return Error{Errc::io,
-                   "--pinned needs a directory on this machine, which --state-dir names: " +
-                       opened.error().message};
-    }
-    directory.emplace(*std::move(opened));
+Result<Outcome> run_with_permit(SemaphoreRunOptions options) {
+  // Only a pinned permit uses its directory.
+  Result<StateDirectory> directory =
+      options.pinned ? StateDirectory::open(options.state_directory) : StateDirectory("");
+  if (!directory) {
+    return Error{Errc::io, "--pinned needs a directory on this machine, which --state-dir names: " +
+                               directory.error().message};
   }
+  options.permit.pin.machine = directory->machine_id();
   Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();
   return supervise(options.supervisor, [&](Supervisor& supervisor) {
-    SemaphorePolicy policy(supervisor, options, directory ? &*directory : nullptr, *settling);
-    return supervisor.hold(policy);
+    return SemaphorePolicy(supervisor, options, *directory).run(*settling);
   });
+}
+
+std::string obstacle_text(const SemaphoreState& state, const PermitOptions& asked) {
+  if (state.frozen) return "frozen: " + printable(state.frozen_reason);
+  const auto namesake = std::ranges::find(state.holders, asked.id, &PermitHolder::id);
+  if (namesake != state.holders.end()) {
+    return name_text(asked.id) + " is in already, as " + process_text(namesake->info) + ", " +
+           age_text(namesake->age);
+  }
+  SemaphoreState zone = state;
+  std::erase_if(zone.holders, [&](const PermitHolder& each) { return each.zone != asked.zone; });
+  const std::optional<std::int64_t> zone_limit = state.limit.zone_weight();
+  const bool zone_full =
+      zone_limit && !asked.zone.empty() && zone.used() + asked.weight > *zone_limit;
+  const std::vector<PermitHolder>& holders = zone_full ? zone.holders : state.holders;
+  std::string text = std::to_string((zone_full ? zone : state).used()) + " of " +
+                     std::to_string(zone_full ? *zone_limit : state.limit.total_weight()) + " held";
+  if (zone_full) text += " in zone " + name_text(asked.zone);
+  if (asked.weight > 1) text += ", and " + std::to_string(asked.weight) + " needed";
+  const auto oldest = std::ranges::max_element(holders, {}, &PermitHolder::age);
+  if (oldest == holders.end()) return text;
+  return text + ", the oldest by " + process_text(oldest->info) + ", " + age_text(oldest->age);
+}
+
+std::string waiting_text(const std::string& name, const PermitWait& wait,
+                         const PermitOptions& asked) {
+  const std::string text =
+      "waiting for " + name_text(name) + ": " +
+      (wait.store_full ? "the store is full (NOSPACE)" : obstacle_text(wait.state, asked));
+  if (wait.position <= 0) return text + "; joining the queue";
+  return text + "; you are " + ordinal(wait.position) +
+         (wait.within_zone ? " in zone " + name_text(asked.zone) : "");
 }
 
 }  // namespace conclave::runner

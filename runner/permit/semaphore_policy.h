@@ -1,11 +1,23 @@
 #pragma once
 
-#include "conclave/runner/permit/permit_acquirer.h"
+#include <string>
+
+#include "conclave/runner/permit/semaphore_host.h"
+#include "conclave/runner/permit/settling.h"
 
 namespace conclave::runner {
 
-// Runs the COMMAND of `conclave semaphore` under a permit. Call it while the process has one
-// thread.
-Result<Outcome> run_with_permit(const SemaphoreRunOptions& options);
+// The flags of `conclave semaphore NAME -- COMMAND`.
+struct SemaphoreRunOptions : PermitRunOptions, SemaphoreHostOptions {};
+
+// Carries out the steps of a SemaphoreHostMachine. Call it while the process has one thread.
+Result<Outcome> run_with_permit(SemaphoreRunOptions options);
+
+// Why a contender has to wait for its permit: "3 of 3 held, the oldest by web-1:4711 (apt), 12
+// min", "1 of 1 held in zone a, …", or "frozen: 2 have failed".
+std::string obstacle_text(const SemaphoreState& state, const PermitOptions& asked);
+// "waiting for upgrades: 3 of 3 held, the oldest by web-1:4711 (apt), 12 min; you are 2nd"
+std::string waiting_text(const std::string& name, const PermitWait& wait,
+                         const PermitOptions& asked);
 
 }  // namespace conclave::runner

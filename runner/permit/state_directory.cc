@@ -78,13 +78,9 @@ Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path)
 Result<std::string> StateDirectory::own_number() {
   Result<std::string> stored = read_file(path_of("machine"));
   if (stored || stored.error().code != Errc::not_found) return stored;
-  std::string number = draw_token() + "\n";
+  std::string number = session::hex16(random_seed()) + "\n";
   if (const Result<void> made = write("machine", number); !made) return made.error();
   return number;
-}
-
-std::string StateDirectory::draw_token() {
-  return session::hex16(random_seed());
 }
 
 Result<bool> StateDirectory::try_lock(const std::string& name) {

@@ -28,7 +28,6 @@ class StateDirectory final : public Disk {
   // Call it before guardians are forked. They then share its locks, so a permit stays locked until
   // its command is gone, even if this process is killed. Errors: io, with the path.
   static Result<StateDirectory> open(const std::optional<std::filesystem::path>& path);
-  static std::string draw_token();
 
   // Made of the host name, /etc/machine-id and the directory's number. So neither a copy of the
   // disk nor a host that shares the directory has the same id.

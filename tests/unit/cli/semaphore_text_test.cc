@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/cli/semaphore/queue_pace.h"
-#include "conclave/runner/permit/permit_acquirer.h"
+#include "conclave/runner/permit/semaphore_policy.h"
 
 namespace conclave::cli {
 namespace {
