@@ -23,7 +23,7 @@ Error wrong_check_flag(std::string_view flag, const std::string& why) {
   return {Errc::invalid_argument, "--" + std::string(flag) + why};
 }
 
-Result<HealthCheck::Pace> check_pace_of(const Arguments& arguments) {
+Result<runner::CheckOptions::Pace> check_pace_of(const Arguments& arguments) {
   for (const char* flag : {"rise", "fall"}) {
     if (arguments.number(flag) < 1 || arguments.number(flag) > kInARowMax) {
       return wrong_check_flag(flag, " is a number from 1 to 1000");
@@ -33,7 +33,7 @@ Result<HealthCheck::Pace> check_pace_of(const Arguments& arguments) {
       std::chrono::milliseconds(10)) {
     return wrong_check_flag("check-interval", " and --check-timeout are at least 10ms");
   }
-  return HealthCheck::Pace{static_cast<int>(arguments.number("rise")),
+  return runner::CheckOptions::Pace{static_cast<int>(arguments.number("rise")),
                            static_cast<int>(arguments.number("fall")),
                            arguments.duration("check-interval")};
 }
@@ -125,7 +125,7 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
 }  // namespace
 
 Result<runner::CheckOptions> check_options(const Arguments& arguments) {
-  const Result<HealthCheck::Pace> pace = check_pace_of(arguments);
+  const Result<runner::CheckOptions::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
   runner::CheckOptions options{.pace = *pace, .timeout = arguments.duration("check-timeout")};
   const std::vector<std::string> values = values_of(arguments, "check");

@@ -55,14 +55,4 @@ Result<CheckRun> prepare_check_run(const CheckOptions& options, std::span<char> 
       });
 }
 
-Result<std::optional<HealthCheck>> prepare_check(const CheckOptions& options,
-                                                 std::span<char> command_line) {
-  if (!options.has_check()) return std::optional<HealthCheck>();
-  Result<CheckRun> check = prepare_check_run(options, command_line);
-  if (!check) return check.error();
-  return std::optional(HealthCheck(
-      options.pace,
-      [check = *std::move(check)](const std::stop_token& stop) { return check(stop, {}); }));
-}
-
 }  // namespace conclave::runner

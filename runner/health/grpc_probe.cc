@@ -10,6 +10,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include "conclave/api/health.pb.h"
+#include "conclave/base/bytes.h"
 #include "conclave/runner/health/probe_connection.h"
 
 namespace conclave {
@@ -36,7 +37,7 @@ std::string framed_health_request(const std::string& service) {
   request.set_service(service);
   const std::string bytes = request.SerializeAsString();
   std::string frame(1, '\0');
-  for (int shift = 24; shift >= 0; shift -= 8) frame += static_cast<char>(bytes.size() >> shift);
+  append_be(frame, static_cast<std::uint32_t>(bytes.size()));
   return frame + bytes;
 }
 

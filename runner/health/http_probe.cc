@@ -3,10 +3,10 @@
 #include <limits>
 #include <string>
 
-#include <boost/beast/core/string.hpp>
 #include <boost/beast/http/buffer_body.hpp>
 #include <boost/beast/http/parser.hpp>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/runner/health/probe_connection.h"
 
@@ -38,11 +38,11 @@ struct AnswerHead {
 
   void add(std::string_view line) {
     const std::size_t colon = std::min(line.find(':'), line.size());
-    const std::string name(line.substr(0, colon));
+    const std::string name = lower_cased(line.substr(0, colon));
     const std::string value(trimmed(line.substr(std::min(colon + 1, line.size()))));
     const bool is_number = !value.empty() && value.find_first_not_of("0123456789") == value.npos;
-    if (boost::beast::iequals(name, "transfer-encoding") ||
-        (boost::beast::iequals(name, "content-length") && is_number && framing.empty())) {
+    if (name == "transfer-encoding" ||
+        (name == "content-length" && is_number && framing.empty())) {
       framing = name + ": " + value + "\r\n";
     }
   }

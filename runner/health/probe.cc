@@ -4,6 +4,7 @@
 #include <cctype>
 #include <charconv>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
@@ -17,12 +18,6 @@ constexpr std::size_t kProbeReasonBytesMax = 200;
 
 Error wrong_target(std::string message) {
   return {Errc::invalid_argument, std::move(message)};
-}
-
-std::string in_lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return lower;
 }
 
 bool is_word_with(std::string_view text, std::string_view signs) {
@@ -48,7 +43,7 @@ std::string request_target(std::string_view path) {
 
 // 0 if it is no status. Each "x" stands for `digit`.
 int status_in(std::string_view text, char digit) {
-  std::string digits = in_lower_case(trimmed(text));
+  std::string digits = lower_cased(trimmed(text));
   if (digits.ends_with("xx")) std::ranges::replace(digits, 'x', digit);
   int status = 0;
   const char* const end = digits.data() + digits.size();
@@ -67,7 +62,7 @@ bool ProbeTarget::is_address(std::string_view text) {
 
 Result<ProbeTarget> ProbeTarget::parse(std::string_view url) {
   url = trimmed(url);
-  const std::string scheme = in_lower_case(url.substr(0, url.find("://")));
+  const std::string scheme = lower_cased(url.substr(0, url.find("://")));
   ProbeTarget target;
   target.has_tls = scheme == "https" || scheme == "grpcs";
   if (scheme == "http" || scheme == "https") target.protocol = Protocol::http;
@@ -106,7 +101,7 @@ Result<ProbeTarget> ProbeTarget::parse(std::string_view url) {
 Result<void> ProbeTarget::add_header(std::string_view line) {
   // The value may be a secret, so no message repeats it.
   const std::size_t colon = line.find(':');
-  std::string name = in_lower_case(trimmed(line.substr(0, colon)));
+  std::string name = lower_cased(trimmed(line.substr(0, colon)));
   if (colon == line.npos || !is_word_with(name, "!#$%&'*+-.^_`|~")) {
     return wrong_target("a header is of the form 'NAME: VALUE'");
   }
@@ -148,7 +143,7 @@ std::string ProbeTarget::authority() const {
 
 Result<Probe> Probe::make(ProbeTarget target) {
   auto dialer = std::make_shared<ProbeDialer>(std::move(target));
-  if (const Result<void> usable = dialer->check_files(); !usable) return usable.error();
+  if (const auto context = dialer->tls_context(); !context) return context.error();
   return Probe(std::move(dialer));
 }
 

@@ -110,7 +110,7 @@ Result<std::vector<SocketAddress>> ProbeDialer::resolve(const ProbeDeadline& dea
 Result<ProbeConnection> ProbeDialer::connect(const ProbeDeadline& deadline) {
   const auto addresses = resolve(deadline);
   if (!addresses) return addresses.error();
-  const auto context = target_.has_tls ? tls_context() : std::shared_ptr<SSL_CTX>();
+  const auto context = tls_context();
   if (!context) return context.error();
   Result<void> done = Error{Errc::io, "the name has no address"};
   auto untried = static_cast<Duration::rep>(addresses->size());
@@ -135,14 +135,8 @@ Result<ProbeConnection> ProbeDialer::connect(const ProbeDeadline& deadline) {
   return done.error();
 }
 
-Result<void> ProbeDialer::check_files() {
-  if (!target_.has_tls) return {};
-  const auto context = tls_context();
-  if (!context) return context.error();
-  return {};
-}
-
 Result<std::shared_ptr<SSL_CTX>> ProbeDialer::tls_context() {
+  if (!target_.has_tls) return std::shared_ptr<SSL_CTX>();
   const std::shared_ptr<SSL_CTX> made(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   SSL_CTX* const context = made.get();
   CONCLAVE_CHECK(context != nullptr, "OpenSSL makes no context");

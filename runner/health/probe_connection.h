@@ -60,12 +60,12 @@ class ProbeDialer {
   explicit ProbeDialer(ProbeTarget target) : target_(std::move(target)), lookups_(target_.port) {}
 
   const ProbeTarget& target() const { return target_; }
-  Result<void> check_files();
+  // Reads the TLS files. Null if the target has no TLS.
+  Result<std::shared_ptr<ssl_ctx_st>> tls_context();
   Result<ProbeConnection> connect(const ProbeDeadline& deadline);
 
  private:
   Result<std::vector<SocketAddress>> resolve(const ProbeDeadline& deadline);
-  Result<std::shared_ptr<ssl_ctx_st>> tls_context();
   Result<void> shake_hands(ssl_st* ssl, int fd, const ProbeDeadline& deadline) const;
 
   const ProbeTarget target_;

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <csignal>
-#include <functional>
 #include <optional>
 #include <string_view>
 #include <thread>
 #include <utility>
 
+#include "conclave/registry/health_count.h"
 #include "conclave/registry/impossible_host.h"
 #include "conclave/registry/registry.h"
 #include "conclave/runner/guardian/notice.h"
@@ -31,12 +31,13 @@ class RegistrationPolicy {
       : supervisor_(supervisor),
         registration_(registration),
         name_(request.instance.service + "/" + request.instance.id),
+        pace_(request.check.pace),
         drain_time_(request.drain) {}
 
-  Outcome run(const std::optional<HealthCheck>& check) {
+  Outcome run(const CheckRun& check) {
     GuardedCommand* const command = supervisor_.command();
     std::jthread checks;
-    if (check) checks = check->start(std::bind_front(&RegistrationPolicy::on_health, this));
+    if (check) checks = std::jthread([&](const std::stop_token& stop) { repeat(check, stop); });
     Instant drained_at = Instant::max();  // set by the first signal
     int asked_to_end = 0;
     for (;;) {
@@ -68,14 +69,21 @@ class RegistrationPolicy {
  private:
   void tell(const std::string& text) const { supervisor_.tell(text); }
 
-  // On the check's thread.
-  void on_health(HealthCount::State state, const std::string& failure) {
-    const bool healthy = state == HealthCount::State::healthy;
-    if (!healthy && !was_healthy_) return tell(name_ + " is not up yet: " + failure);
-    was_healthy_ = true;
-    static_cast<void>(
-        registration_.set_status(healthy ? InstanceStatus::up : InstanceStatus::down));
-    tell(healthy ? name_ + " is healthy" : name_ + " gets no requests: " + failure);
+  // On a thread of its own.
+  void repeat(const CheckRun& check, const std::stop_token& stop) {
+    HealthCount count(pace_.rise, pace_.fall);
+    bool was_healthy = false;
+    do {
+      const Result<void> passed = check(stop, {});
+      if (stop.stop_requested() || !count.add(passed.has_value())) continue;
+      was_healthy = was_healthy || passed;
+      if (!was_healthy) {
+        tell(name_ + " is not up yet: " + passed.error().message);
+        continue;
+      }
+      static_cast<void>(registration_.set_status(passed ? InstanceStatus::up : InstanceStatus::down));
+      tell(name_ + (passed ? " is healthy" : " gets no requests: " + passed.error().message));
+    } while (sleep_for(pace_.interval, stop));
   }
 
   // Announces that the instance is draining. Returns the time at which its last requests should
@@ -116,8 +124,8 @@ class RegistrationPolicy {
   Supervisor& supervisor_;
   Registration& registration_;
   std::string name_;
+  CheckOptions::Pace pace_;
   std::chrono::milliseconds drain_time_;
-  bool was_healthy_ = false;  // for the check's thread
   RegistrationState told_ = RegistrationState::pending;
   std::optional<Instant> pending_since_;
   bool told_pending_ = false;
@@ -130,7 +138,7 @@ Result<Outcome> run_registered(const SupervisorOptions& options,
                                const RegistrationRequest& request) {
   const Instance& instance = request.instance;
   warn_of_unreachable(instance.address);
-  const auto check = prepare_check(request.check, options.command_line);
+  const auto check = prepare_check_run(request.check, options.command_line);
   if (!check) return check.error();
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
     RegistryOptions registry_options;
