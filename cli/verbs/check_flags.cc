@@ -34,8 +34,8 @@ Result<runner::CheckOptions::Pace> check_pace_of(const Arguments& arguments) {
     return wrong_check_flag("check-interval", " and --check-timeout are at least 10ms");
   }
   return runner::CheckOptions::Pace{static_cast<int>(arguments.number("rise")),
-                           static_cast<int>(arguments.number("fall")),
-                           arguments.duration("check-interval")};
+                                    static_cast<int>(arguments.number("fall")),
+                                    arguments.duration("check-interval")};
 }
 
 // A flag without effect would let the user believe that more is checked than is.

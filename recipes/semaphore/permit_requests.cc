@@ -184,7 +184,8 @@ std::vector<Op> PermitRequests::admission(const Reading& seen, const StoredLimit
   add_pin_and_timer(writes, own, /*starts_timer=*/true);
   if (!seen.limit) writes.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
   if (!demand_.id.empty() || limit.limit.failure_budget > 0) {
-    writes.emplace_back(Put{.key = keys_.run(run_id_), .value = Run{.info = demand_.info}.encode()});
+    writes.emplace_back(
+        Put{.key = keys_.run(run_id_), .value = Run{.info = demand_.info}.encode()});
   }
   return writes;
 }
@@ -232,8 +233,7 @@ Txn PermitRequests::leave_gate(const Reading& seen) const {
                  {Delete{.key = gate_key_}, look(Level::zone)});
 }
 
-Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
-                          const Holder& own) const {
+Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit, const Holder& own) const {
   std::vector<Compare> compares = as_read(seen);
   // Compare the revision and not only the existence: a delayed request may have created the key
   // again.
@@ -256,10 +256,8 @@ Txn PermitRequests::take_over(const Holder& earlier, Run run, const Holder& own)
   run.info = demand_.info;
   // Rewrite the run because its deadline may have moved. A contender that is about to count it as
   // overdue then fails its compare.
-  std::vector<Op> writes{
-      Delete{.key = earlier.key},
-      Put{.key = holder_key_, .value = own.encode()},
-      Put{.key = keys_.run(run_id_), .value = run.encode()}};
+  std::vector<Op> writes{Delete{.key = earlier.key}, Put{.key = holder_key_, .value = own.encode()},
+                         Put{.key = keys_.run(run_id_), .value = run.encode()}};
   // Only a deadline of another length starts the timer again.
   add_pin_and_timer(writes, own, own.deadline_ms != earlier.deadline_ms);
   return or_look(Level::outside,

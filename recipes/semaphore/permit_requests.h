@@ -87,8 +87,7 @@ class PermitRequests {
 
  private:
   std::vector<Compare> as_read(const Reading& seen) const;
-  std::vector<Op> admission(const Reading& seen, const StoredLimit& limit,
-                            const Holder& own) const;
+  std::vector<Op> admission(const Reading& seen, const StoredLimit& limit, const Holder& own) const;
   void add_pin_and_timer(std::vector<Op>& writes, const Holder& own, bool starts_timer) const;
   std::string waiting() const;
   Txn or_look(Level level, std::vector<Compare> compares, std::vector<Op> success) const;

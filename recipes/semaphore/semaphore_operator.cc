@@ -99,8 +99,7 @@ Result<void> semaphore::count_failures(Store& store, const std::string& name, Du
   const Instant deadline = store.executor().now() + timeout;
   const auto left = [&] { return deadline - store.executor().now(); };
   for (int refused = 0; refused < kAttempts;) {
-    const Result<GetResult> stored =
-        read(store, picture_request(keys), left());
+    const Result<GetResult> stored = read(store, picture_request(keys), left());
     if (!stored) return stored.error();
     const Result<Picture> picture = picture_of(keys, stored->kvs);
     // A limit that cannot be read has no budget.
@@ -194,8 +193,7 @@ Result<void> Semaphore::forget(Store& store, const std::string& name, const std:
   if (Result<void> good = semaphore::check_part("name", name); !good) return good;
   const Keys keys(name);
   if (Result<void> counted = semaphore::count_failures(store, name); !counted) return counted;
-  const Result<GetResult> stored =
-      read(store, semaphore::picture_request(keys));
+  const Result<GetResult> stored = read(store, semaphore::picture_request(keys));
   if (!stored) return stored.error();
   const Result<Picture> picture = semaphore::picture_of(keys, stored->kvs);
   if (!picture) return picture.error();

@@ -40,12 +40,10 @@ void GuardedCommand::start(Duration ttl, Instant valid_until,
                            std::vector<std::pair<std::string, std::string>> environment) {
   end_.reset();
   told_until_ = valid_until;
-  ToGuardian message;
-  message.kind = ToGuardian::Kind::start;
-  message.ttl = ttl;
-  message.valid_until = valid_until;
-  message.environment = std::move(environment);
-  const int failure = send(message);
+  const int failure = send({.kind = ToGuardian::Kind::start,
+                            .valid_until = valid_until,
+                            .ttl = ttl,
+                            .environment = std::move(environment)});
   // poll_end() reports a guardian that is gone.
   if (failure == 0 || failure == EPIPE || failure == ECONNRESET) return;
   end_ = CommandEnd{.error_number = failure == EMSGSIZE ? E2BIG : failure};
@@ -53,35 +51,9 @@ void GuardedCommand::start(Duration ttl, Instant valid_until,
 
 void GuardedCommand::extend(Instant valid_until) {
   if (valid_until == told_until_) return;
-  ToGuardian message;
-  message.kind = ToGuardian::Kind::extend;
-  message.valid_until = valid_until;
-  if (send(message) == 0) told_until_ = valid_until;
-}
-
-void GuardedCommand::pass_signal(int signal) {
-  ToGuardian message;
-  message.kind = ToGuardian::Kind::signal;
-  message.signal = signal;
-  send(message);
-}
-
-void GuardedCommand::pass_foreground() {
-  ToGuardian message;
-  message.kind = ToGuardian::Kind::foreground;
-  send(message);
-}
-
-void GuardedCommand::end_now() {
-  ToGuardian message;
-  message.kind = ToGuardian::Kind::end;
-  send(message);
-}
-
-void GuardedCommand::terminate() {
-  ToGuardian message;
-  message.kind = ToGuardian::Kind::terminate;
-  send(message);
+  if (send({.kind = ToGuardian::Kind::extend, .valid_until = valid_until}) == 0) {
+    told_until_ = valid_until;
+  }
 }
 
 std::optional<CommandEnd> GuardedCommand::poll_end() {

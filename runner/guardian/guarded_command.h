@@ -44,10 +44,6 @@ class GuardedCommand {
   static Result<GuardedCommand> prepare(std::vector<std::string> command, GuardOptions options,
                                         std::span<char> command_line);
 
-  GuardedCommand(GuardedCommand&&) noexcept = default;
-  GuardedCommand& operator=(GuardedCommand&&) noexcept = default;
-  ~GuardedCommand() = default;
-
   // May be called once; with GuardOptions::repeated, again after each end. If the environment is
   // too large for a message to the guardian (hundreds of kilobytes), poll_end() reports a command
   // that was not started.
@@ -55,12 +51,12 @@ class GuardedCommand {
              std::vector<std::pair<std::string, std::string>> environment);
   // Moves the deadline. Sends nothing if `valid_until` has not changed.
   void extend(Instant valid_until);
-  void pass_signal(int signal);
-  void pass_foreground();
+  void pass_signal(int signal) { send({.kind = ToGuardian::Kind::signal, .signal = signal}); }
+  void pass_foreground() { send({.kind = ToGuardian::Kind::foreground}); }
   // The lock is lost: the command is killed without grace.
-  void end_now();
+  void end_now() { send({.kind = ToGuardian::Kind::end}); }
   // Sends SIGTERM to the command and its descendants, and SIGKILL 2 s later.
-  void terminate();
+  void terminate() { send({.kind = ToGuardian::Kind::terminate}); }
 
   // Becomes readable when poll_end() may have a result.
   int fd() const { return connection_.get(); }

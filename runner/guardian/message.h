@@ -26,7 +26,7 @@ struct ToGuardian {
   Instant valid_until{};
   Duration ttl{};
   int signal = 0;
-  std::vector<std::pair<std::string, std::string>> environment;
+  std::vector<std::pair<std::string, std::string>> environment{};
 };
 
 // The guardian's report of how the command ended. Sent once, when no process of it is left that the

@@ -41,8 +41,7 @@ struct AnswerHead {
     const std::string name = lower_cased(line.substr(0, colon));
     const std::string value(trimmed(line.substr(std::min(colon + 1, line.size()))));
     const bool is_number = !value.empty() && value.find_first_not_of("0123456789") == value.npos;
-    if (name == "transfer-encoding" ||
-        (name == "content-length" && is_number && framing.empty())) {
+    if (name == "transfer-encoding" || (name == "content-length" && is_number && framing.empty())) {
       framing = name + ": " + value + "\r\n";
     }
   }

@@ -255,7 +255,8 @@ void PinKeeper::reinstate(machine::Clocks clocks) {
   const std::optional<KeyValue>& limit = snapshot_.limit;
   copied_revision_.reset();
   Txn txn;
-  txn.compares = {modified_at(keys_.limit, revision_of(limit)), semaphore::none_admitted_since(keys_, snapshot_.revision)};
+  txn.compares = {modified_at(keys_.limit, revision_of(limit)),
+                  semaphore::none_admitted_since(keys_, snapshot_.revision)};
   txn.success = {
       Put{.key = keys_.limit, .value = limit ? limit->value : run_.limit},
       Put{.key = own.key, .value = own.encode()}, Put{.key = keys_.receipt(own.id, own.pin)},

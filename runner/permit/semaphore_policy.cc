@@ -39,7 +39,8 @@ class SemaphorePolicy {
         store_(supervisor.client()),
         options_(options),
         directory_(directory),
-        host_{directory, store_.executor(), std::bind_front(&Supervisor::tell, &supervisor), remark},
+        host_{directory, store_.executor(), std::bind_front(&Supervisor::tell, &supervisor),
+              remark},
         machine_(host_, options, HolderInfo::of_this_process("").host,
                  options.supervisor.command.front(), random_seed()) {}
 
@@ -131,7 +132,9 @@ class SemaphorePolicy {
         const SemaphoreState& state = wait.state;
         // While the semaphore is frozen, a change of its holders is not reported to those who wait.
         const std::string used = std::to_string(state.used()) + " of " + state.limit.text();
-        const std::string why = wait.store_full ? "full" : state.frozen ? state.frozen_reason : used;
+        const std::string why = wait.store_full ? "full"
+                                : state.frozen  ? state.frozen_reason
+                                                : used;
         terms.tell(std::to_string(wait.position) + " " + why,
                    waiting_text(options_.name, wait, options_.permit));
       };
@@ -180,10 +183,12 @@ class SemaphorePolicy {
     const semaphore::Holder own = pinned.holder();
     Variables variables = environment({Guard(own.key, Fence{own.create_revision})}, own.slot,
                                       pinned.checkpoint_path().string());
-    const std::stop_token lost = 
-        held_->keeper.emplace(store_, pinned.keep(), std::bind_front(&PinnedHost::on_fact, &pinned)).lost();
-    held_->id_holder = std::jthread(std::bind_front(&SemaphorePolicy::hold_id, this),
-                                    machine_.id_lock(), held_->id_lock.value().lost(), own.info.label);
+    const std::stop_token lost =
+        held_->keeper.emplace(store_, pinned.keep(), std::bind_front(&PinnedHost::on_fact, &pinned))
+            .lost();
+    held_->id_holder =
+        std::jthread(std::bind_front(&SemaphorePolicy::hold_id, this), machine_.id_lock(),
+                     held_->id_lock.value().lost(), own.info.label);
     return {.what = machine_.what(), .lost = lost, .environment = std::move(variables)};
   }
 
@@ -199,8 +204,8 @@ class SemaphorePolicy {
 
   // Holds the lock of the permit's id whenever the store can be reached, so that a host that is to
   // take over waits for the command's end.
-  void hold_id(const std::stop_token& stop, const std::string& name, const std::stop_token& first_lost,
-               const std::string& label) const {
+  void hold_id(const std::stop_token& stop, const std::string& name,
+               const std::stop_token& first_lost, const std::string& label) const {
     const auto hold = [&stop](const std::stop_token& lost) {
       sleep_for(Duration::max(), EitherStop(lost, stop).token());
     };
@@ -215,7 +220,8 @@ class SemaphorePolicy {
   Result<bool> run_keeper(PinnedHost::Keeper keeper, const std::stop_token& stop,
                           std::optional<Instant> deadline) {
     return on_keeper_ended(machine::run_operation<semaphore::PermitKeeper>(
-        store_, std::move(keeper), stop, deadline, std::bind_front(&PinnedHost::on_fact, &held_->pinned.value())));
+        store_, std::move(keeper), stop, deadline,
+        std::bind_front(&PinnedHost::on_fact, &held_->pinned.value())));
   }
 
   Result<bool> on_keeper_ended(const Result<void>& ended) {
@@ -231,7 +237,8 @@ class SemaphorePolicy {
     if (options_.pinned) {
       BackgroundKeeper& keeper = held_->keeper.value();
       const bool is_held = !keeper.lost().stop_requested();
-      machine_.on_given_up(is_held ? Result<void>() : on_keeper_ended(keeper.stop()).error(), is_held);
+      machine_.on_given_up(is_held ? Result<void>() : on_keeper_ended(keeper.stop()).error(),
+                           is_held);
       return;
     }
     Permit& permit = held_->permit.value();

@@ -81,7 +81,8 @@ class RegistrationPolicy {
         tell(name_ + " is not up yet: " + passed.error().message);
         continue;
       }
-      static_cast<void>(registration_.set_status(passed ? InstanceStatus::up : InstanceStatus::down));
+      static_cast<void>(
+          registration_.set_status(passed ? InstanceStatus::up : InstanceStatus::down));
       tell(name_ + (passed ? " is healthy" : " gets no requests: " + passed.error().message));
     } while (sleep_for(pace_.interval, stop));
   }

@@ -36,7 +36,8 @@ void notify_of(const RolloutWatchOptions& options, GuardedCommand& command,
 Result<Outcome> watch_rollout(const RolloutWatchOptions& options) {
   std::optional<GuardedCommand> command;
   if (!options.exec.empty()) {
-    auto prepared = prepare_repeated({"/bin/sh", "-c", options.exec}, options.supervisor.command_line);
+    auto prepared =
+        prepare_repeated({"/bin/sh", "-c", options.exec}, options.supervisor.command_line);
     if (!prepared) return prepared.error();
     command.emplace(*std::move(prepared));
   }
