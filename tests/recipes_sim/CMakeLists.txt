@@ -40,11 +40,12 @@ plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/sh
 # One program for both: with every switch off, these sources do what the shipped ones do.
 set(runner ${CMAKE_SOURCE_DIR}/runner)
 conclave_test(runner_sim_test
-  SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc wiped_lock_test.cc
-          ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc
+  SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc supervised_process.cc wiped_lock_test.cc
+          ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc ${runner}/permit/limit_fields.cc
           ${runner}/permit/pin_keeper.cc ${runner}/permit/pinned_host.cc ${runner}/permit/pinned_run.cc
-          ${runner}/run_end.cc ${runner}/supervisor/wait_machine.cc
-  LINKS recipe_process conclave_semaphore
+          ${runner}/permit/semaphore_host.cc ${runner}/run_end.cc ${runner}/supervisor/queue_text.cc
+          ${runner}/supervisor/wait_machine.cc
+  LINKS recipe_process conclave_lock conclave_semaphore
   LABELS sim core
   TIMEOUT 300)
 target_compile_definitions(runner_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)

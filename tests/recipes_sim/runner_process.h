@@ -10,11 +10,12 @@
 
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/permit/pinned_host.h"
+#include "conclave/runner/permit/semaphore_host.h"
 #include "conclave/semaphore/permit_machine.h"
 
 #include "tests/recipes_sim/model_disk.h"
-#include "tests/recipes_sim/recipe_process.h"
 #include "tests/recipes_sim/simulation.h"
+#include "tests/recipes_sim/supervised_process.h"
 
 namespace conclave::sim {
 
@@ -24,12 +25,15 @@ std::string lineage_of(const semaphore::Holder& holder);
 // What is true in a run of the simulation, whatever the store says.
 struct RunnerSetting {
   Simulation& simulation;
+  bool loses_history = false;  // the store may be wiped or restored
   int sessions_lost = 0;
   Instant commands_last_until{};        // none ends by itself before
   std::set<std::string> in_mid_work{};  // lineages whose command has begun and not ended by itself
   std::set<std::string> released{};     // lineages that an operator has released
   std::set<std::string> ended_overdue{};  // lineages that have succeeded after their deadline
 };
+
+class RunnerProcess;
 
 struct RunnerHost {
   std::string machine_id;
@@ -38,21 +42,24 @@ struct RunnerHost {
   bool pinned = false;
   Duration clock_error{};
   ModelDisk disk{};
+  std::map<const RunnerProcess*, std::string> locked_tokens{};
 
-  runner::PinnedRun new_run(const std::string& token) const {
-    return {.name = "s", .holder = {.id = id, .pin = {machine_id, token}}, .endpoints = "store"};
+  std::optional<runner::PinnedRun> saved_run() {
+    const runner::PinnedRun any{
+        .name = "s", .holder = {.id = id, .pin = {machine_id, ""}}, .endpoints = "store"};
+    return any.find_on(disk).value();
   }
-  std::optional<runner::PinnedRun> saved_run() { return new_run("").find_on(disk).value(); }
 };
 
-// One `conclave semaphore --durable -- COMMAND`, with its guardian and its command. Once the faults
-// are over, commands are short and succeed. With --pinned, the shipped PinnedHost decides what
-// happens to the permit and the files.
-class RunnerProcess final : public RecipeProcess {
+// One `conclave semaphore --durable -- COMMAND`, with its guardian and its command. The shipped
+// machines decide each step, from the first session to the exit status; this class carries the
+// steps out. Once the faults are over, commands are short and succeed.
+class RunnerProcess final : public SupervisedProcess {
  public:
-  RunnerProcess(RunnerSetting& setting, RunnerHost& host, Weather weather);
+  // `timeout` and `resume_only` are the flags --timeout and --resume.
+  RunnerProcess(RunnerSetting& setting, RunnerHost& host, Weather weather,
+                std::optional<Duration> timeout, bool resume_only);
 
-  void start();
   // The command gets the SIGTERM of a shutdown.
   void signal();
   void power_off();
@@ -63,32 +70,46 @@ class RunnerProcess final : public RecipeProcess {
   RunnerHost& host() const { return host_; }
 
  private:
+  using Step = runner::SemaphoreHostMachine::Step;
+  using EndStep = runner::SemaphoreHostMachine::EndStep;
+
+  void attempt(Instant opened_at) override;
+  void on_wait_failed(const runner::Outcome& outcome) override;
+  void take(Step step);
+  void take(EndStep step);
+  Instant attempt_deadline() const;
+  void lock_id();
+  bool lock_token();
   void ask_for_permit();
-  void on_permit(const Result<void>& granted);
-  void resume(runner::PinnedRun run);
   void run_keeper(runner::PinnedHost::Keeper keeper, std::function<void(Result<void>)> on_end);
-  void on_ended(const Result<void>& ended);
+  Result<bool> on_keeper_ended(const Result<void>& ended);
+  void on_held();
+  bool is_lost() const;
   void start_command();
   void guard();
   void terminate_command();
   void end_command(int wait_status, bool by_itself);
-  void conclude(bool by_itself);
+  void record();
+  void check_exit_status();
   void exit();
 
   RunnerSetting& setting_;
   Simulation& simulation_;
   RunnerHost& host_;
+  const runner::Host ports_;
+  const HolderInfo info_;
+  runner::SemaphoreHostMachine machine_;
   std::shared_ptr<session::Claim> lock_;
   std::shared_ptr<session::Claim> permit_;
-  semaphore::PermitConfig config_;
+  std::shared_ptr<semaphore::PermitTerms> terms_;
   std::optional<runner::PinnedHost> pinned_;
   std::shared_ptr<void> keeper_;
   Result<void> kept_;  // an error: the permit was revoked while the command ran
   std::optional<KillSchedule> schedule_;
   CommandEnd end_;
+  bool has_ended_by_itself_ = false;
   Instant work_ends_at_{};
   std::string lineage_;  // empty: an operator has released the permit before the command began
-  bool queued_ = false;
   bool ended_ = false;
 };
 

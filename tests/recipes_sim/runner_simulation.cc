@@ -18,9 +18,8 @@ class RunnerSimulation final : public Simulation {
  public:
   explicit RunnerSimulation(std::uint64_t seed)
       : Simulation(seed),
-        setting_{*this},
+        setting_{*this, /*loses_history=*/world.chance(1, 2)},
         weather_(draw_weather(world)),
-        loses_history_(world.chance(1, 2)),
         empty_(server.store()),
         backup_(empty_) {
     server.on_change = [this](const std::vector<Event>& events) { changed(events); };
@@ -32,12 +31,13 @@ class RunnerSimulation final : public Simulation {
                         .pinned = i != 3,
                         .clock_error = draw_clock_error()});
       // A store that has lost a permit cannot keep a second host with its id out.
-      if (loses_history_ || i < 2) continue;
+      if (setting_.loses_history || i < 2) continue;
       hosts_.push_back(RunnerHost(hosts_.back()));
       hosts_.back().machine_id += "-twin";
       hosts_.back().clock_error = draw_clock_error();
     }
-    current_.resize(hosts_.size());
+    // The last place is for a second process on the first host.
+    current_.resize(hosts_.size() + (setting_.loses_history ? 0 : 1));
   }
 
   SimReport run() {
@@ -52,7 +52,7 @@ class RunnerSimulation final : public Simulation {
     for (const auto& process : processes_) process->heal();
     advance(19s);
     // As after a restore from a backup that has the permit, but not yet its checkpoint.
-    if (loses_history_) apply(Delete{.key = keys_.checkpoint(any_of(hosts_).id)});
+    if (setting_.loses_history) apply(Delete{.key = keys_.checkpoint(any_of(hosts_).id)});
     advance(10s);
     check_in_step();
     advance(60s);
@@ -76,12 +76,15 @@ class RunnerSimulation final : public Simulation {
   // Once the faults are over, a host only goes on with what it has begun.
   void start_processes() {
     const std::vector<Holder> held = holders();
-    for (std::size_t i = 0; i < hosts_.size(); ++i) {
+    for (std::size_t i = 0; i < current_.size(); ++i) {
       if (current_[i] != nullptr && !current_[i]->ended()) continue;
-      const bool begun =
-          hosts_[i].saved_run() || std::ranges::count(held, hosts_[i].id, &Holder::id) > 0;
+      RunnerHost& host = hosts_[i % hosts_.size()];
+      const bool begun = host.saved_run() || std::ranges::count(held, host.id, &Holder::id) > 0;
       if ((ending && !begun) || !world.chance(1, 2)) continue;
-      processes_.push_back(std::make_unique<RunnerProcess>(setting_, hosts_[i], weather_));
+      std::optional<Duration> timeout;
+      if (!ending && world.chance(1, 6)) timeout = world.chance(1, 4) ? 0s : world.between(1s, 9s);
+      processes_.push_back(std::make_unique<RunnerProcess>(setting_, host, weather_, timeout,
+                                                           /*resume_only=*/ending));
       current_[i] = processes_.back().get();
       current_[i]->start();
     }
@@ -114,7 +117,7 @@ class RunnerSimulation final : public Simulation {
         backup_ = server.store();
         return backup_.set_full(false);
       default:
-        if (!loses_history_) return;
+        if (!setting_.loses_history) return;
         // Nothing is restored so fast that a session would not notice.
         server.go_away(world.between(7s, 9s));
         server.restore(kind == 10 ? backup_ : empty_, world.chance(1, 2));
@@ -125,7 +128,9 @@ class RunnerSimulation final : public Simulation {
   void snapshot_or_roll_back() {
     const std::size_t index = below(hosts_.size());
     if (world.chance(2, 3)) return hosts_[index].disk.take_snapshot();
-    if (current_[index] != nullptr) current_[index]->power_off();
+    for (RunnerProcess* process : current_) {
+      if (process != nullptr && &process->host() == &hosts_[index]) process->power_off();
+    }
     hosts_[index].disk.roll_back();
     if (hosts_[index].saved_run()) count("rolled back");
   }
@@ -151,10 +156,10 @@ class RunnerSimulation final : public Simulation {
     for (const Event& event : events) {
       if (event.type == Event::Type::put) {
         const std::optional<Holder> holder = Holder::decode(keys_, event.kv);
-        if (holder && !loses_history_ && setting_.released.contains(lineage_of(*holder))) {
+        if (holder && !setting_.loses_history && setting_.released.contains(lineage_of(*holder))) {
           fail(lineage_of(*holder) + " was released by an operator, and is back");
         }
-        if (holder && !loses_history_ && freed_.contains(lineage_of(*holder))) {
+        if (holder && !setting_.loses_history && freed_.contains(lineage_of(*holder))) {
           fail(lineage_of(*holder) + " has ended, and is back");
         }
         continue;
@@ -169,7 +174,7 @@ class RunnerSimulation final : public Simulation {
         }
       }
       const std::optional<semaphore::Run> run = semaphore::Run::decode(keys_, gone);
-      if (run && has_ended_overdue(run->id) && !run->counted && !loses_history_) {
+      if (run && has_ended_overdue(run->id) && !run->counted && !setting_.loses_history) {
         fail(run->id + " was overdue, and has gone uncounted");
       }
     }
@@ -181,12 +186,14 @@ class RunnerSimulation final : public Simulation {
            !setting_.released.contains(process->lineage());
   }
 
-  // A twin follows its host in `hosts_`.
   void check() override {
-    for (std::size_t i = 1; i < hosts_.size(); ++i) {
-      if (hosts_[i].id == hosts_[i - 1].id && is_at_work(current_[i]) &&
-          is_at_work(current_[i - 1])) {
-        fail("two hosts run the command of " + hosts_[i].id);
+    for (std::size_t i = 1; i < current_.size(); ++i) {
+      if (!is_at_work(current_[i])) continue;
+      const std::string& id = current_[i]->host().id;
+      for (std::size_t other = 0; other < i; ++other) {
+        if (is_at_work(current_[other]) && current_[other]->host().id == id) {
+          fail("two processes run the command of " + id);
+        }
       }
     }
   }
@@ -217,7 +224,6 @@ class RunnerSimulation final : public Simulation {
 
   RunnerSetting setting_;
   Weather weather_;
-  bool loses_history_;
   semaphore::Keys keys_{"s"};
   ModelStore empty_;
   ModelStore backup_;
@@ -225,7 +231,7 @@ class RunnerSimulation final : public Simulation {
   std::set<std::string> freed_;             // lineages whose permit is gone
   std::deque<RunnerHost> hosts_;
   std::vector<std::unique_ptr<RunnerProcess>> processes_;
-  std::vector<RunnerProcess*> current_;  // of each host
+  std::vector<RunnerProcess*> current_;  // of each host, in the order of `hosts_`
 };
 
 }  // namespace

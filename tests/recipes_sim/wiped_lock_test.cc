@@ -1,7 +1,6 @@
 // A store is wiped under the holder of a lock and its waiters, which all can reach it.
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -13,9 +12,9 @@
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/session/turn/turn.h"
 
-#include "tests/recipes_sim/recipe_process.h"
 #include "tests/recipes_sim/seeds.h"
 #include "tests/recipes_sim/store_faults.h"
+#include "tests/recipes_sim/supervised_process.h"
 
 namespace conclave::sim {
 namespace {
@@ -24,48 +23,26 @@ using namespace std::chrono_literals;
 
 // One `conclave lock -- COMMAND` whose command never ends by itself. WaitMachine and KillSchedule
 // make its decisions, as they do for the supervisor and its guardian.
-class Locker final : public RecipeProcess {
+class Locker final : public SupervisedProcess {
  public:
   Locker(ModelServer& server, Duration ttl, int& sessions_lost)
-      : RecipeProcess(server, {}, false, sessions_lost),
-        wait_("the lock l", ttl, executor_.now(), std::nullopt) {
-    session_config_.ttl = ttl;
-    session_config_.margin = session::default_margin(ttl);
-    session_config_.renew_interval = renew_interval_for(ttl);
-  }
-
-  void open() {
-    session_ =
-        std::make_shared<session::SessionCore>(client_, session_config_, world_.random().next());
-    session_->open([this](const Result<void>& opened) {
-      const Instant now = executor_.now();
-      if (!opened) return take(wait_.on_no_session(now, opened.error()), &Locker::open);
-      session_->relax_while_waiting();
-      take(wait_.on_session(now), &Locker::queue);
-    });
-  }
+      : SupervisedProcess(server, {}, sessions_lost, "the lock l", ttl, std::nullopt) {}
 
   bool runs_command() const { return command_.has_value(); }
   bool has_given_up() const { return has_given_up_; }
 
  private:
-  void take(const runner::WaitMachine::Step& step, void (Locker::*next)()) {
-    has_given_up_ = !step.pause;
-    if (step.pause) executor_.run_at(executor_.now() + *step.pause, std::bind_front(next, this));
-  }
-
-  void queue() {
+  void attempt(Instant /*opened_at*/) override {
     lock_ = session::make_turn(session_, {.name = "l", .kind = "lock", .value = {}});
     lock_->start(
         [this](const Result<void>& granted) {
-          if (granted) {
-            command_.emplace(session_config_.ttl, lock_->valid_until());
-            return guard();
-          }
-          take(wait_.on_no_turn(executor_.now(), granted.error()), &Locker::open);
+          if (!granted) return on_no_turn(granted.error());
+          command_.emplace(session_config_.ttl, lock_->valid_until());
+          guard();
         },
         nullptr);
   }
+  void on_wait_failed(const runner::Outcome& /*outcome*/) override { has_given_up_ = true; }
 
   // The command ignores SIGTERM.
   void guard() {
@@ -78,7 +55,6 @@ class Locker final : public RecipeProcess {
     world_.after(extend_interval_for(session_config_.ttl), [this] { guard(); });
   }
 
-  runner::WaitMachine wait_;
   std::shared_ptr<session::Claim> lock_;
   std::optional<KillSchedule> command_;
   bool has_given_up_ = false;
@@ -106,7 +82,7 @@ AfterWipe wipe_under_lock(std::uint64_t seed) {
   };
   for (int i = 0; i < 4; ++i) {
     lockers.push_back(std::make_unique<Locker>(server, ttl, sessions_lost));
-    lockers.back()->open();
+    lockers.back()->start();
     advance(world.between(500ms, ttl));
   }
   const Duration outage = world.between(0s, ttl);
