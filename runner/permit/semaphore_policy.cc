@@ -75,16 +75,16 @@ class SemaphorePolicy {
     std::jthread id_holder;
   };
 
-  Result<HeldTurn> acquire(Session& session, const WaitTerms& terms) {
+  Result<HeldTurn> acquire(Session& session, const WaitOptions& waiting) {
     held_ = std::make_unique<Handles>();
-    Step step = machine_.start(terms.after_outage, terms.opened_at);
-    while (step != Step::held && step != Step::failed) step = take(step, session, terms);
+    Step step = machine_.start(waiting.after_outage, waiting.opened_at);
+    while (step != Step::held && step != Step::failed) step = take(step, session, waiting);
     if (step == Step::held) return options_.pinned ? keep_pinned() : keep_with_session();
     held_.reset();
     return machine_.error();
   }
 
-  Step take(Step step, Session& session, const WaitTerms& terms) {
+  Step take(Step step, Session& session, const WaitOptions& waiting) {
     switch (step) {
       case Step::read: {
         const auto answer =
@@ -92,15 +92,15 @@ class SemaphorePolicy {
         return machine_.on_read(answer, session.valid());
       }
       case Step::pause:
-        if (terms.tell && machine_.obstacle() == SemaphoreHostMachine::Obstacle::own_process) {
-          terms.tell(machine_.run().holder.pin.token, "waiting: " + obstacle());
+        if (waiting.tell && machine_.obstacle() == SemaphoreHostMachine::Obstacle::own_process) {
+          waiting.tell(machine_.run().holder.pin.token, "waiting: " + obstacle());
         }
-        return machine_.on_paused(terms.pause(machine_.pause_length()));
+        return machine_.on_paused(waiting.pause(machine_.pause_length()));
       case Step::lock_id: {
         Mutex mutex(session, machine_.id_lock(), {.label = options_.label});
-        Result<Lock> lock = terms.only_if_free
+        Result<Lock> lock = waiting.only_if_free
                                 ? mutex.try_acquire()
-                                : mutex.acquire(terms.queue_options(machine_.own_name()));
+                                : mutex.acquire(waiting.queue_options(machine_.own_name()));
         if (!lock) return machine_.on_id_locked(lock.error());
         held_->id_lock.emplace(*std::move(lock));
         return machine_.on_id_locked({});
@@ -108,13 +108,14 @@ class SemaphorePolicy {
       case Step::lock_token:
         return machine_.on_token_lock(directory_.try_lock(machine_.run().holder.pin.token));
       case Step::request:
-        return request(session, terms);
+        return request(session, waiting);
       case Step::confirm: {
         const PinnedRun& run = machine_.run();
         const HolderInfo process = HolderInfo::of_this_process(run.holder.info.label);
         const auto first = held_->pinned.emplace(host_, run, process, machine_.what()).resume();
         const Result<bool> is_held =
-            first ? run_keeper(*first, terms.stop, keeper_deadline(terms.deadline)) : first.error();
+            first ? run_keeper(*first, waiting.stop, keeper_deadline(waiting.deadline))
+                  : first.error();
         return machine_.on_confirmed(is_held, session.valid());
       }
       default:
@@ -122,24 +123,24 @@ class SemaphorePolicy {
     }
   }
 
-  Step request(Session& session, const WaitTerms& terms) {
+  Step request(Session& session, const WaitOptions& waiting) {
     Semaphore semaphore(session, options_.name, {machine_.first_limit(), options_.label});
     PermitOptions asked = machine_.permit_options();
-    asked.stop = terms.stop;
-    asked.deadline = terms.deadline;
-    if (terms.tell) {
-      asked.on_wait = [this, &terms](const PermitWait& wait) {
+    asked.stop = waiting.stop;
+    asked.deadline = waiting.deadline;
+    if (waiting.tell) {
+      asked.on_wait = [this, &waiting](const PermitWait& wait) {
         const SemaphoreState& state = wait.state;
         // While the semaphore is frozen, a change of its holders is not reported to those who wait.
         const std::string used = std::to_string(state.used()) + " of " + state.limit.text();
         const std::string why = wait.store_full ? "full"
                                 : state.frozen  ? state.frozen_reason
                                                 : used;
-        terms.tell(std::to_string(wait.position) + " " + why,
-                   waiting_text(options_.name, wait, options_.permit));
+        waiting.tell(std::to_string(wait.position) + " " + why,
+                     waiting_text(options_.name, wait, options_.permit));
       };
     }
-    auto permit = terms.only_if_free ? semaphore.try_acquire(asked) : semaphore.acquire(asked);
+    auto permit = waiting.only_if_free ? semaphore.try_acquire(asked) : semaphore.acquire(asked);
     if (!permit) return machine_.on_permit(permit.error());
     const Step next = machine_.on_permit(permit->taken_over_from());
     // A pinned permit is durable, so it outlives this handle.

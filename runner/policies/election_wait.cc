@@ -13,7 +13,7 @@ ElectionWait::ElectionWait(Supervisor& supervisor, std::string name, std::string
       name_(std::move(name)),
       what_(std::move(what)),
       machine_(what_, supervisor.options().ttl, BootClock::now(), supervisor.options().timeout),
-      queue_options_(supervisor.terms_of(machine_, {}).queue_options(name_)) {}
+      queue_options_(supervisor.wait_options(machine_, {}).queue_options(name_)) {}
 
 void ElectionWait::on_waiting(const std::string& key) {
   on_store_answers();

@@ -91,10 +91,10 @@ Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& r
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
     std::optional<MultiLock> lock;
     // With one name and without --shared, a MultiMutex makes the requests of a Mutex.
-    const auto acquire = [&](Session& session, const WaitTerms& terms) -> Result<HeldTurn> {
+    const auto acquire = [&](Session& session, const WaitOptions& waiting) -> Result<HeldTurn> {
       MultiMutex mutex(session, request.names, {.label = request.label, .shared = request.shared});
       Result<MultiLock> acquired =
-          terms.only_if_free ? mutex.try_acquire() : mutex.acquire(terms.queue_options(name));
+          waiting.only_if_free ? mutex.try_acquire() : mutex.acquire(waiting.queue_options(name));
       if (!acquired) return with_lock_rights(acquired.error(), request);
       const MultiLock& own = lock.emplace(*std::move(acquired));
       Variables variables = fence_variables(own.key(), own.fence(), "CONCLAVE_LOCK_NAME", name);
@@ -122,11 +122,11 @@ Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest&
                              .also = {request.names.begin() + 1, request.names.end()}};
   return supervise(options, [&](Supervisor& supervisor) -> Outcome {
     std::optional<DetachedLock> lock;
-    const auto acquire = [&](Session& session, const WaitTerms& terms) -> Result<HeldTurn> {
+    const auto acquire = [&](Session& session, const WaitOptions& waiting) -> Result<HeldTurn> {
       Result<DetachedLock> acquired =
-          terms.only_if_free
+          waiting.only_if_free
               ? DetachedLock::try_acquire(session, name, detach)
-              : DetachedLock::acquire(session, name, detach, terms.queue_options(name));
+              : DetachedLock::acquire(session, name, detach, waiting.queue_options(name));
       if (!acquired) return with_lock_rights(acquired.error(), request);
       lock.emplace(*std::move(acquired));
       return HeldTurn{};

@@ -23,17 +23,17 @@ constexpr std::chrono::seconds kRecordRunFor(60);
 // For an election, and for the store to notice that a lease has expired.
 constexpr std::chrono::seconds kLeaseSlack(5);
 
-Result<TickAnswer> ask_for_job(Session& session, WaitTerms terms, const std::string& name,
+Result<TickAnswer> ask_for_job(Session& session, WaitOptions waiting, const std::string& name,
                                OnceOptions job, Duration ttl) {
-  if (terms.only_if_free) terms.deadline = BootClock::now();
+  if (waiting.only_if_free) waiting.deadline = BootClock::now();
   // A store that returns starts all leases anew, also that of a run which the outage has ended. So
   // only a run that outlives its lease is under way.
-  if (terms.after_outage && !job.standby) {
+  if (waiting.after_outage && !job.standby) {
     job.standby = true;
     const Instant expired = BootClock::now() + ttl + kLeaseSlack;
-    terms.deadline = std::min(terms.deadline.value_or(expired), expired);
+    waiting.deadline = std::min(waiting.deadline.value_or(expired), expired);
   }
-  return Once(session, name, job).begin(terms.queue_options(name));
+  return Once(session, name, job).begin(waiting.queue_options(name));
 }
 
 Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRun& run,
@@ -71,9 +71,9 @@ Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::stri
     const Duration period = std::min(job.every, kLongestJobWait);
     const Instant period_end = BootClock::now() + period;
     TickAnswer tick;
-    const auto ask = [&](Session& session, WaitTerms terms) -> Result<void> {
-      if (!tells) terms.tell = nullptr;
-      Result<TickAnswer> answer = ask_for_job(session, std::move(terms), name, job, options.ttl);
+    const auto ask = [&](Session& session, WaitOptions waiting) -> Result<void> {
+      if (!tells) waiting.tell = nullptr;
+      Result<TickAnswer> answer = ask_for_job(session, std::move(waiting), name, job, options.ttl);
       if (!answer) return answer.error();
       tick = *std::move(answer);
       return {};

@@ -33,7 +33,7 @@ void await_renewal(const Session& session, const std::stop_token& stop) {
 
 }  // namespace
 
-Result<void> WaitTerms::pause(Duration length) const {
+Result<void> WaitOptions::pause(Duration length) const {
   if (only_if_free) return Error{Errc::would_block, "it would have to wait"};
   if (length <= Duration(0)) return {};
   const Duration left = deadline ? *deadline - BootClock::now() : Duration::max();
@@ -44,7 +44,7 @@ Result<void> WaitTerms::pause(Duration length) const {
   return {};
 }
 
-AcquireOptions WaitTerms::queue_options(const std::string& name) const {
+AcquireOptions WaitOptions::queue_options(const std::string& name) const {
   AcquireOptions options{.stop = stop, .deadline = deadline};
   if (!tell) return options;
   options.on_wait = [name, print = tell](const WaitStatus& status) {
@@ -107,11 +107,11 @@ int Supervisor::interruptible(const std::function<void(const std::stop_token&)>&
 Result<HeldTurn, Outcome> Supervisor::acquire(const TurnPolicy& policy) {
   Result<HeldTurn> turn = HeldTurn{};
   const Waited waited =
-      wait(policy.what, [&](Session& session, const WaitTerms& terms) -> Result<void> {
-        turn = policy.acquire(session, terms);
+      wait(policy.what, [&](Session& session, const WaitOptions& waiting) -> Result<void> {
+        turn = policy.acquire(session, waiting);
         if (!turn) return turn.error();
-        await_renewal(session, terms.stop);
-        if (!command_ || can_start_command(*turn, options_.ttl, terms.stop)) return {};
+        await_renewal(session, waiting.stop);
+        if (!command_ || can_start_command(*turn, options_.ttl, waiting.stop)) return {};
         // The store has stopped answering just now, and the turn was lost before it was of any use.
         policy.give_up();
         return Error{Errc::session_lost, "no answer from the store in time"};
@@ -152,36 +152,36 @@ std::optional<WaitMachine::Step> Supervisor::attempt_once(WaitMachine& machine,
   if (!opened) return machine.on_no_session(BootClock::now(), opened.error());
   Session& session = session_.emplace(*std::move(opened));
   session.core()->relax_while_waiting();
-  const WaitTerms terms = terms_of(machine, stop);
-  const WaitMachine::Step step = machine.on_session(terms.opened_at);
+  const WaitOptions waiting = wait_options(machine, stop);
+  const WaitMachine::Step step = machine.on_session(waiting.opened_at);
   tell(step.notice);
   // The attempt notices a signal, too.
-  static_cast<void>(terms.pause(step.pause.value_or(Duration(0))));
-  const Result<void> acquired = attempt(session, terms);
+  static_cast<void>(waiting.pause(step.pause.value_or(Duration(0))));
+  const Result<void> acquired = attempt(session, waiting);
   if (!acquired) return machine.on_no_turn(BootClock::now(), acquired.error());
   await_renewal(session, stop);
   return std::nullopt;
 }
 
-WaitTerms Supervisor::terms_of(const WaitMachine& machine, std::stop_token stop) const {
-  WaitTerms terms{.only_if_free = machine.tries_once(),
-                  .stop = std::move(stop),
-                  .deadline = machine.deadline(),
-                  .after_outage = machine.is_after_outage(),
-                  .opened_at = BootClock::now()};
-  if (options_.quiet) return terms;
+WaitOptions Supervisor::wait_options(const WaitMachine& machine, std::stop_token stop) const {
+  WaitOptions waiting{.only_if_free = machine.tries_once(),
+                      .stop = std::move(stop),
+                      .deadline = machine.deadline(),
+                      .after_outage = machine.is_after_outage(),
+                      .opened_at = BootClock::now()};
+  if (options_.quiet) return waiting;
   struct Said {
     std::string place;
     Instant at{};
   };
-  terms.tell = [said = std::make_shared<Said>()](const std::string& place,
-                                                 const std::string& text) {
+  waiting.tell = [said = std::make_shared<Said>()](const std::string& place,
+                                                   const std::string& text) {
     const Instant now = BootClock::now();
     if (place == said->place && now - said->at < std::chrono::minutes(1)) return;
     *said = {place, now};
     try_to_tell(text);
   };
-  return terms;
+  return waiting;
 }
 
 Outcome Supervisor::wait_failed(const std::string& what, const Error& error,

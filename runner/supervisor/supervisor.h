@@ -40,7 +40,7 @@ struct SupervisorOptions {
 };
 
 // How one attempt is to wait for its turn.
-struct WaitTerms {
+struct WaitOptions {
   bool only_if_free = false;  // for --timeout 0: do not wait
   std::stop_token stop{};     // fires at a signal
   std::optional<Instant> deadline{};
@@ -71,7 +71,7 @@ struct HeldTurn {
 struct TurnPolicy {
   std::string what;  // "the lock deploy", for messages
   // Blocks until the turn is acquired. After an outage it is called again with a new session.
-  std::function<Result<HeldTurn>(Session&, const WaitTerms&)> acquire;
+  std::function<Result<HeldTurn>(Session&, const WaitOptions&)> acquire;
   // Says who holds the turn after a failed wait: "the lock deploy is held by …"; "" if unknown.
   std::function<std::string()> obstacle;
   // Gives up a turn that was acquired, but will not be used.
@@ -120,14 +120,14 @@ class Supervisor {
     Result<void> acquired{};
     int signal = 0;  // the one that asked for an end meanwhile; the turn may be acquired even so
   };
-  using Attempt = std::function<Result<void>(Session&, const WaitTerms&)>;
+  using Attempt = std::function<Result<void>(Session&, const WaitOptions&)>;
   // Opens a session and calls `attempt`, again and again as WaitMachine decides, until --timeout or
   // for `longest`. The session stays open until run() returns. A lost session is reported as
   // Errc::unavailable.
   Waited wait(const std::string& what, const Attempt& attempt,
               std::optional<Duration> longest = std::nullopt);
-  // The terms of a wait that begins now and follows `machine`.
-  WaitTerms terms_of(const WaitMachine& machine, std::stop_token stop) const;
+  // The options of a wait that begins now and follows `machine`.
+  WaitOptions wait_options(const WaitMachine& machine, std::stop_token stop) const;
   // Says why a wait has failed, and returns the exit status for it. `obstacle`: as in TurnPolicy.
   Outcome wait_failed(const std::string& what, const Error& error,
                       const std::function<std::string()>& obstacle) const;
