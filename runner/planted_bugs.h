@@ -28,6 +28,8 @@ struct PlantedBugs {
   bool asks_before_reinstatement = false;
   // A process goes on with a pinned permit that another process of its host still uses.
   bool shares_token = false;
+  // A process that has lost its session keeps the other processes of its host from the permit.
+  bool keeps_token_lock = false;
   // A process exits with 0 although the store may not have freed its durable permit.
   bool unrecorded_is_success = false;
   // A rollout's host goes on with its saved run without asking the store.

@@ -29,6 +29,16 @@ class Disk {
   virtual Result<void> remove(const std::string& name) = 0;
 };
 
+// The lock by which a process keeps the other processes of its host from using a permit.
+class PermitLock {
+ public:
+  virtual ~PermitLock() = default;
+
+  // Gives up the lock that this process has, and takes that of `name`. False: another has it.
+  virtual Result<bool> try_lock(const std::string& name) = 0;
+  virtual void unlock() = 0;
+};
+
 struct Host {
   Disk& disk;
   Executor& executor;  // of the store's client; its now() is the time since the boot

@@ -16,10 +16,11 @@ using EndStep = SemaphoreHostMachine::EndStep;
 
 }  // namespace
 
-SemaphoreHostMachine::SemaphoreHostMachine(Host host, SemaphoreHostOptions options,
-                                           std::string host_name, std::string command,
-                                           std::uint64_t seed)
+SemaphoreHostMachine::SemaphoreHostMachine(Host host, PermitLock& token_lock,
+                                           SemaphoreHostOptions options, std::string host_name,
+                                           std::string command, std::uint64_t seed)
     : host_(std::move(host)),
+      token_lock_(token_lock),
       options_(std::move(options)),
       host_name_(std::move(host_name)),
       command_(std::move(command)),
@@ -33,7 +34,7 @@ WaitStep SemaphoreHostMachine::start(bool after_outage, Instant opened_at) {
 
 WaitStep SemaphoreHostMachine::begin() {
   new_token_ = session::hex16(random_.next());
-  locked_token_.clear();
+  unlock_token();
   return options_.permit.durable || !options_.limit.empty() ? Step::read : Step::request;
 }
 
@@ -61,7 +62,7 @@ WaitStep SemaphoreHostMachine::decide(const semaphore::Picture& picture) {
     if (!has_id_lock_) return Step::lock_id;
   }
   if (options_.pinned) {
-    if (run_.holder.pin.token != locked_token_) return Step::lock_token;
+    if (run_.holder.pin.token != locked_token_) return lock_token();
     if (!run_.holder.key.empty()) return Step::confirm;
     const Duration rest = request_at_ - host_.executor.now();
     if (rest > Duration(0) && !CONCLAVE_PLANTED(asks_before_reinstatement)) return pause(rest);
@@ -155,7 +156,15 @@ WaitStep SemaphoreHostMachine::on_id_locked(const Result<void>& locked) {
   return locked ? Step::read : fail(locked.error());
 }
 
-WaitStep SemaphoreHostMachine::on_token_lock(const Result<bool>& is_ours) {
+// The token is locked only under the lock of the id. A process that kept it while it queued for the
+// id again would wait for another process of this host, which waits for the token.
+void SemaphoreHostMachine::unlock_token() {
+  if (!locked_token_.empty() && !CONCLAVE_PLANTED(keeps_token_lock)) token_lock_.unlock();
+  locked_token_.clear();
+}
+
+WaitStep SemaphoreHostMachine::lock_token() {
+  const Result<bool> is_ours = token_lock_.try_lock(run_.holder.pin.token);
   if (!is_ours) return fail(is_ours.error());
   const bool goes_on = *is_ours || CONCLAVE_PLANTED(shares_token);
   locked_token_ = goes_on ? run_.holder.pin.token : "";
@@ -190,6 +199,7 @@ WaitStep SemaphoreHostMachine::on_confirmed(const Result<bool>& is_held, bool ha
 }
 
 WaitStep SemaphoreHostMachine::fail(Error error) {
+  unlock_token();
   error_ = std::move(error);
   return Step::failed;
 }

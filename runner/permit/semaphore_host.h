@@ -33,14 +33,13 @@ struct SemaphoreHostOptions {
 class SemaphoreHostMachine {
  public:
   enum class Step : std::uint8_t {
-    read,        // on_read(): send semaphore::picture_request()
-    pause,       // on_paused(): wait for pause_length(), unless the whole wait ends first
-    lock_id,     // on_id_locked(): wait for the lock id_lock()
-    lock_token,  // on_token_lock(): try to lock the token of run()
-    request,     // on_permit(): ask the semaphore with permit_options() and first_limit()
-    confirm,     // on_confirmed(): resume run() with a PinnedHost
-    held,        // the command may start
-    failed,      // error() says why
+    read,     // on_read(): send semaphore::picture_request()
+    pause,    // on_paused(): wait for pause_length(), unless the whole wait ends first
+    lock_id,  // on_id_locked(): wait for the lock id_lock()
+    request,  // on_permit(): ask the semaphore with permit_options() and first_limit()
+    confirm,  // on_confirmed(): resume run() with a PinnedHost
+    held,     // the command may start
+    failed,   // error() says why
   };
   enum class EndStep : std::uint8_t {
     settle,   // on_settled(): --until or --settle
@@ -52,15 +51,14 @@ class SemaphoreHostMachine {
   enum class Obstacle : std::uint8_t { semaphore, id_lock, own_process, nothing_to_resume };
 
   // `host_name` and `command` are for messages. The tokens of new pins are drawn from `seed`.
-  SemaphoreHostMachine(Host host, SemaphoreHostOptions options, std::string host_name,
-                       std::string command, std::uint64_t seed);
+  SemaphoreHostMachine(Host host, PermitLock& token_lock, SemaphoreHostOptions options,
+                       std::string host_name, std::string command, std::uint64_t seed);
 
   // Begins an attempt with a new session. The arguments are those of WaitOptions.
   Step start(bool after_outage, Instant opened_at);
   Step on_read(const Result<GetResult>& answer, bool has_session);
   Step on_paused(const Result<void>& paused);
   Step on_id_locked(const Result<void>& locked);
-  Step on_token_lock(const Result<bool>& is_ours);
   // The value is Permit::taken_over_from().
   Step on_permit(const Result<std::optional<HolderInfo>>& granted);
   // `is_held` is the result of PinnedHost::on_ended().
@@ -95,6 +93,8 @@ class SemaphoreHostMachine {
   Result<void> choose_run(const semaphore::Holder* earlier);
   Result<void> agree_on_limit(const semaphore::Picture& picture, bool has_permit);
   Error no_limit() const;
+  Step lock_token();
+  void unlock_token();
   Step pause(Duration length, std::optional<Error> cause = std::nullopt);
   Step fail(Error error);
   EndStep record();
@@ -102,6 +102,7 @@ class SemaphoreHostMachine {
   std::string stays_held() const;
 
   Host host_;
+  PermitLock& token_lock_;
   SemaphoreHostOptions options_;
   std::string host_name_;
   std::string command_;

@@ -38,10 +38,9 @@ class SemaphorePolicy {
       : supervisor_(supervisor),
         store_(supervisor.client()),
         options_(options),
-        directory_(directory),
         host_{directory, store_.executor(), std::bind_front(&Supervisor::tell, &supervisor),
               remark},
-        machine_(host_, options, HolderInfo::of_this_process("").host,
+        machine_(host_, directory, options, HolderInfo::of_this_process("").host,
                  options.supervisor.command.front(), random_seed()) {}
 
   Outcome run(Settling& settling) {
@@ -105,8 +104,6 @@ class SemaphorePolicy {
         held_->id_lock.emplace(*std::move(lock));
         return machine_.on_id_locked({});
       }
-      case Step::lock_token:
-        return machine_.on_token_lock(directory_.try_lock(machine_.run().holder.pin.token));
       case Step::request:
         return request(session, waiting);
       case Step::confirm: {
@@ -296,7 +293,6 @@ class SemaphorePolicy {
   Supervisor& supervisor_;
   Store& store_;
   const SemaphoreRunOptions& options_;
-  StateDirectory& directory_;
   const Host host_;
   SemaphoreHostMachine machine_;
   std::unique_ptr<Handles> held_{};

@@ -66,7 +66,7 @@ Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path)
     return cannot_use(directory.path_of("lock"), error);
   }
   const Result<std::string> number = directory.own_number();
-  lock_bytes(directory.lock_, F_OFD_SETLK, F_UNLCK, 0, 1);
+  directory.unlock();
   if (!number) return number.error();
   // The machine-id is not for others to see, and a container may have none.
   const Result<std::string> id = read_file("/etc/machine-id");
@@ -83,8 +83,12 @@ Result<std::string> StateDirectory::own_number() {
   return number;
 }
 
-Result<bool> StateDirectory::try_lock(const std::string& name) {
+void StateDirectory::unlock() {
   lock_bytes(lock_, F_OFD_SETLK, F_UNLCK, 0, 0);
+}
+
+Result<bool> StateDirectory::try_lock(const std::string& name) {
+  unlock();
   const int error = lock_bytes(lock_, F_OFD_SETLK, F_WRLCK, off_t{1} + crc32c(name) / 4, 1);
   if (error == 0 || error == EAGAIN || error == EACCES) return error == 0;
   return cannot_use(path_of("lock"), error);

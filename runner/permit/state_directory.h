@@ -18,7 +18,7 @@ namespace conclave::runner {
 //   machine                     a random number that tells this directory from all others
 //   lock                        empty; the process that uses a permit locks one byte of it
 //   *.run, *.checkpoint         see permit_files.h
-class StateDirectory final : public Disk {
+class StateDirectory final : public Disk, public PermitLock {
  public:
   // Only for the files of a permit that another process holds. It has no machine id and no locks.
   explicit StateDirectory(std::filesystem::path path) : path_(std::move(path)) {}
@@ -32,9 +32,9 @@ class StateDirectory final : public Disk {
   // Made of the host name, /etc/machine-id and the directory's number. So neither a copy of the
   // disk nor a host that shares the directory has the same id.
   const std::string& machine_id() const { return machine_id_; }
-  // Gives up the lock that this process has, and takes that of `name`. False: another has it.
-  Result<bool> try_lock(const std::string& name);
 
+  Result<bool> try_lock(const std::string& name) override;
+  void unlock() override;
   std::filesystem::path path_of(const std::string& name) const override { return path_ / name; }
   Result<std::vector<std::string>> list() const override;
   Result<std::optional<std::string>> read(const std::string& name) const override;

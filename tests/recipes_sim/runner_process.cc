@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
-#include <ranges>
 #include <utility>
 #include <variant>
 
@@ -50,7 +49,7 @@ RunnerProcess::RunnerProcess(RunnerSetting& setting, RunnerHost& host, Weather w
       info_{.label = {},
             .host = host.machine_id,
             .pid = static_cast<std::int64_t>(world_.random().below(1 << 30))},
-      machine_(ports_, options_for(host, resume_only), host.machine_id, "work",
+      machine_(ports_, *this, options_for(host, resume_only), host.machine_id, "work",
                world_.random().next()) {
   executor_.set_wall_clock_error(host.clock_error);
 }
@@ -91,8 +90,6 @@ void RunnerProcess::take(Step step) {
                    [this](const Result<void>& paused) { take(machine_.on_paused(paused)); });
     case Step::lock_id:
       return lock_id();
-    case Step::lock_token:
-      return take(machine_.on_token_lock(lock_token()));
     case Step::request:
       return ask_for_permit();
     case Step::confirm:
@@ -121,10 +118,10 @@ void RunnerProcess::lock_id() {
                nullptr);
 }
 
-bool RunnerProcess::lock_token() {
-  const std::string& token = machine_.run().holder.pin.token;
-  host_.locked_tokens.erase(this);
-  if (std::ranges::count(std::views::values(host_.locked_tokens), token) > 0) {
+Result<bool> RunnerProcess::try_lock(const std::string& token) {
+  unlock();
+  for (const auto& [process, locked] : host_.locked_tokens) {
+    if (locked != token) continue;
     simulation_.count("in use on this host");
     return false;
   }
@@ -333,7 +330,7 @@ void RunnerProcess::check_exit_status() {
 void RunnerProcess::exit() {
   if (std::exchange(ended_, true)) return;
   keeper_.reset();
-  host_.locked_tokens.erase(this);
+  unlock();
   executor_.post([this] {
     session_->close({Errc::session_lost, "closed"}, [](const Result<void>&) {});
   });
@@ -342,7 +339,7 @@ void RunnerProcess::exit() {
 
 void RunnerProcess::power_off() {
   ended_ = true;
-  host_.locked_tokens.erase(this);
+  unlock();
   schedule_.reset();
   executor_.crash();
 }

@@ -54,7 +54,7 @@ struct RunnerHost {
 // One `conclave semaphore --durable -- COMMAND`, with its guardian and its command. The shipped
 // machines decide each step, from the first session to the exit status; this class carries the
 // steps out. Once the faults are over, commands are short and succeed.
-class RunnerProcess final : public SupervisedProcess {
+class RunnerProcess final : public SupervisedProcess, runner::PermitLock {
  public:
   // `timeout` and `resume_only` are the flags --timeout and --resume.
   RunnerProcess(RunnerSetting& setting, RunnerHost& host, Weather weather,
@@ -79,7 +79,8 @@ class RunnerProcess final : public SupervisedProcess {
   void take(EndStep step);
   Instant attempt_deadline() const;
   void lock_id();
-  bool lock_token();
+  Result<bool> try_lock(const std::string& token) override;
+  void unlock() override { host_.locked_tokens.erase(this); }
   void ask_for_permit();
   void run_keeper(runner::PinnedHost::Keeper keeper, std::function<void(Result<void>)> on_end);
   Result<bool> on_keeper_ended(const Result<void>& ended);

@@ -28,6 +28,7 @@ TEST(RunnerSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(runner, finish_uncounted)},
                      {PLANTED_BUG(runner, checkpoint_copied_once)},
                      {PLANTED_BUG(runner, shares_token)},
+                     {PLANTED_BUG(runner, keeps_token_lock), "is still held"},
                      {PLANTED_BUG(runner, unrecorded_is_success), "exits with 0"}});
 }
 
