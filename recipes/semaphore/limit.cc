@@ -1,7 +1,8 @@
 #include "conclave/semaphore/limit.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "conclave/base/text/numbers.h"
 
 namespace conclave {
 namespace {
@@ -28,18 +29,11 @@ Result<void> check_share(std::string_view field, const Share& share, std::int64_
 }  // namespace
 
 Result<Share> Share::parse(std::string_view field, std::string_view text) {
-  Share share;
-  std::string_view digits = text;
-  if (digits.ends_with('%')) {
-    share.percent = true;
-    digits.remove_suffix(1);
-  }
-  const auto [end, error] =
-      std::from_chars(digits.data(), digits.data() + digits.size(), share.value);
-  if (digits.empty() || error != std::errc{} || end != digits.data() + digits.size()) {
-    return wrong(field, "must be a number or a percentage, as in 3 or 10%");
-  }
-  return share;
+  const bool percent = text.ends_with('%');
+  if (percent) text.remove_suffix(1);
+  const std::optional<std::int64_t> value = parse_integer<std::int64_t>(text);
+  if (!value) return wrong(field, "must be a number or a percentage, as in 3 or 10%");
+  return Share{*value, percent};
 }
 
 std::string Share::text() const {

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
@@ -45,10 +46,8 @@ std::string request_target(std::string_view path) {
 int status_in(std::string_view text, char digit) {
   std::string digits = lower_cased(trimmed(text));
   if (digits.ends_with("xx")) std::ranges::replace(digits, 'x', digit);
-  int status = 0;
-  const char* const end = digits.data() + digits.size();
-  const bool is_number = std::from_chars(digits.data(), end, status).ptr == end;
-  return is_number && status >= 200 && status <= 599 ? status : 0;
+  const int status = parse_integer<int>(digits).value_or(0);
+  return status >= 200 && status <= 599 ? status : 0;
 }
 
 }  // namespace
@@ -118,9 +117,7 @@ Result<void> ProbeTarget::add_header(std::string_view line) {
 
 Result<void> ProbeTarget::set_statuses(std::string_view list) {
   Statuses parsed;
-  for (std::size_t begin = 0; begin <= list.size();) {
-    const std::string_view range = list.substr(begin, list.find(',', begin) - begin);
-    begin += range.size() + 1;
+  for (const std::string_view range : split_at(list, ',')) {
     const std::size_t dash = range.find('-');
     const int from = status_in(range.substr(0, dash), '0');
     const int to = status_in(dash == range.npos ? range : range.substr(dash + 1), '9');

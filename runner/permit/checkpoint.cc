@@ -1,11 +1,11 @@
 #include "conclave/runner/permit/checkpoint.h"
 
-#include <charconv>
 #include <cstdint>
-#include <sstream>
-#include <system_error>
+#include <string_view>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/runner/permit/rollout_run.h"
 #include "conclave/runner/permit/state_directory.h"
 
@@ -65,15 +65,16 @@ Result<RunAccess> RunAccess::from(const Environment& environment) {
   RunAccess access;
   access.semaphore = environment(kSemaphore).value_or("");
   access.id = environment(kId).value_or("");
-  std::istringstream permit(environment(kPermit).value_or(""));
-  for (std::string line; std::getline(permit, line);) {
-    std::int64_t revision = 0;
-    const auto [end, failure] = std::from_chars(line.data(), line.data() + line.size(), revision);
-    if (failure != std::errc() || *end != ' ') {
+  const std::string permit = environment(kPermit).value_or("");
+  for (std::string_view rest = permit; !rest.empty();) {
+    const std::string line(take_until(rest, '\n'));
+    const std::size_t blank = line.find(' ');
+    const auto revision = parse_integer<std::int64_t>(line.substr(0, blank));
+    if (!revision || blank == std::string::npos) {
       return Error{Errc::invalid_argument,
                    std::string(kPermit) + " has no line \"REVISION KEY\", but: " + printable(line)};
     }
-    access.guards.emplace_back(line.substr(line.find(' ') + 1), Fence{revision});
+    access.guards.emplace_back(line.substr(blank + 1), Fence{*revision});
   }
   if (access.semaphore.empty() || access.guards.empty()) {
     return Error{

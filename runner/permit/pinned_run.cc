@@ -1,11 +1,12 @@
 #include "conclave/runner/permit/pinned_run.h"
 
-#include <sstream>
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/split.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::runner {
@@ -16,12 +17,8 @@ std::string pinned_file_prefix(const PinnedRun& run) {
 }
 
 bool share_an_endpoint(const std::string& some, const std::string& others) {
-  const std::string all = "," + others + ",";
-  std::istringstream list(some);
-  for (std::string one; std::getline(list, one, ',');) {
-    if (all.find("," + one + ",") != std::string::npos) return true;
-  }
-  return false;
+  const std::vector<std::string_view> list = split_at(some, ',');
+  return !some.empty() && std::ranges::find_first_of(list, split_at(others, ',')) != list.end();
 }
 
 }  // namespace
