@@ -19,8 +19,9 @@ GrpcStatus too_large_for_budget() {
 
 }  // namespace
 
-UnaryCallBase::UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits)
+UnaryCall::UnaryCall(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits)
     : GrpcCall(std::move(calls), head, Kind::answered_once),
+      as_call_(traits.as_call),
       hides_codes_(traits.hides_codes),
       waits_for_turn_(traits.waits_for_turn),
       is_status_(traits.is_status),
@@ -31,25 +32,25 @@ UnaryCallBase::UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, c
   if (this->calls().handler.needs_credentials()) credentials_ = credentials_of(this->calls(), head);
 }
 
-void UnaryCallBase::give_up(api::Refusal reason) {
+void UnaryCall::give_up(api::Refusal reason) {
   end(status_of(reason));
   abandon();
 }
 
 // A client of HTTP/1.1 that closes its connection looks the same as one that only closes its side.
 // As in etcd, it is not given a lock.
-void UnaryCallBase::on_input_ended() {
+void UnaryCall::on_input_ended() {
   if (!waits_for_turn_) return;
   end({api::StatusCode::cancelled, "the client has closed its connection"});
   abandon();
 }
 
-void UnaryCallBase::on_over() {
+void UnaryCall::on_over() {
   abandon();
   if (self_ == nullptr) space_.drained();
 }
 
-void UnaryCallBase::on_message(std::string_view message) {
+void UnaryCall::on_message(std::string_view message) {
   if (std::exchange(has_request_, true)) {
     return end({api::StatusCode::internal, "grpc: a unary call with a second request"});
   }
@@ -62,25 +63,25 @@ void UnaryCallBase::on_message(std::string_view message) {
        is_long_request() ? MemoryKind::arriving : MemoryKind::retained);
 }
 
-void UnaryCallBase::on_last_message() {
+void UnaryCall::on_last_message() {
   if (!has_request_) return end(missing_request());
   if (is_long_request() && !waits_for_turn_) hold(request_bytes_, MemoryKind::request);
   const ResponseBounds bounds =
-      bounds_of(as_call(request_, response_, nullptr), calls().handler.asks_for_room());
+      bounds_of(as_call_(request_, response_, nullptr), calls().handler.asks_for_room());
   if (bounds.may_repeat_keys) space_.limit_size();
   reserved_bytes_ = bounds.reserved_bytes_min;
   if (reserved_bytes_ == 0 || admit_response()) submit();
 }
 
-void UnaryCallBase::submit() {
+void UnaryCall::submit() {
   if (reserved_bytes_ > 0) reserved_bytes_ = client().window.reserve(reserved_bytes_);
   self_ = shared_from_this();
   // Captures a bare pointer, so that std::function allocates nothing.
-  calls().handler.submit_in(space_, as_call(request_, response_, credentials_.get()),
+  calls().handler.submit_in(space_, as_call_(request_, response_, credentials_.get()),
                             [this](const api::Outcome& outcome) { answer(outcome); });
 }
 
-UnaryCallBase::Encoded UnaryCallBase::encode() {
+UnaryCall::Encoded UnaryCall::encode() {
   if (is_status_ && calls().hooks.warnings) {
     for (const std::string& text : calls().hooks.warnings()) {
       api::add_warning(text, static_cast<etcdserverpb::StatusResponse&>(*response_));
@@ -95,7 +96,7 @@ UnaryCallBase::Encoded UnaryCallBase::encode() {
 
 // Called on any thread, which encodes and frees the response, so that a long one does not delay
 // other calls.
-void UnaryCallBase::answer(const api::Outcome& outcome) {
+void UnaryCall::answer(const api::Outcome& outcome) {
   Encoded encoded = outcome.is_refused() ? Encoded() : encode();
   if (outcome.is_refused() || encoded.size + request_bytes_ / 4 > kFreedEarlyBytes) arena_.Reset();
   const std::shared_ptr<Mailbox>& mailbox = calls().mailbox;
@@ -106,7 +107,7 @@ void UnaryCallBase::answer(const api::Outcome& outcome) {
   if (!posted) std::shared_ptr<GrpcCall>().swap(self_);
 }
 
-void UnaryCallBase::send_answer(Encoded encoded, const api::Outcome& outcome) {
+void UnaryCall::send_answer(Encoded encoded, const api::Outcome& outcome) {
   const std::shared_ptr<GrpcCall> self = std::move(self_);
   const bool is_too_large =
       space_.is_too_large() && outcome.is_refused() &&
@@ -122,7 +123,7 @@ void UnaryCallBase::send_answer(Encoded encoded, const api::Outcome& outcome) {
 }
 
 // Tells the handler that the client no longer waits, so that it need not complete the answer.
-void UnaryCallBase::abandon() {
+void UnaryCall::abandon() {
   if (self_ == nullptr || std::exchange(is_abandoned_, true)) return;
   space_.close();
   calls().handler.abandon(response_, [self = self_] {});

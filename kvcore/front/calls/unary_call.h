@@ -25,24 +25,43 @@ namespace conclave::front {
 //
 // Lifetime: the handler may answer on any thread, and after the client has left. Until then the
 // call holds a pointer to itself.
-class UnaryCallBase : public GrpcCall {
+class UnaryCall final : public GrpcCall {
  public:
-  void give_up(api::Refusal reason) override;
+  using Message = google::protobuf::Message;
+  using AsCall = api::AnyCall (*)(const Message* request, Message* response,
+                                  const api::Credentials* credentials);
 
- protected:
+  // All that differs between the methods.
   struct Traits {
-    const google::protobuf::Message& request;  // prototypes
-    const google::protobuf::Message& response;
+    const Message& request;  // prototypes
+    const Message& response;
+    AsCall as_call;
     bool hides_codes;
     bool waits_for_turn;  // and leaves a key behind unless the node learns that the client has gone
     bool is_status;
   };
 
-  UnaryCallBase(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits);
+  template <class ApiCall>
+  static Traits traits_of() {
+    using Request = typename ApiCall::Request;
+    using Response = typename ApiCall::Response;
+    const AsCall as_call = [](const Message* request, Message* response,
+                              const api::Credentials* credentials) -> api::AnyCall {
+      return ApiCall{
+          {static_cast<const Request*>(request), static_cast<Response*>(response), credentials}};
+    };
+    return {.request = Request::default_instance(),
+            .response = Response::default_instance(),
+            .as_call = as_call,
+            .hides_codes = ApiCall::kHidesCodes,
+            .waits_for_turn =
+                std::same_as<ApiCall, api::LockCall> || std::same_as<ApiCall, api::CampaignCall>,
+            .is_status = std::same_as<ApiCall, api::StatusCall>};
+  }
 
-  virtual api::AnyCall as_call(const google::protobuf::Message* request,
-                               google::protobuf::Message* response,
-                               const api::Credentials* credentials) const = 0;
+  UnaryCall(std::shared_ptr<Calls> calls, const Fields& head, const Traits& traits);
+
+  void give_up(api::Refusal reason) override;
 
  private:
   // A response in its frame: in `whole` if it is short, else in `pieces`.
@@ -64,6 +83,7 @@ class UnaryCallBase : public GrpcCall {
   void send_answer(Encoded encoded, const api::Outcome& outcome);
   void abandon();
 
+  const AsCall as_call_;
   const bool hides_codes_;
   const bool waits_for_turn_;
   const bool is_status_;
@@ -76,31 +96,9 @@ class UnaryCallBase : public GrpcCall {
   alignas(std::max_align_t) std::byte block_[1024];
   google::protobuf::Arena arena_;
   // Both lie in block_, so their addresses stay this call's own after answer() has freed them.
-  google::protobuf::Message* const request_;
-  google::protobuf::Message* const response_;
+  Message* const request_;
+  Message* const response_;
   ResponseSpace space_;
-};
-
-template <class ApiCall>
-class UnaryCall final : public UnaryCallBase {
- public:
-  UnaryCall(std::shared_ptr<Calls> calls, const Fields& head)
-      : UnaryCallBase(
-            std::move(calls), head,
-            {Request::default_instance(), Response::default_instance(), ApiCall::kHidesCodes,
-             std::same_as<ApiCall, api::LockCall> || std::same_as<ApiCall, api::CampaignCall>,
-             std::same_as<ApiCall, api::StatusCall>}) {}
-
- private:
-  using Request = typename ApiCall::Request;
-  using Response = typename ApiCall::Response;
-
-  api::AnyCall as_call(const google::protobuf::Message* request,
-                       google::protobuf::Message* response,
-                       const api::Credentials* credentials) const override {
-    return ApiCall{
-        {static_cast<const Request*>(request), static_cast<Response*>(response), credentials}};
-  }
 };
 
 }  // namespace conclave::front

@@ -43,9 +43,14 @@ std::shared_ptr<GrpcCall> make_health(CallsPointer calls, const Fields& head) {
   return std::make_shared<HealthCall>(std::move(calls), head, method);
 }
 
+template <class ApiCall>
+std::shared_ptr<GrpcCall> make_unary(CallsPointer calls, const Fields& head) {
+  return std::make_shared<UnaryCall>(std::move(calls), head, UnaryCall::traits_of<ApiCall>());
+}
+
 template <class Paths, class ApiCall>
 void add_if_unary(Paths& paths) {
-  if constexpr (requires { ApiCall::kPath; }) paths[ApiCall::kPath].make = make<UnaryCall<ApiCall>>;
+  if constexpr (requires { ApiCall::kPath; }) paths[ApiCall::kPath].make = make_unary<ApiCall>;
 }
 
 template <class Paths, class... ApiCalls>
@@ -102,7 +107,7 @@ GrpcRoutes::GrpcRoutes() {
   add_unary(routes_, std::type_identity<api::AnyCall>());
   // etcd's Hash covers the whole file of its store, which differs between any two servers. Here it
   // covers the same as HashKV. Fields that both messages have bear the same numbers in them.
-  routes_["/etcdserverpb.Maintenance/Hash"].make = make<UnaryCall<api::HashKvCall>>;
+  routes_["/etcdserverpb.Maintenance/Hash"].make = make_unary<api::HashKvCall>;
   routes_["/etcdserverpb.Maintenance/Snapshot"].make = make<SnapshotCall>;
   routes_["/etcdserverpb.Lease/LeaseKeepAlive"].make = make<KeepAliveCall>;
   routes_["/etcdserverpb.Watch/Watch"].make = make<WatchCall>;
