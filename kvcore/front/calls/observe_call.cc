@@ -35,7 +35,7 @@ void ObserveCall::ask() {
   if (std::exchange(is_asking_, true)) return;
   response_.Clear();
   calls().handler.submit_in(
-      space_, api::RangeCall{{&oldest_, &response_, credentials_.get()}},
+      room_, api::RangeCall{{&oldest_, &response_, credentials_.get()}},
       [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
         calls().mailbox->post([this, self, refusal] { take_leader(refusal); });
       });
@@ -44,8 +44,8 @@ void ObserveCall::ask() {
 void ObserveCall::take_leader(std::optional<api::Refusal> refusal) {
   is_asking_ = false;
   const etcdserverpb::RangeResponse response = std::move(response_);
-  space_.release();
-  space_.drained();
+  room_.release();
+  room_.drained();
   if (is_ended() || stream_ == nullptr) return;
   if (refusal) return end(status_without_code(*refusal));
   leader_ = response.kvs_size() == 0 ? "" : response.kvs(0).key();
@@ -109,7 +109,7 @@ void ObserveCall::give_up(api::Refusal reason) {
 }
 
 void ObserveCall::on_over() {
-  space_.close();
+  room_.close();
   stream_.reset();
   if (sink_ != nullptr) sink_->forget();
 }

@@ -11,7 +11,7 @@
 #include "conclave/front/calls/call_sink.h"
 #include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
-#include "conclave/front/memory/response_space.h"
+#include "conclave/front/memory/call_room.h"
 
 namespace conclave::front {
 
@@ -48,7 +48,7 @@ class ObserveCall final : public GrpcCall {
   // watch can begin right after it.
   etcdserverpb::RangeRequest oldest_;
   etcdserverpb::RangeResponse response_;
-  ResponseSpace space_{client().share, response_};
+  CallRoom room_{client().share, response_};
   bool is_asking_ = false;
   std::shared_ptr<CallSink<ObserveCall>> sink_;
   std::unique_ptr<WatchStream> stream_;

@@ -45,13 +45,13 @@ void RangeStreamCall::on_last_message() {
 }
 
 void RangeStreamCall::on_over() {
-  space_.close();
-  if (!is_reading_) return space_.drained();
+  room_.close();
+  if (!is_reading_) return room_.drained();
   calls().handler.abandon(&response_, [self = shared_from_this()] {});
 }
 
 void RangeStreamCall::on_drained() {
-  if (!is_reading_) space_.drained();
+  if (!is_reading_) room_.drained();
   if (header_ && !is_reading_ && !is_ended()) read_part();
 }
 
@@ -61,7 +61,7 @@ void RangeStreamCall::read_part() {
   if (!is_whole_) request_.set_limit(limit_ > 0 ? std::min(left, part_keys_) : part_keys_);
   response_.Clear();
   is_reading_ = true;
-  calls().handler.submit_in(space_,
+  calls().handler.submit_in(room_,
                             api::RangeCall{{&request_, &response_, credentials_.get()}, is_last_},
                             [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
                               calls().mailbox->run([this, self, refusal] { take_part(refusal); });
@@ -70,7 +70,7 @@ void RangeStreamCall::read_part() {
 
 void RangeStreamCall::take_part(std::optional<api::Refusal> refusal) {
   is_reading_ = false;
-  space_.release();
+  room_.release();
   if (is_ended()) return;
   if (refusal) return end(status_of(*refusal));
   if (!header_) {

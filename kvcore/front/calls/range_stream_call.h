@@ -8,7 +8,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
-#include "conclave/front/memory/response_space.h"
+#include "conclave/front/memory/call_room.h"
 
 namespace conclave::front {
 
@@ -38,7 +38,7 @@ class RangeStreamCall final : public GrpcCall {
   // Of the part that is being read; the handler uses them until it answers.
   etcdserverpb::RangeRequest request_;
   etcdserverpb::RangeResponse response_;
-  ResponseSpace space_{client().share, response_};
+  CallRoom room_{client().share, response_};
   bool is_reading_ = false;
   bool is_last_ = false;
   bool is_whole_ = false;  // read in one part: only a count, or not in the order of the keys

@@ -28,7 +28,7 @@ UnaryCall::UnaryCall(std::shared_ptr<Calls> calls, const Fields& head, const Tra
       arena_(reinterpret_cast<char*>(block_), sizeof(block_)),
       request_(traits.request.New(&arena_)),
       response_(traits.response.New(&arena_)),
-      space_(client().share, *response_) {
+      room_(client().share, *response_) {
   if (this->calls().handler.needs_credentials()) credentials_ = credentials_of(this->calls(), head);
 }
 
@@ -47,7 +47,7 @@ void UnaryCall::on_input_ended() {
 
 void UnaryCall::on_over() {
   abandon();
-  if (self_ == nullptr) space_.drained();
+  if (self_ == nullptr) room_.drained();
 }
 
 void UnaryCall::on_message(std::string_view message) {
@@ -68,7 +68,7 @@ void UnaryCall::on_last_message() {
   if (is_long_request() && !waits_for_turn_) hold(request_bytes_, MemoryKind::request);
   const ResponseBounds bounds =
       bounds_of(as_call_(request_, response_, nullptr), calls().handler.asks_for_room());
-  if (bounds.may_repeat_keys) space_.limit_size();
+  if (bounds.may_repeat_keys) room_.limit_size();
   reserved_bytes_ = bounds.reserved_bytes_min;
   if (reserved_bytes_ == 0 || admit_response()) submit();
 }
@@ -77,7 +77,7 @@ void UnaryCall::submit() {
   if (reserved_bytes_ > 0) reserved_bytes_ = client().window.reserve(reserved_bytes_);
   self_ = shared_from_this();
   // Captures a bare pointer, so that std::function allocates nothing.
-  calls().handler.submit_in(space_, as_call_(request_, response_, credentials_.get()),
+  calls().handler.submit_in(room_, as_call_(request_, response_, credentials_.get()),
                             [this](const api::Outcome& outcome) { answer(outcome); });
 }
 
@@ -88,7 +88,7 @@ UnaryCall::Encoded UnaryCall::encode() {
     }
   }
   const std::size_t size = response_->ByteSizeLong();
-  if (size < kPackedBytesMin && !space_.is_packed()) {
+  if (size < kPackedBytesMin && !room_.is_packed()) {
     return {.whole = framed(*response_, size), .size = size};
   }
   return {.pieces = framed_pieces(*response_), .size = size};
@@ -110,12 +110,12 @@ void UnaryCall::answer(const api::Outcome& outcome) {
 void UnaryCall::send_answer(Encoded encoded, const api::Outcome& outcome) {
   const std::shared_ptr<GrpcCall> self = std::move(self_);
   const bool is_too_large =
-      space_.is_too_large() && outcome.is_refused() &&
+      room_.is_too_large() && outcome.is_refused() &&
       std::optional<api::Refusal>(outcome) == api::Refusal::response_too_large;
   if (reserved_bytes_ > 0) client().window.release(reserved_bytes_, encoded.size);
-  space_.release();
+  room_.release();
   hold(0, MemoryKind::retained);
-  if (is_ended() || outcome.is_refused()) space_.drained();
+  if (is_ended() || outcome.is_refused()) room_.drained();
   if (is_too_large) return end(too_large_for_budget());
   if (!encoded.pieces.empty()) reply(std::move(encoded.pieces));
   if (!encoded.whole.empty()) reply(std::move(encoded.whole));
@@ -125,7 +125,7 @@ void UnaryCall::send_answer(Encoded encoded, const api::Outcome& outcome) {
 // Tells the handler that the client no longer waits, so that it need not complete the answer.
 void UnaryCall::abandon() {
   if (self_ == nullptr || std::exchange(is_abandoned_, true)) return;
-  space_.close();
+  room_.close();
   calls().handler.abandon(response_, [self = self_] {});
 }
 

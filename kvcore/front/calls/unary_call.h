@@ -15,8 +15,8 @@
 #include "conclave/api/calls.h"
 #include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
+#include "conclave/front/memory/call_room.h"
 #include "conclave/front/memory/response_bounds.h"
-#include "conclave/front/memory/response_space.h"
 
 namespace conclave::front {
 
@@ -98,7 +98,7 @@ class UnaryCall final : public GrpcCall {
   // Both lie in block_, so their addresses stay this call's own after answer() has freed them.
   Message* const request_;
   Message* const response_;
-  ResponseSpace space_;
+  CallRoom room_;
 };
 
 }  // namespace conclave::front

@@ -8,8 +8,8 @@
 namespace conclave::front {
 
 void WatchCall::on_open() {
-  sink_ = std::make_shared<CallSink<WatchCall>>(calls().mailbox, *this, std::move(credentials_),
-                                                space_);
+  sink_ =
+      std::make_shared<CallSink<WatchCall>>(calls().mailbox, *this, std::move(credentials_), room_);
   stream_ = calls().handler.open_watch(sink_);
 }
 
@@ -60,7 +60,7 @@ void WatchCall::take(api::WatchBatch batch) {
 }
 
 void WatchCall::on_drained() {
-  space_->drained();
+  room_->drained();
   const int responses = std::exchange(unacknowledged_, 0);
   if (responses == 0 || stream_ == nullptr) return;
   calls().pacer.sent(responses, [self = shared_from_this(), this] {
@@ -74,7 +74,7 @@ void WatchCall::give_up(api::Refusal reason) {
 }
 
 void WatchCall::on_over() {
-  space_->close();
+  room_->close();
   hold(0, MemoryKind::retained);
   stream_.reset();
   if (sink_ != nullptr) sink_->forget();

@@ -8,7 +8,7 @@
 #include "conclave/front/calls/call_sink.h"
 #include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
-#include "conclave/front/memory/watch_space.h"
+#include "conclave/front/memory/watch_room.h"
 
 namespace conclave::front {
 
@@ -44,10 +44,10 @@ class WatchCall final : public GrpcCall {
 
   std::unique_ptr<const api::Credentials> credentials_;  // until sink_ takes them
   std::shared_ptr<CallSink<WatchCall>> sink_;
-  const std::shared_ptr<WatchSpace> space_ = std::make_shared<WatchSpace>(lasting_share());
+  const std::shared_ptr<WatchRoom> room_ = std::make_shared<WatchRoom>(lasting_share());
   std::unique_ptr<WatchStream> stream_;
-  int requests_under_way_ = 0;  // that the core has not taken yet
-  int unacknowledged_ = 0;      // responses delivered since the last acknowledge()
+  int requests_under_way_ = 0;        // that the core has not taken yet
+  int unacknowledged_ = 0;            // responses delivered since the last acknowledge()
   std::uint64_t requests_bytes_ = 0;  // of those under way
   std::uint64_t watchers_bytes_ = 0;  // that the core holds for this stream
 };

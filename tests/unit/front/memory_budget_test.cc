@@ -12,9 +12,9 @@
 #include "conclave/front/grpc/packed_ranges.h"
 #include "conclave/front/http/outgoing_body.h"
 #include "conclave/front/memory/admission.h"
+#include "conclave/front/memory/call_room.h"
 #include "conclave/front/memory/evictions.h"
 #include "conclave/front/memory/request_cost.h"
-#include "conclave/front/memory/response_space.h"
 
 namespace conclave::front {
 namespace {
@@ -28,19 +28,19 @@ class MemoryBudgetTest : public testing::Test {
   struct Lister {
     explicit Lister(std::shared_ptr<MemoryBudget> budget) : share(std::move(budget)) {}
     std::uint64_t grow(std::uint64_t bytes_max) {
-      while (bytes < bytes_max && space.ask() == ResponseSpace::Verdict::go) {
-        space.grew(bytes += kMiB / 16, false);
+      while (bytes < bytes_max && room.ask() == CallRoom::Verdict::go) {
+        room.grew(bytes += kMiB / 16, false);
       }
       return bytes;
     }
     void leave_unread() {
-      space.release();
+      room.release();
       unsent.set(bytes);
     }
 
     BudgetShare share;
     etcdserverpb::RangeResponse response;
-    ResponseSpace space{share, response};
+    CallRoom room{share, response};
     Charge unsent{share, MemoryKind::unsent};
     std::uint64_t bytes = 0;
   };
@@ -59,7 +59,7 @@ TEST_F(MemoryBudgetTest, OneResponseAtATimeMayBeLargerThanTheBudget) {
   first.leave_unread();
   EXPECT_LT(second.grow(1000 * kMiB), 50 * kMiB);
   first.unsent.set(0);
-  first.space.drained();
+  first.room.drained();
   EXPECT_EQ(second.grow(1000 * kMiB), 1000 * kMiB);
 }
 
@@ -78,7 +78,7 @@ TEST_F(MemoryBudgetTest, AClientThatDoesNotReadWaitsAlone) {
   paused.grow(60 * kMiB);
   paused.leave_unread();
   etcdserverpb::RangeResponse next;
-  EXPECT_EQ(ResponseSpace(paused.share, next).ask(), ResponseSpace::Verdict::wait);
+  EXPECT_EQ(CallRoom(paused.share, next).ask(), CallRoom::Verdict::wait);
   EXPECT_FALSE(budget_->take_pressure());
   EXPECT_EQ(Lister(budget_).grow(500 * kMiB), 500 * kMiB);
 }
@@ -88,7 +88,7 @@ TEST_F(MemoryBudgetTest, TheFirstPartOfAResponseDoesNotOvercommit) {
   Lister first(budget_);
   first.grow(kMiB);
   std::deque<etcdserverpb::TxnResponse> responses;
-  std::deque<ResponseSpace> queued;
+  std::deque<CallRoom> queued;
   for (int i = 0; i < 60; ++i) {
     queued.emplace_back(first.share, responses.emplace_back()).grew(kMiB, false);
   }
@@ -98,12 +98,12 @@ TEST_F(MemoryBudgetTest, TheFirstPartOfAResponseDoesNotOvercommit) {
 
 TEST_F(MemoryBudgetTest, ResponsesWithSeveralRangesOrWithoutAClientAreRefused) {
   Lister repeating(budget_);
-  repeating.space.limit_size();
+  repeating.room.limit_size();
   EXPECT_LT(repeating.grow(1000 * kMiB), 193 * kMiB);
-  EXPECT_EQ(repeating.space.ask(), ResponseSpace::Verdict::refuse);
+  EXPECT_EQ(repeating.room.ask(), CallRoom::Verdict::refuse);
   Lister gone(budget_);
-  gone.space.close();
-  EXPECT_EQ(gone.space.ask(), ResponseSpace::Verdict::refuse);
+  gone.room.close();
+  EXPECT_EQ(gone.room.ask(), CallRoom::Verdict::refuse);
 }
 
 TEST_F(MemoryBudgetTest, WhoHoldsMostAndReadsLeastIsEnded) {

@@ -1,4 +1,4 @@
-#include "conclave/front/memory/response_space.h"
+#include "conclave/front/memory/call_room.h"
 
 #include <utility>
 
@@ -8,17 +8,17 @@
 
 namespace conclave::front {
 
-std::uint64_t ResponseSpace::object_bytes() const {
+std::uint64_t CallRoom::object_bytes() const {
   const google::protobuf::Arena* arena = response_.GetArena();
   return arena != nullptr ? arena->SpaceAllocated() : 0;
 }
 
-ResponseSpace::Verdict ResponseSpace::ask() const {
+CallRoom::Verdict CallRoom::ask() const {
   if (is_closed_.load(std::memory_order_relaxed) || is_too_large()) return Verdict::refuse;
   return share_.may_grow(&overcommit_) ? Verdict::go : Verdict::wait;
 }
 
-void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
+void CallRoom::grew(std::uint64_t bytes, bool is_complete) {
   if (!is_complete && response_.GetArena() != nullptr) {
     is_packed_ =
         is_packed_ || (bytes >= kPackedBytesMin && response_.ByteSizeLong() >= kPackedBytesMin);
@@ -31,24 +31,24 @@ void ResponseSpace::grew(std::uint64_t bytes, bool is_complete) {
   if (bytes >= kShortBytes && !may_queue) share_.note_growth(&overcommit_, charge_.bytes());
 }
 
-void ResponseSpace::add_packed(std::string&& fields) {
+void CallRoom::add_packed(std::string&& fields) {
   is_packed_ = true;
   add_packed_records(response_, std::move(fields));
 }
 
-void ResponseSpace::start_over() {
+void CallRoom::start_over() {
   free_ranges(response_);
   is_packed_ = false;
   charge_.set(object_bytes());
   share_.end_overcommit(&overcommit_);
 }
 
-bool ResponseSpace::is_long() const {
+bool CallRoom::is_long() const {
   constexpr std::uint64_t kLongBytes = 1 << 20;
   return charge_.bytes() >= kLongBytes || object_bytes() >= kLongBytes;
 }
 
-void ResponseSpace::release() {
+void CallRoom::release() {
   share_.note_completion(&overcommit_);
   charge_.set(0);
 }

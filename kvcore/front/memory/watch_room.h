@@ -15,13 +15,13 @@ namespace conclave::front {
 // session counts it.
 //
 // Thread-safe: the node may make the next response while the front sends the last.
-class WatchSpace final : public api::ResponseRoom {
+class WatchRoom final : public api::ResponseRoom {
  public:
-  explicit WatchSpace(std::shared_ptr<BudgetShare> share)
+  explicit WatchRoom(std::shared_ptr<BudgetShare> share)
       : share_(std::move(share)), charge_(*share_, MemoryKind::response) {}
-  ~WatchSpace() { share_->end_overcommit(&overcommit_); }
-  WatchSpace(const WatchSpace&) = delete;
-  WatchSpace& operator=(const WatchSpace&) = delete;
+  ~WatchRoom() { share_->end_overcommit(&overcommit_); }
+  WatchRoom(const WatchRoom&) = delete;
+  WatchRoom& operator=(const WatchRoom&) = delete;
 
   // The client has read everything that it was sent.
   void drained() {

@@ -16,13 +16,13 @@ namespace conclave::front {
 //
 // Threads: close() may be called at any time, the others by whoever has the call. Share and
 // response must outlive it.
-class ResponseSpace final : public api::ResponseRoom {
+class CallRoom final : public api::ResponseRoom {
  public:
-  ResponseSpace(BudgetShare& share, google::protobuf::Message& response)
+  CallRoom(BudgetShare& share, google::protobuf::Message& response)
       : share_(share), response_(response), charge_(share, MemoryKind::response) {}
-  ~ResponseSpace() { share_.end_overcommit(&overcommit_); }
-  ResponseSpace(const ResponseSpace&) = delete;
-  ResponseSpace& operator=(const ResponseSpace&) = delete;
+  ~CallRoom() { share_.end_overcommit(&overcommit_); }
+  CallRoom(const CallRoom&) = delete;
+  CallRoom& operator=(const CallRoom&) = delete;
 
   // The response may have the same keys many times over, so the store's size does not bound it.
   // Then it is refused beyond half of the budget.
