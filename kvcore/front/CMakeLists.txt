@@ -1,5 +1,5 @@
 conclave_room(front
-  SOURCES memory/admission.cc calls/calls.cc connections/connection.cc connections/connections.cc calls/credentials.cc http/exchange.cc front.cc pages/front_counts.cc grpc/grpc_call.cc grpc/grpc_frame.cc grpc/grpc_head.cc
+  SOURCES memory/admission.cc calls/calls.cc connections/connection.cc connections/connections.cc http/exchange.cc front.cc pages/front_counts.cc grpc/grpc_call.cc grpc/grpc_frame.cc grpc/grpc_head.cc
           grpc/grpc_routes.cc connections/handshakes.cc http/head_rules.cc calls/health_call.cc pages/health_page.cc http/http1_session.cc http/http2_memory.cc http/http2_session.cc
           grpc/inflate.cc json/json_call.cc json/json_message.cc json/json_values.cc calls/keep_alive_call.cc connections/liveness.cc connections/loop.cc connections/mailbox.cc pages/metrics_page.cc
           calls/observe_call.cc calls/pacer.cc calls/range_stream_call.cc http/router.cc calls/snapshot_call.cc calls/watch_call.cc pages/web_answer.cc pages/web_routes.cc

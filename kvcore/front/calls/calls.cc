@@ -9,6 +9,16 @@ constexpr std::chrono::seconds kGrace{1};
 
 }  // namespace
 
+std::unique_ptr<const api::Credentials> Calls::credentials_of(const Fields& head) const {
+  constexpr std::string_view kBearer = "Bearer ";
+  std::string_view token = head.find("token");
+  if (token.empty()) token = head.find("authorization");
+  if (token.starts_with(kBearer)) token.remove_prefix(kBearer.size());
+  if (token.empty() && certificate_name.empty()) return nullptr;
+  return std::make_unique<const api::Credentials>(
+      api::Credentials{std::string(token), certificate_name});
+}
+
 std::optional<api::Refusal> Calls::enter(OpenCall& call) {
   const bool is_endless = call.terms().is_endless;
   ++received_;

@@ -9,12 +9,14 @@
 
 #include <boost/intrusive/list.hpp>
 
+#include "conclave/api/credentials.h"
 #include "conclave/api/errors.h"
 #include "conclave/front/calls/pacer.h"
 #include "conclave/front/calls/renewal_rounds.h"
 #include "conclave/front/connections/mailbox.h"
 #include "conclave/front/connections/timers.h"
 #include "conclave/front/hooks.h"
+#include "conclave/front/http/fields.h"
 #include "conclave/front/memory/admission.h"
 #include "conclave/front/memory/request_cost.h"
 #include "conclave/front/pages/front_counts.h"
@@ -86,6 +88,9 @@ class Calls {
   FrontCounts counts;
   MethodCounts unknown_methods;
   Hooks hooks;  // set before the first call, so any thread may read it
+
+  // The token and certificate name of the client that is opening a call; null if it has neither.
+  std::unique_ptr<const api::Credentials> credentials_of(const Fields& head) const;
 
   // Adds a new call, which removes itself when it ends. If the call must be refused, returns the
   // reason and does not add it: nothing was done.

@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
 
 namespace conclave::front {
@@ -18,7 +17,7 @@ class KeepAliveCall final : public GrpcCall {
  public:
   KeepAliveCall(std::shared_ptr<Calls> calls, const Fields& head)
       : GrpcCall(std::move(calls), head, Kind::endless),
-        credentials_(credentials_of(this->calls(), head)) {}
+        credentials_(this->calls().credentials_of(head)) {}
 
   // A server that stops still answers the renewals in flight, since no other member will answer
   // them.

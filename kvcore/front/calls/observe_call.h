@@ -9,7 +9,6 @@
 #include "conclave/api/election.pb.h"
 #include "conclave/api/watch_message.h"
 #include "conclave/front/calls/call_sink.h"
-#include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/memory/call_room.h"
 
@@ -22,7 +21,7 @@ class ObserveCall final : public GrpcCall {
  public:
   ObserveCall(std::shared_ptr<Calls> calls, const Fields& head)
       : GrpcCall(std::move(calls), head, Kind::endless),
-        credentials_(credentials_of(this->calls(), head)) {}
+        credentials_(this->calls().credentials_of(head)) {}
 
   void give_up(api::Refusal reason) override;
 

@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/memory/call_room.h"
 
@@ -20,7 +19,7 @@ class RangeStreamCall final : public GrpcCall {
  public:
   RangeStreamCall(std::shared_ptr<Calls> calls, const Fields& head)
       : GrpcCall(std::move(calls), head, Kind::answered_once),
-        credentials_(credentials_of(this->calls(), head)) {}
+        credentials_(this->calls().credentials_of(head)) {}
 
   void give_up(api::Refusal reason) override { end(status_of(reason)); }
 

@@ -4,7 +4,6 @@
 #include <string_view>
 
 #include "conclave/api/rpc.pb.h"
-#include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
 
 namespace conclave::front {
@@ -15,7 +14,7 @@ class SnapshotCall final : public GrpcCall {
  public:
   SnapshotCall(std::shared_ptr<Calls> calls, const Fields& head)
       : GrpcCall(std::move(calls), head, Kind::endless),
-        credentials_(credentials_of(this->calls(), head)) {}
+        credentials_(this->calls().credentials_of(head)) {}
 
   void give_up(api::Refusal reason) override;
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/api/txn_stream.h"
+#include "conclave/front/http/session.h"
 
 namespace conclave::front {
 
@@ -66,10 +67,7 @@ void TxnStreamCall::give_up(api::Refusal reason) {
 }
 
 void TxnStreamCall::close_txn() {
-  const std::shared_ptr<GrpcCall> txn = std::exchange(txn_, nullptr);
-  if (txn == nullptr) return;
-  txn->carrier_ = nullptr;
-  txn->on_close();
+  if (const std::shared_ptr<GrpcCall> txn = std::exchange(txn_, nullptr)) txn->detach();
 }
 
 }  // namespace conclave::front

@@ -29,7 +29,7 @@ UnaryCall::UnaryCall(std::shared_ptr<Calls> calls, const Fields& head, const Tra
       request_(traits.request.New(&arena_)),
       response_(traits.response.New(&arena_)),
       room_(client().share, *response_) {
-  if (this->calls().handler.needs_credentials()) credentials_ = credentials_of(this->calls(), head);
+  if (this->calls().handler.needs_credentials()) credentials_ = this->calls().credentials_of(head);
 }
 
 void UnaryCall::give_up(api::Refusal reason) {

@@ -13,7 +13,6 @@
 #include <google/protobuf/arena.h>
 
 #include "conclave/api/calls.h"
-#include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/memory/call_room.h"
 #include "conclave/front/memory/response_bounds.h"

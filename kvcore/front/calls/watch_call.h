@@ -6,7 +6,6 @@
 
 #include "conclave/api/watch_message.h"
 #include "conclave/front/calls/call_sink.h"
-#include "conclave/front/calls/credentials.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/memory/watch_room.h"
 
@@ -19,7 +18,7 @@ class WatchCall final : public GrpcCall {
  public:
   WatchCall(std::shared_ptr<Calls> calls, const Fields& head)
       : GrpcCall(std::move(calls), head, Kind::endless),
-        credentials_(credentials_of(this->calls(), head)) {}
+        credentials_(this->calls().credentials_of(head)) {}
 
   void give_up(api::Refusal reason) override;
 

@@ -8,6 +8,7 @@
 #include <google/protobuf/arena.h>
 #include <google/protobuf/io/coded_stream.h>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/front/grpc/grpc_head.h"
 #include "conclave/front/grpc/inflate.h"
 
@@ -70,9 +71,7 @@ GrpcStatus status_without_code(const api::Outcome& outcome) {
 }
 
 GrpcStatus status_in(std::string_view code, std::string_view message) {
-  int number = 0;
-  std::from_chars(code.data(), code.data() + code.size(), number);
-  return {static_cast<api::StatusCode>(number), percent_decoded(message)};
+  return {static_cast<api::StatusCode>(leading_integer<int>(code)), percent_decoded(message)};
 }
 
 GrpcStatus status_in(std::span<const HeaderField> fields) {

@@ -13,8 +13,8 @@
 #include "conclave/api/errors.h"
 #include "conclave/front/calls/calls.h"
 #include "conclave/front/grpc/grpc_frame.h"
+#include "conclave/front/http/exchange.h"
 #include "conclave/front/http/fields.h"
-#include "conclave/front/http/http2_session.h"
 #include "conclave/front/pages/method_counts.h"
 
 namespace conclave::front {
@@ -102,7 +102,6 @@ class GrpcCall : public Exchange,
   // Pauses reading until read_on(). Flow control then stops the client once its window is full.
   void hold_back() { is_held_back_ = true; }
   void read_on();
-  bool is_held_back() const { return is_held_back_; }
 
   // Sends a framed message. The second form takes the end of the frame by reference, since many
   // calls may send the same bytes.

@@ -1,29 +1,27 @@
 #include "conclave/front/grpc/grpc_head.h"
 
-#include <charconv>
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::front {
 
 std::optional<std::chrono::microseconds> parse_timeout(std::string_view value) {
   constexpr std::size_t kDigitsMax = 8;
   if (value.size() < 2 || value.size() > kDigitsMax + 1) return std::nullopt;
-  const char* end = value.data() + value.size() - 1;
-  std::uint32_t count = 0;
-  const auto read = std::from_chars(value.data(), end, count);
-  if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
+  const auto count = parse_integer<std::uint32_t>(value.substr(0, value.size() - 1));
+  if (!count) return std::nullopt;
   switch (value.back()) {
     case 'H':
-      return std::chrono::hours(count);
+      return std::chrono::hours(*count);
     case 'M':
-      return std::chrono::minutes(count);
+      return std::chrono::minutes(*count);
     case 'S':
-      return std::chrono::seconds(count);
+      return std::chrono::seconds(*count);
     case 'm':
-      return std::chrono::milliseconds(count);
+      return std::chrono::milliseconds(*count);
     case 'u':
-      return std::chrono::microseconds(count);
+      return std::chrono::microseconds(*count);
     case 'n':
-      return std::chrono::ceil<std::chrono::microseconds>(std::chrono::nanoseconds(count));
+      return std::chrono::ceil<std::chrono::microseconds>(std::chrono::nanoseconds(*count));
     default:
       return std::nullopt;
   }
@@ -48,12 +46,11 @@ std::string percent_decoded(std::string_view text) {
   std::string decoded;
   decoded.reserve(text.size());
   while (!text.empty()) {
-    unsigned char byte = 0;
-    const char* digits = text.data() + 1;
-    const bool is_encoded = text[0] == '%' && text.size() >= 3 &&
-                            std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    decoded += is_encoded ? static_cast<char>(byte) : text[0];
-    text.remove_prefix(is_encoded ? 3 : 1);
+    const bool may_be_encoded = text[0] == '%' && text.size() >= 3;
+    const auto byte =
+        may_be_encoded ? parse_integer<unsigned char>(text.substr(1, 2), 16) : std::nullopt;
+    decoded += byte ? static_cast<char>(*byte) : text[0];
+    text.remove_prefix(byte ? 3 : 1);
   }
   return decoded;
 }

@@ -135,11 +135,6 @@ GrpcRoutes::Version& GrpcRoutes::version_of(const Fields& head) {
   return found != versions_.end() ? *found : versions_.emplace_back(Version{std::string(name)});
 }
 
-std::shared_ptr<Exchange> GrpcRoutes::open(const std::shared_ptr<Calls>& calls,
-                                           const Fields& head) {
-  return open(calls, head, head.find(":path"));
-}
-
 std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, const Fields& head,
                                            std::string_view path) {
   if (head.is_too_long()) {

@@ -10,7 +10,6 @@
 #include "conclave/base/metrics.h"
 #include "conclave/front/calls/calls.h"
 #include "conclave/front/grpc/grpc_call.h"
-#include "conclave/front/http/exchange.h"
 #include "conclave/front/http/fields.h"
 #include "conclave/front/pages/method_counts.h"
 
@@ -22,9 +21,7 @@ class GrpcRoutes {
  public:
   GrpcRoutes();
 
-  // Never null.
-  std::shared_ptr<Exchange> open(const std::shared_ptr<Calls>& calls, const Fields& head);
-  // The same for a JSON request: `path` is that of the gRPC method, not that of the request.
+  // Never null. `path` is that of the gRPC method, also for a request in JSON.
   std::shared_ptr<GrpcCall> open(const std::shared_ptr<Calls>& calls, const Fields& head,
                                  std::string_view path);
 

@@ -10,6 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include <boost/intrusive/list_hook.hpp>
+
 #include "conclave/front/http/outgoing_body.h"
 
 namespace conclave::front {
@@ -97,6 +99,13 @@ class Exchange {
     std::string value;
   };
 
+  // Ends the exchange for its carrier, and drops what was not sent.
+  void detach() {
+    carrier_ = nullptr;
+    body_ = {};
+    on_close();
+  }
+
   Carrier* carrier_ = nullptr;  // null before on_begin() and from on_close() on
   bool is_finished_ = false;    // nothing will be added to body and trailers
   OutgoingBody body_;           // what the carrier has not taken yet
@@ -109,8 +118,7 @@ class Exchange {
   std::optional<std::uint64_t> missing_bytes_;  // of the request's body, if its length is known
   bool is_complete_ = false;                    // the client has sent everything
   bool is_idle_ = false;                        // nothing to send at the moment
-  Exchange* previous_ = nullptr;
-  Exchange* next_ = nullptr;
+  boost::intrusive::list_member_hook<> stream_hook_;
 };
 
 }  // namespace conclave::front

@@ -1,8 +1,9 @@
 #include "conclave/front/http/head_rules.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
+
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::front {
 namespace {
@@ -69,10 +70,8 @@ bool HeadRules::allows(std::string_view name, std::string_view value) {
       return name != "connection" && name != "keep-alive";
     case 14: {
       if (name != "content-length") return true;
-      std::uint64_t length = 0;
-      const auto read = std::from_chars(value.data(), value.data() + value.size(), length);
-      const bool is_number = read.ec == std::errc() && read.ptr == value.data() + value.size();
-      if (!is_number || content_length_.value_or(length) != length) return false;
+      const auto length = parse_integer<std::uint64_t>(value);
+      if (!length || content_length_.value_or(*length) != *length) return false;
       content_length_ = length;
       return true;
     }

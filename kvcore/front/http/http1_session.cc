@@ -9,6 +9,9 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/status.hpp>
 
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
+
 namespace conclave::front {
 namespace {
 
@@ -19,14 +22,6 @@ constexpr int kVersion11 = 11;
 
 std::string_view view(boost::beast::string_view text) {
   return {text.data(), text.size()};
-}
-
-std::string lower(std::string_view text) {
-  std::string result(text);
-  for (char& byte : result) {
-    if (byte >= 'A' && byte <= 'Z') byte = static_cast<char>(byte - 'A' + 'a');
-  }
-  return result;
 }
 
 std::string status_line(int status) {
@@ -82,10 +77,10 @@ class Http1Session::Parser final : public http::basic_parser<true> {
       // Beast ignores transfer codings that it does not know, and then assumes that there is no
       // body. The body would be parsed as the next request.
       const bool is_coded = field == http::field::transfer_encoding;
-      if (is_coded && (version_ != kVersion11 || lower(view(value)) != "chunked")) {
+      if (is_coded && (version_ != kVersion11 || lower_cased(view(value)) != "chunked")) {
         error = http::error::bad_transfer_encoding;
       }
-      head_.add(lower(view(name)), view(value));
+      head_.add(lower_cased(view(name)), view(value));
     }
   }
   void on_header_impl(ErrorCode& error) override {
@@ -174,7 +169,8 @@ bool Http1Session::take_request() {
 }
 
 void Http1Session::begin_request() {
-  if (parser_->version() == kVersion11 && lower(parser_->head().find("expect")) == "100-continue") {
+  if (parser_->version() == kVersion11 &&
+      lower_cased(parser_->head().find("expect")) == "100-continue") {
     due_ += status_line(100) + "\r\n";
   }
   exchange_ = host_.open(parser_->head());
@@ -186,10 +182,8 @@ void Http1Session::begin_request() {
 void Http1Session::close_exchange() {
   const std::shared_ptr<Exchange> last = std::move(exchange_);
   if (last == nullptr) return;
-  last->carrier_ = nullptr;
-  last->body_ = {};
   unconsumed_bytes_ = 0;
-  last->on_close();
+  last->detach();
 }
 
 void Http1Session::on_consumed(Exchange&, std::size_t bytes) {
@@ -200,9 +194,7 @@ void Http1Session::on_consumed(Exchange&, std::size_t bytes) {
 void Http1Session::on_answer(Exchange& exchange, std::span<const HeaderField> fields, bool) {
   for (const HeaderField& field : fields) {
     if (field.name == ":status") {
-      int status = 0;
-      std::from_chars(field.value.data(), field.value.data() + field.value.size(), status);
-      head_ = status_line(status);
+      head_ = status_line(leading_integer<int>(field.value));
     } else {
       head_.append(field.name).append(": ").append(field.value).append("\r\n");
     }

@@ -95,12 +95,12 @@ struct Http2Session::Callbacks {
   static std::string_view count_visits(Http2Session& session, const nghttp2_frame& frame) {
     const bool is_dependent = names_dependency(frame);
     if (!is_dependent && frame.hd.type != NGHTTP2_SETTINGS) return {};
-    if (is_dependent && session.streams_ > kDependentStreamsMax) {
+    if (is_dependent && session.streams_.size() > kDependentStreamsMax) {
       return "priorities among more than 1000 streams";
     }
     // The first such frame of a read passes, however many streams there are.
     const bool is_too_much = session.visits_ > kVisitsPerReadMax;
-    session.visits_ += session.streams_;
+    session.visits_ += session.streams_.size();
     return is_too_much ? "too many settings or priorities at once for so many streams" : "";
   }
 
@@ -244,7 +244,7 @@ Http2Session::Http2Session(const Limits& limits, Host& host)
 }
 
 Http2Session::~Http2Session() {
-  while (first_ != nullptr) remove(*first_);
+  while (!streams_.empty()) remove(streams_.front());
   nghttp2_session_del(session_);
 }
 
@@ -276,9 +276,9 @@ bool Http2Session::is_over() const {
 
 void Http2Session::recount() {
   if (std::exchange(holdings_.unsent_bytes, 0) == 0) return;
-  for (Exchange* exchange = first_; exchange != nullptr; exchange = exchange->next_) {
-    exchange->recount();
-    holdings_.unsent_bytes += exchange->body_.held_bytes();
+  for (Exchange& exchange : streams_) {
+    exchange.recount();
+    holdings_.unsent_bytes += exchange.body_.held_bytes();
   }
 }
 
@@ -305,9 +305,9 @@ void Http2Session::go_away() {
 }
 
 void Http2Session::stop_answered() {
-  for (const Exchange* exchange = first_; exchange != nullptr; exchange = exchange->next_) {
-    if (nghttp2_session_get_stream_local_close(session_, exchange->stream_) == 1) {
-      nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, exchange->stream_, NGHTTP2_NO_ERROR);
+  for (const Exchange& exchange : streams_) {
+    if (nghttp2_session_get_stream_local_close(session_, exchange.stream_) == 1) {
+      nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, exchange.stream_, NGHTTP2_NO_ERROR);
     }
   }
 }
@@ -333,24 +333,17 @@ void Http2Session::open_stream(std::int32_t id) {
   exchange->stream_bytes_ = bytes_of_stream(head_);
   holdings_.retained_bytes += exchange->stream_bytes_;
   exchange->missing_bytes_ = rules_.content_length();
-  exchange->next_ = first_;
-  if (first_ != nullptr) first_->previous_ = exchange;
-  first_ = exchange;
-  ++streams_;
+  streams_.push_front(*exchange);
   nghttp2_session_set_stream_user_data(session_, id, exchange);
   exchange->on_begin();
 }
 
 void Http2Session::remove(Exchange& exchange) {
-  (exchange.previous_ != nullptr ? exchange.previous_->next_ : first_) = exchange.next_;
-  if (exchange.next_ != nullptr) exchange.next_->previous_ = exchange.previous_;
-  --streams_;
+  streams_.erase(streams_.iterator_to(exchange));
   const std::shared_ptr<Exchange> last = std::move(exchange.self_);
-  exchange.carrier_ = nullptr;
   holdings_.retained_bytes -= exchange.stream_bytes_;
   holdings_.unsent_bytes -= exchange.body_.held_bytes();
-  exchange.body_ = {};
-  exchange.on_close();
+  exchange.detach();
 }
 
 void Http2Session::on_answer(Exchange& exchange, std::span<const HeaderField> fields,

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include <boost/intrusive/list.hpp>
+
 #include "conclave/front/http/head_rules.h"
 #include "conclave/front/http/http2_memory.h"
 #include "conclave/front/http/session.h"
@@ -47,6 +49,8 @@ class Http2Session final : public Session, private Exchange::Carrier {
 
  private:
   struct Callbacks;
+  using StreamHook = boost::intrusive::member_hook<Exchange, boost::intrusive::list_member_hook<>,
+                                                   &Exchange::stream_hook_>;
 
   void on_consumed(Exchange& exchange, std::size_t bytes) override;
   void on_answer(Exchange& exchange, std::span<const HeaderField> fields, bool has_body) override;
@@ -61,8 +65,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   nghttp2_session* session_ = nullptr;
   Fields head_;
   HeadRules rules_;
-  Exchange* first_ = nullptr;
-  std::size_t streams_ = 0;
+  boost::intrusive::list<Exchange, StreamHook> streams_;
   std::size_t visits_ = 0;  // of streams by nghttp2, during receive()
   Holdings holdings_;
   std::uint64_t answers_ = 0;

@@ -61,11 +61,6 @@ class OutgoingBody {
     return bytes;
   }
 
-  void clear() {
-    pieces_.clear();
-    first_ = taken_ = size_ = held_bytes_ = 0;
-  }
-
  private:
   struct Piece {
     std::string own;

@@ -39,7 +39,7 @@ std::shared_ptr<Exchange> Router::open(const PortTraits& port, const std::shared
     if (!calls->certificate_name.empty() && !head.find("origin").empty()) {
       calls->certificate_name.clear();
     }
-    if (head.find(":method") == "POST") return grpc_.open(calls, head);
+    if (head.find(":method") == "POST") return grpc_.open(calls, head, head.find(":path"));
     return std::make_shared<FixedAnswer>(head, "", kGrpcIsPosted);
   }
   return web_.open(calls, head, /*has_api=*/port.offer != Offer::pages);

@@ -289,9 +289,7 @@ void JsonCall::close_call() {
     long_text_.set(0);
   }
   untranslated_.set(0);
-  call->carrier_ = nullptr;
-  call->body_ = {};
-  call->on_close();
+  call->detach();
 }
 
 }  // namespace conclave::front

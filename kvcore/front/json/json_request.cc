@@ -1,7 +1,6 @@
 #include "conclave/front/json/json_request.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <deque>
 #include <initializer_list>
@@ -13,6 +12,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/front/json/lenient_json.h"
 
 namespace conclave::front {
@@ -26,14 +26,6 @@ struct WholeNumber {
   std::uint64_t magnitude = 0;
 };
 
-template <class Integer>
-std::optional<Integer> integer_in(std::string_view text) {
-  Integer value = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (read.ec != std::errc() || read.ptr != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 // Reads a number of JSON that is whole, such as 15, 15.0 or 1.5e1. A double would round it.
 std::optional<WholeNumber> whole_number_in(std::string_view text) {
   const bool is_negative = text.starts_with('-');
@@ -41,7 +33,7 @@ std::optional<WholeNumber> whole_number_in(std::string_view text) {
   std::optional<std::int16_t> exponent = 0;
   if (const std::size_t mark = text.find_first_of("eE"); mark != std::string_view::npos) {
     const bool has_plus = text.substr(mark + 1).starts_with('+');
-    exponent = integer_in<std::int16_t>(text.substr(mark + (has_plus ? 2 : 1)));
+    exponent = parse_integer<std::int16_t>(text.substr(mark + (has_plus ? 2 : 1)));
     text = text.substr(0, mark);
   }
   const std::size_t point = std::min(text.find('.'), text.size());
@@ -54,7 +46,7 @@ std::optional<WholeNumber> whole_number_in(std::string_view text) {
                                static_cast<std::int64_t>(digits.size()) + 20));
   if (digits.find_first_not_of('0', whole) != std::string::npos) return std::nullopt;
   digits.resize(whole, '0');
-  const auto magnitude = integer_in<std::uint64_t>("0" + digits);
+  const auto magnitude = parse_integer<std::uint64_t>("0" + digits);
   if (!magnitude) return std::nullopt;
   return WholeNumber{is_negative, *magnitude};
 }
@@ -268,7 +260,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     if (full_name == "ASC" || full_name == "DESC") full_name += "END";
     const auto* value = levels_.back().field->enum_type()->FindValueByName(full_name);
     if (value == nullptr) {
-      const auto number = integer_in<std::uint32_t>(name);
+      const auto number = parse_integer<std::uint32_t>(name);
       return number ? add_number(WholeNumber{false, *number}) : wrong_value();
     }
     // etcd reads every unknown name as the first value, so it gets "none" right, too.

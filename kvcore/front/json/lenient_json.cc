@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "conclave/base/text/numbers.h"
+
 namespace conclave::front {
 namespace {
 
@@ -23,10 +25,8 @@ char next_mark(std::string_view text) {
 }
 
 void append_escaped(char character, std::string& json) {
-  constexpr std::string_view kHexDigits = "0123456789abcdef";
-  const auto byte = static_cast<unsigned char>(character);
-  if (byte < ' ') {
-    json += {'\\', 'u', '0', '0', kHexDigits[byte >> 4], kHexDigits[byte & 15]};
+  if (static_cast<unsigned char>(character) < ' ') {
+    json += "\\u00" + hex_encoded({&character, 1});
   } else {
     if (character == '"') json += '\\';
     json += character;
