@@ -7,6 +7,7 @@
 
 #include "conclave/api/calls.h"
 #include "conclave/api/stall.h"
+#include "conclave/base/text/split.h"
 #include "conclave/front/calls/question.h"
 #include "conclave/front/json/json_message.h"
 
@@ -47,9 +48,7 @@ std::string_view name_of(Check check) {
 
 bool has_parameter(std::string_view query, std::string_view parameter) {
   while (!query.empty()) {
-    const std::string_view next = query.substr(0, query.find('&'));
-    if (next == parameter) return true;
-    query.remove_prefix(std::min(query.size(), next.size() + 1));
+    if (take_until(query, '&') == parameter) return true;
   }
   return false;
 }
@@ -82,48 +81,44 @@ Asked asked_by(std::string_view path) {
 
 }  // namespace
 
-void Checkup::run(std::shared_ptr<Calls> calls, std::vector<Check> checks, Done done) {
-  const std::shared_ptr<Checkup> checkup(
-      new Checkup(std::move(calls), std::move(checks), std::move(done)));
-  ask<api::StatusCall>(
-      checkup->calls_, {},
-      [checkup](std::optional<api::Refusal> refusal, const etcdserverpb::StatusResponse& status) {
-        checkup->status_ = status;
-        // A member that refuses Status is about to end or has failed, and also refuses all reads.
-        if (refusal) checkup->status_.add_errors(std::string(api::text_of(*refusal).text));
-        checkup->next();
-      });
+void HealthPage::on_end() {
+  const auto answered = [self = shared_from_this()](std::optional<api::Refusal> refusal,
+                                                    const etcdserverpb::StatusResponse& status) {
+    self->status_ = status;
+    // A member that refuses Status is about to end or has failed, and also refuses all reads.
+    if (refusal) self->status_.add_errors(std::string(api::text_of(*refusal).text));
+    self->check_next();
+  };
+  ask<api::StatusCall>(calls_, {}, answered);
 }
 
-void Checkup::next() {
-  while (findings_.size() < checks_.size()) {
-    const Check check = checks_[findings_.size()];
+void HealthPage::check_next() {
+  while (failures_.size() < checks_.size()) {
+    const Check check = checks_[failures_.size()];
     if (check == Check::serializable_read) return read(true);
     if (check == Check::linearizable_read && api::stall_in(status_).empty()) return read(false);
-    findings_.push_back({check, failure_of(check)});
+    failures_.push_back(failure_of(check));
   }
-  done_(findings_);
+  path_ == "/health" ? answer_health() : answer_probe();
 }
 
-void Checkup::read(bool is_serializable) {
+void HealthPage::read(bool is_serializable) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
   request.set_keys_only(true);
   request.set_limit(1);
   request.set_serializable(is_serializable);
-  ask<api::RangeCall>(calls_, std::move(request),
-                      [self = shared_from_this()](std::optional<api::Refusal> refusal,
-                                                  const etcdserverpb::RangeResponse&) {
-                        const Check check = self->checks_[self->findings_.size()];
-                        const std::string failure =
-                            refusal ? "RANGE ERROR:" + std::string(api::text_of(*refusal).text)
-                                    : "";
-                        self->findings_.push_back({check, failure});
-                        self->next();
-                      });
+  ask<api::RangeCall>(
+      calls_, std::move(request),
+      [self = shared_from_this()](std::optional<api::Refusal> refusal,
+                                  const etcdserverpb::RangeResponse&) {
+        self->failures_.push_back(
+            refusal ? "RANGE ERROR:" + std::string(api::text_of(*refusal).text) : "");
+        self->check_next();
+      });
 }
 
-std::string Checkup::failure_of(Check check) const {
+std::string HealthPage::failure_of(Check check) const {
   const auto has_alarm = [this](std::string_view name) {
     return std::any_of(
         status_.errors().begin(), status_.errors().end(),
@@ -149,17 +144,11 @@ bool HealthPage::has(std::string_view path) {
   return path == "/health" || asked_by(path).probe != nullptr;
 }
 
-void HealthPage::on_end() {
-  const auto self = shared_from_this();
-  if (path_ == "/health") {
-    return Checkup::run(calls_, health_checks(),
-                        [self](const auto& findings) { self->answer_health(findings); });
-  }
+std::vector<Check> HealthPage::probe_checks() const {
   const Asked asked = asked_by(path_);
   std::vector<Check> checks = asked.check ? std::vector{*asked.check} : asked.probe->checks;
   std::erase_if(checks, [this](Check check) { return is_excluded(query_, name_of(check)); });
-  Checkup::run(calls_, std::move(checks),
-               [self](const auto& findings) { self->answer_probe(findings); });
+  return checks;
 }
 
 std::vector<Check> HealthPage::health_checks() const {
@@ -173,24 +162,24 @@ std::vector<Check> HealthPage::health_checks() const {
   return checks;
 }
 
-void HealthPage::answer_health(const std::vector<Checkup::Finding>& findings) {
-  const auto failed = std::ranges::find_if(
-      findings, [](const Checkup::Finding& finding) { return !finding.failure.empty(); });
-  const bool is_fine = failed == findings.end();
+void HealthPage::answer_health() {
+  const auto failed =
+      std::ranges::find_if(failures_, [](const std::string& failure) { return !failure.empty(); });
+  const bool is_fine = failed == failures_.end();
   ++(is_fine ? calls_->counts.found_healthy : calls_->counts.found_unhealthy);
   answer(is_fine ? "200" : "503", kPlainText,
          std::string(R"({"health":")") + (is_fine ? "true" : "false") + R"(","reason":)" +
-             quoted_json(is_fine ? "" : failed->failure) + "}");
+             quoted_json(is_fine ? "" : *failed) + "}");
 }
 
-void HealthPage::answer_probe(const std::vector<Checkup::Finding>& findings) {
+void HealthPage::answer_probe() {
   std::string lines;
   bool is_fine = true;
-  for (const Checkup::Finding& finding : findings) {
-    const std::string name(name_of(finding.check));
-    is_fine = is_fine && finding.failure.empty();
-    lines += finding.failure.empty() ? "[+]" + name + " ok\n"
-                                     : "[-]" + name + " failed: " + finding.failure + "\n";
+  for (std::size_t i = 0; i < checks_.size(); ++i) {
+    const std::string name(name_of(checks_[i]));
+    const std::string& failure = failures_[i];
+    is_fine = is_fine && failure.empty();
+    lines += failure.empty() ? "[+]" + name + " ok\n" : "[-]" + name + " failed: " + failure + "\n";
   }
   if (is_fine && !is_verbose(query_)) lines.clear();
   answer(is_fine ? "200" : "503", kPlainText, lines + (is_fine ? "ok\n" : "failed\n"));

@@ -21,35 +21,8 @@ enum class Check {
   linearizable_read
 };
 
-// Runs checks on this member, one after another, and reports which ones fail. Use it on the loop's
-// thread only.
-class Checkup : public std::enable_shared_from_this<Checkup> {
- public:
-  struct Finding {
-    Check check;
-    std::string failure;  // empty: the check has passed
-  };
-  using Done = std::function<void(const std::vector<Finding>&)>;
-
-  static void run(std::shared_ptr<Calls> calls, std::vector<Check> checks, Done done);
-
- private:
-  Checkup(std::shared_ptr<Calls> calls, std::vector<Check> checks, Done done)
-      : calls_(std::move(calls)), checks_(std::move(checks)), done_(std::move(done)) {}
-
-  void next();
-  void add(std::string failure);
-  void read(bool is_serializable);
-  std::string failure_of(Check check) const;
-
-  const std::shared_ptr<Calls> calls_;
-  const std::vector<Check> checks_;
-  const Done done_;
-  etcdserverpb::StatusResponse status_;
-  std::vector<Finding> findings_;
-};
-
-// The pages /health, /livez and /readyz, with etcd's parameters and texts.
+// The pages /health, /livez and /readyz, with etcd's parameters and texts. A page runs its checks
+// on this member, one after another, on the loop's thread.
 class HealthPage final : public WebAnswer, public std::enable_shared_from_this<HealthPage> {
  public:
   // Whether the path is that of one of these pages.
@@ -62,12 +35,19 @@ class HealthPage final : public WebAnswer, public std::enable_shared_from_this<H
  private:
   void on_end() override;
   std::vector<Check> health_checks() const;
-  void answer_health(const std::vector<Checkup::Finding>& findings);
-  void answer_probe(const std::vector<Checkup::Finding>& findings);
+  std::vector<Check> probe_checks() const;
+  void check_next();
+  void read(bool is_serializable);
+  std::string failure_of(Check check) const;
+  void answer_health();
+  void answer_probe();
 
   const std::shared_ptr<Calls> calls_;
   const std::string path_;
   const std::string query_;
+  const std::vector<Check> checks_ = path_ == "/health" ? health_checks() : probe_checks();
+  std::vector<std::string> failures_;  // of the checks so far; empty for one that has passed
+  etcdserverpb::StatusResponse status_;
 };
 
 }  // namespace conclave::front
