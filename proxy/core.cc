@@ -8,6 +8,7 @@
 
 #include "conclave/api/stall.h"
 #include "conclave/client/convert.h"
+#include "conclave/client/core/refusals.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/grpc/packed_ranges.h"
@@ -438,8 +439,7 @@ void Core::renew(const api::LeaseKeepAliveCall& call, Done done) {
     if (!is_pending(id)) return;
     response->set_id(lease);
     if (!renewal && renewal.error().code != Errc::not_found) {
-      const Fate fate = client::judge_text(renewal.error().message).fate;
-      if (fate == Fate::token_rejected) caches_.logins.forget(token);
+      if (client::is_token_rejected(renewal.error())) caches_.logins.forget(token);
       return finish(id, refusal_with(renewal.error().message));
     }
     etcdserverpb::ResponseHeader& header = *response->mutable_header();

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <utility>
+
+#include "conclave/client/core/refusals.h"
 
 namespace conclave::proxy {
 namespace {
@@ -66,8 +69,9 @@ void PagedLists::answered(Id id, const api::Outcome& outcome) {
   if (list.stage == Stage::whole) return end(id, outcome);
   if (!outcome.is_refused()) return take_page(id, list, *page);
   // A member that lags may not have the revision of the first page yet.
-  const bool lacks_revision = outcome.text() == api::text_of(api::Refusal::compacted).text ||
-                              outcome.text() == api::text_of(api::Refusal::future_revision).text;
+  const std::optional<api::Refusal> refusal = client::refusal_with_text(outcome.text());
+  const bool lacks_revision =
+      refusal == api::Refusal::compacted || refusal == api::Refusal::future_revision;
   if (list.stage == Stage::pages && lacks_revision) return read_whole(id, list);
   end(id, outcome);
 }

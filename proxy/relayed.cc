@@ -1,6 +1,7 @@
 #include "conclave/proxy/relayed.h"
 
 #include "conclave/base/text/utf8.h"
+#include "conclave/client/core/refusals.h"
 #include "conclave/client/core/verdict.h"
 
 namespace conclave::proxy {
@@ -20,14 +21,6 @@ api::StatusCode code_of(const CallStatus& status) {
   return is_known ? static_cast<api::StatusCode>(status.code) : api::StatusCode::unknown;
 }
 
-std::optional<Refusal> refusal_of(std::string_view text) {
-  for (int number = 0; number <= static_cast<int>(api::kLastRefusal); ++number) {
-    const auto refusal = static_cast<Refusal>(number);
-    if (api::text_of(refusal).text == text) return refusal;
-  }
-  return std::nullopt;
-}
-
 Outcome unknown_outcome(const std::string& text) {
   const bool is_stores = text.starts_with("etcdserver: ");
   return Outcome::said(api::StatusCode::unavailable,
@@ -38,7 +31,7 @@ Outcome unknown_outcome(const std::string& text) {
 
 Outcome relayed(const Error& error, const CallStatus& last) {
   const api::StatusCode code = code_of(last);
-  std::optional<Refusal> refusal = refusal_of(last.message);
+  std::optional<Refusal> refusal = client::refusal_with_text(last.message);
   if (refusal && api::text_of(*refusal).code != code) refusal.reset();
   // The lock and election services refuse with UNKNOWN. With any other text, this code does not
   // prove that nothing was done.
@@ -54,7 +47,7 @@ Outcome relayed(const Error& error, const CallStatus& last) {
 }
 
 Outcome refusal_with(std::string_view text) {
-  const std::optional<Refusal> refusal = refusal_of(text);
+  const std::optional<Refusal> refusal = client::refusal_with_text(text);
   return refusal ? Outcome(*refusal) : unknown_outcome(std::string(text));
 }
 

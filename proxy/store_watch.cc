@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/client/core/refusals.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/proxy/relayed.h"
 
@@ -124,10 +125,10 @@ std::optional<api::Refusal> StoreWatch::refusal() const {
 }
 
 void StoreWatch::closed(const CallStatus& status) {
-  for (const api::Refusal refusal : {api::Refusal::unhealthy, api::Refusal::no_leader}) {
-    if (status.message != api::text_of(refusal).text) continue;
+  const std::optional<api::Refusal> refusal = client::refusal_with_text(status.message);
+  if (refusal && (*refusal == api::Refusal::unhealthy || *refusal == api::Refusal::no_leader)) {
     if (refusals_++ == 0) first_refused_at_ = upstream_.executor.now();
-    last_refusal_ = refusal;
+    last_refusal_ = *refusal;
   }
   const Verdict verdict = client::judge(status);
   const bool refused = verdict.fate == Fate::refused && verdict.code != Errc::unavailable;
