@@ -1,9 +1,8 @@
 #include "conclave/proxy/core.h"
 
 #include <algorithm>
-#include <concepts>
-#include <type_traits>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "conclave/api/stall.h"
@@ -34,70 +33,83 @@ constexpr Duration kSnapshotIdleTimeout = 60s;
 // second after which a silent member loses its streams.
 constexpr Duration kTrialTimeout = 800ms;
 
-template <class Type, class... Types>
-concept AnyOf = (std::same_as<Type, Types> || ...);
-
-// Calls that write no log entry, but must not be repeated at other members if one does not answer.
-template <class ApiCall>
-constexpr bool kIsSentOnce =
-    AnyOf<ApiCall, api::DefragmentCall, api::MoveLeaderCall, api::AuthenticateCall>;
+template <class... ApiCalls>
+bool is_any_of(const api::AnyCall& call) {
+  return (std::holds_alternative<ApiCalls>(call) || ...);
+}
 
 // The front's health checks ask the store without a user. A store that refuses them for that reason
 // is healthy.
-template <class Response>
-bool answers_health(const Error& error, Response& response) {
+bool answers_health(const Error& error, const api::AnyCall& call) {
   if (error.code != Errc::permission_denied) return false;
-  if constexpr (std::same_as<Response, etcdserverpb::StatusResponse>) {
-    response.set_leader(UINT64_MAX);  // any leader: the store names it only to users
+  if (const auto* status = std::get_if<api::StatusCall>(&call)) {
+    status->response->set_leader(UINT64_MAX);  // any leader: the store names it only to users
   }
   return true;
 }
 
 // One stalled member of several does not make the proxy unhealthy. The health check's read shows
 // whether another member serves.
-template <class Response>
-void drop_stall(Response& response) {
-  if constexpr (std::same_as<Response, etcdserverpb::StatusResponse>) {
-    for (std::string& error : *response.mutable_errors()) {
-      if (error.starts_with(api::kStallPrefix)) error.clear();
-    }
+void drop_stall(const api::AnyCall& call) {
+  const auto* status = std::get_if<api::StatusCall>(&call);
+  if (status == nullptr) return;
+  for (std::string& error : *status->response->mutable_errors()) {
+    if (error.starts_with(api::kStallPrefix)) error.clear();
   }
 }
 
 // Whether a response proves that the store has gone back from the revision that the proxy had seen
 // before the request. Other calls prove nothing, since a lagging member may answer them.
-template <class ApiCall>
-bool shows_restore(const ApiCall& call, std::int64_t seen_before) {
-  const std::int64_t revision = call.response->header().revision();
+bool shows_restore(const api::AnyCall& call, bool writes, std::int64_t revision,
+                   std::int64_t seen_before) {
   if (revision == 0) return false;
-  if constexpr (std::same_as<ApiCall, api::PutCall>) {
-    return revision <= seen_before;  // a put makes a new revision
-  } else if constexpr (std::same_as<ApiCall, api::RangeCall>) {
-    return !call.request->serializable() && revision < seen_before;
-  } else {
-    return call.writes(*call.request) && revision < seen_before;
-  }
+  if (is_any_of<api::PutCall>(call)) return revision <= seen_before;  // a put makes a new revision
+  const auto* range = std::get_if<api::RangeCall>(&call);
+  return (range != nullptr ? !range->request->serializable() : writes) && revision < seen_before;
 }
 
 // Evicts cached responses that are older than the response the client is about to get.
-template <class Request>
-void invalidate_reads(const Request& request, std::int64_t revision, ReadCache& reads) {
-  using namespace etcdserverpb;  // NOLINT: a list of this package's requests
-  if constexpr (AnyOf<Request, RangeRequest, DeleteRangeRequest>) {
-    reads.note(request.key(), request.range_end(), revision);
-  } else if constexpr (std::same_as<Request, PutRequest>) {
-    reads.note(request.key(), {}, revision);
-  } else if constexpr (std::same_as<Request, TxnRequest>) {
-    reads.note(request, revision);
-  } else if constexpr (AnyOf<Request, LeaseRevokeRequest, CompactionRequest,
-                             v3lockpb::UnlockRequest, v3electionpb::ProclaimRequest,
-                             v3electionpb::ResignRequest>) {
+void invalidate_reads(const api::AnyCall& call, std::int64_t revision, ReadCache& reads) {
+  if (const auto* range = std::get_if<api::RangeCall>(&call)) {
+    reads.note(range->request->key(), range->request->range_end(), revision);
+  } else if (const auto* erase = std::get_if<api::DeleteRangeCall>(&call)) {
+    reads.note(erase->request->key(), erase->request->range_end(), revision);
+  } else if (const auto* put = std::get_if<api::PutCall>(&call)) {
+    reads.note(put->request->key(), {}, revision);
+  } else if (const auto* txn = std::get_if<api::TxnCall>(&call)) {
+    reads.note(*txn->request, revision);
+  } else if (is_any_of<api::LeaseRevokeCall, api::CompactCall, api::UnlockCall, api::ProclaimCall,
+                       api::ResignCall>(call)) {
     // These calls delete keys that the request does not name, and a compaction removes revisions.
     reads.clear();
   }
 }
 
 }  // namespace
+
+// What every call has, so that one function can pass on all of them.
+struct Core::Unary {
+  template <class ApiCall>
+  explicit Unary(const ApiCall& call)
+      : typed(call),
+        request(call.request),
+        response(call.response),
+        credentials(call.credentials),
+        writes(call.writes(*call.request)),
+        header_of([](const google::protobuf::Message& message) {
+          return &static_cast<const typename ApiCall::Response&>(message).header();
+        }) {
+    if constexpr (requires { ApiCall::kPath; }) method = ApiCall::kPath;
+  }
+
+  api::AnyCall typed;
+  const char* method = "";
+  const google::protobuf::Message* request;
+  google::protobuf::Message* response;
+  const api::Credentials* credentials;
+  bool writes;
+  const etcdserverpb::ResponseHeader* (*header_of)(const google::protobuf::Message& response);
+};
 
 Result<std::unique_ptr<Core>> Core::open(Executor& executor, ChannelFactory& factory,
                                          const CoreOptions& options,
@@ -215,44 +227,38 @@ void Core::submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done don
 }
 
 void Core::submit(const api::AnyCall& call, Done done) {
-  std::visit(
-      [&](const auto& each) {
-        using ApiCall = std::remove_cvref_t<decltype(each)>;
-        if constexpr (std::same_as<ApiCall, api::RangeCall>) {
-          const bool is_own = each.credentials != nullptr && each.credentials->is_member;
-          if (each.request->serializable() && caches_.reads.is_used() && !is_own) {
-            return read(each, std::move(done));
-          }
-        }
-        // Without waiting: a client that gives up first would never learn that nothing was done,
-        // and a probe makes several calls in turn.
-        if (!store_.is_reachable()) return done(Refusal::no_leader);
-        if constexpr (std::same_as<ApiCall, api::AuthenticateCall>) {
-          log_in(each, std::move(done));
-        } else if constexpr (AnyOf<ApiCall, api::LockCall, api::CampaignCall>) {
-          wait(each, std::move(done));
-        } else if constexpr (requires { ApiCall::kPath; }) {
-          pass_on(each, std::move(done));
-        } else if constexpr (std::same_as<ApiCall, api::LeaseKeepAliveCall>) {
-          renew(each, std::move(done));
-        } else {
-          open_snapshot(each, std::move(done));
-        }
-      },
-      call);
+  if (const auto* range = std::get_if<api::RangeCall>(&call)) {
+    const bool is_own = range->credentials != nullptr && range->credentials->is_member;
+    if (range->request->serializable() && caches_.reads.is_used() && !is_own) {
+      return read(*range, std::move(done));
+    }
+  }
+  // Without waiting: a client that gives up first would never learn that nothing was done,
+  // and a probe makes several calls in turn.
+  if (!store_.is_reachable()) return done(Refusal::no_leader);
+  if (const auto* login = std::get_if<api::AuthenticateCall>(&call)) {
+    return log_in(*login, std::move(done));
+  }
+  if (const auto* renewal = std::get_if<api::LeaseKeepAliveCall>(&call)) {
+    return renew(*renewal, std::move(done));
+  }
+  if (const auto* snapshot = std::get_if<api::SnapshotRightCall>(&call)) {
+    return open_snapshot(*snapshot, std::move(done));
+  }
+  const Unary unary = std::visit([](const auto& each) { return Unary(each); }, call);
+  if (is_any_of<api::LockCall, api::CampaignCall>(call)) return wait(unary, std::move(done));
+  pass_on(unary, std::move(done));
 }
 
-template <class ApiCall>
-client::Caller::CallId Core::send(const ApiCall& call, TokenClient& token_client,
-                                  Answered answered) {
+client::Caller::CallId Core::send(const char* method, const google::protobuf::Message& request,
+                                  CallKind kind, TokenClient& token_client, Answered answered) {
   ++calls_;
-  const bool is_write = kIsSentOnce<ApiCall> || call.writes(*call.request);
   const Instant now = upstream_.executor.now();
   const auto last = std::make_shared<CallStatus>();
   return token_client.caller.call(
-      {.method = ApiCall::kPath,
-       .message = call.request->SerializeAsString(),
-       .kind = is_write ? CallKind::write : CallKind::read,
+      {.method = method,
+       .message = request.SerializeAsString(),
+       .kind = kind,
        .deadline = now + kAnswerTimeout,
        .send_until = now + kSendTimeout,
        .last_status = last},
@@ -265,21 +271,23 @@ client::Caller::CallId Core::send(const ApiCall& call, TokenClient& token_client
       });
 }
 
-template <class ApiCall>
-void Core::pass_on(const ApiCall& call, Done done) {
+void Core::pass_on(const Unary& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
   const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
   const CallId id = keep(call.response, token_client, std::move(done));
+  // These calls write no log entry, but must not be repeated at other members if one does not answer.
+  const bool is_sent_once = is_any_of<api::DefragmentCall, api::MoveLeaderCall>(call.typed);
+  const CallKind kind = call.writes || is_sent_once ? CallKind::write : CallKind::read;
   pending_.at(id).sent =
-      send(call, *token_client,
+      send(call.method, *call.request, kind, *token_client,
            [this, id, call, asks_for_health, seen_before = caches_.header().revision()](
                const Result<std::string>& reply, const CallStatus& last) {
              // The call may have changed keys, even if its client has left or the answer was lost.
              const bool is_kept = is_pending(id);
              if (!is_kept) return caches_.reads.clear();
              if (!reply) {
-               invalidate_reads(*call.request, INT64_MAX, caches_.reads);
-               const bool serves = asks_for_health && answers_health(reply.error(), *call.response);
+               invalidate_reads(call.typed, INT64_MAX, caches_.reads);
+               const bool serves = asks_for_health && answers_health(reply.error(), call.typed);
                return finish(id, serves ? Outcome() : relayed(reply.error(), last));
              }
              if (!front::decode_response(*reply, *call.response)) {
@@ -287,33 +295,33 @@ void Core::pass_on(const ApiCall& call, Done done) {
              }
              // After a change of users or roles, no client may use answers or tokens from before.
              const bool concerns_users =
-                 std::string_view(ApiCall::kPath).starts_with("/etcdserverpb.Auth/");
-             if (concerns_users && call.writes(*call.request)) {
+                 std::string_view(call.method).starts_with("/etcdserverpb.Auth/");
+             if (concerns_users && call.writes) {
                caches_.reads.clear();
                caches_.logins.clear();
              }
-             if (asks_for_health && upstream_.endpoints.size() > 1) drop_stall(*call.response);
-             const auto& header = call.response->header();
-             if (shows_restore(call, seen_before)) caches_.reset(header);
+             if (asks_for_health && upstream_.endpoints.size() > 1) drop_stall(call.typed);
+             const auto& header = *call.header_of(*call.response);
+             if (shows_restore(call.typed, call.writes, header.revision(), seen_before))
+               caches_.reset(header);
              caches_.note(header);
-             invalidate_reads(*call.request, header.revision(), caches_.reads);
+             invalidate_reads(call.typed, header.revision(), caches_.reads);
              finish(id, {});
            });
 }
 
-template <class ApiCall>
-void Core::wait(const ApiCall& call, Done done) {
+void Core::wait(const Unary& call, Done done) {
   ++calls_;
   const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
   const CallId id = keep(call.response, token_client, std::move(done));
   pending_.at(id).waiting = std::make_unique<WaitingCall>(
-      upstream_, token_client->token, ApiCall::kPath, call.request->SerializeAsString(),
-      [this, id, token = token_client->token, response = call.response](const Outcome& outcome,
-                                                                        const std::string& reply) {
+      upstream_, token_client->token, call.method, call.request->SerializeAsString(),
+      [this, id, token = token_client->token, response = call.response, header_of = call.header_of](
+          const Outcome& outcome, const std::string& reply) {
         judge_token(token, outcome);
         const bool is_readable = outcome.is_refused() || front::decode(reply, *response);
         if (!is_readable) return finish(id, relayed({Errc::unknown_outcome, ""}, {}));
-        if (!outcome.is_refused()) caches_.note(response->header());
+        if (!outcome.is_refused()) caches_.note(*header_of(*response));
         finish(id, outcome);
       });
 }
@@ -327,7 +335,7 @@ void Core::read(const api::RangeCall& call, Done done) {
     const bool is_readable = outcome.is_refused() || front::decode_response(bytes, *response);
     finish(id, is_readable ? outcome : relayed({Errc::unavailable, "a malformed reply"}, {}));
   };
-  const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
+  const std::string& token = token_client->token;
   const auto found = caches_.reads.find(token, *call.request, upstream_.executor.now(), waiter);
   if (found.response != nullptr) return waiter({}, *found.response);
   // Not left to submit(): the cache serves during an outage, too.
@@ -336,7 +344,7 @@ void Core::read(const api::RangeCall& call, Done done) {
     return finish(id, Refusal::no_leader);
   }
   if (found.waits) return;
-  send(call, *token_client,
+  send(api::RangeCall::kPath, *call.request, CallKind::read, *token_client,
        [this, waiter, read = found.read](const Result<std::string>& reply, const CallStatus& last) {
          const Outcome outcome = reply ? Outcome() : relayed(reply.error(), last);
          const std::string none;
@@ -364,8 +372,9 @@ void Core::log_in(const api::AuthenticateCall& call, Done done) {
 
 void Core::log_in_at_store(const std::string& key,
                            const etcdserverpb::AuthenticateRequest& request) {
+  // As a write, so that it is not repeated at other members if one does not answer.
   send(
-      api::AuthenticateCall{{&request}}, *token_clients_.get(nullptr),
+      api::AuthenticateCall::kPath, request, CallKind::write, *token_clients_.get(nullptr),
       [this, key](const Result<std::string>& reply, const CallStatus& last) {
         etcdserverpb::AuthenticateResponse response;
         if (!reply || !response.ParseFromString(*reply)) {
@@ -407,7 +416,7 @@ void Core::end_login(const std::string& key, const Outcome& outcome, const std::
 void Core::open_snapshot(const api::SnapshotRightCall& call, Done done) {
   const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
   const CallId id = keep(call.response, token_client, std::move(done));
-  const std::string token = call.credentials == nullptr ? "" : call.credentials->token;
+  const std::string& token = token_client->token;
   auto stream = std::make_unique<SnapshotStream>(
       upstream_, token, [this, id, token, alive = std::weak_ptr(alive_)](const Outcome& outcome) {
         if (alive.expired()) return;

@@ -66,6 +66,7 @@ class Core {
 
  private:
   using CallId = std::uint64_t;
+  struct Unary;
   struct Pending {
     Done done;
     const google::protobuf::Message* response;
@@ -86,12 +87,10 @@ class Core {
   void judge_token(const std::string& token, const api::Outcome& outcome);
 
   using Answered = std::function<void(const Result<std::string>& reply, const CallStatus& last)>;
-  template <class ApiCall>
-  client::Caller::CallId send(const ApiCall& call, TokenClient& token_client, Answered answered);
-  template <class ApiCall>
-  void pass_on(const ApiCall& call, Done done);
-  template <class ApiCall>
-  void wait(const ApiCall& call, Done done);
+  client::Caller::CallId send(const char* method, const google::protobuf::Message& request,
+                              CallKind kind, TokenClient& token_client, Answered answered);
+  void pass_on(const Unary& call, Done done);
+  void wait(const Unary& call, Done done);
   void read(const api::RangeCall& call, Done done);
   void log_in(const api::AuthenticateCall& call, Done done);
   void log_in_at_store(const std::string& key, const etcdserverpb::AuthenticateRequest& request);

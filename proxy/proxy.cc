@@ -1,5 +1,6 @@
 #include "conclave/proxy/proxy.h"
 
+#include <atomic>
 #include <optional>
 #include <random>
 #include <unordered_map>
@@ -9,6 +10,7 @@
 #include "conclave/client/blocking.h"
 #include "conclave/client/grpc/grpc_channel.h"
 #include "conclave/client/grpc/loop.h"
+#include "conclave/proxy/core.h"
 #include "conclave/tls/common_name.h"
 #include "conclave/tls/files.h"
 

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -11,7 +10,6 @@
 #include "conclave/base/result.h"
 #include "conclave/client/tls_options.h"
 #include "conclave/front/request_handler.h"
-#include "conclave/proxy/core.h"
 
 namespace conclave::proxy {
 
