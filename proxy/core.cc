@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/api/stall.h"
+#include "conclave/base/check.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/refusals.h"
 #include "conclave/client/core/verdict.h"
@@ -103,7 +104,7 @@ struct Core::Unary {
   }
 
   api::AnyCall typed;
-  const char* method = "";
+  const char* method = nullptr;
   const google::protobuf::Message* request;
   google::protobuf::Message* response;
   const api::Credentials* credentials;
@@ -206,7 +207,7 @@ void Core::refuse_waiting_calls() {
     if (call.sent != 0) {
       const std::shared_ptr<TokenClient> token_client = call.token_client;  // outlives the call
       token_client->caller.give_up(call.sent);
-    } else if (call.waiting == nullptr || !call.waiting->was_sent()) {
+    } else if (call.waiting == nullptr || call.waiting->stream() == nullptr) {
       finish(id, api::Refusal::no_leader);
       snapshots_.erase(id);
     }
@@ -246,6 +247,7 @@ void Core::submit(const api::AnyCall& call, Done done) {
     return open_snapshot(*snapshot, std::move(done));
   }
   const Unary unary = std::visit([](const auto& each) { return Unary(each); }, call);
+  CONCLAVE_CHECK(unary.method != nullptr, "a call that the proxy cannot pass on");
   if (is_any_of<api::LockCall, api::CampaignCall>(call)) return wait(unary, std::move(done));
   pass_on(unary, std::move(done));
 }
@@ -275,7 +277,8 @@ void Core::pass_on(const Unary& call, Done done) {
   const bool asks_for_health = call.credentials != nullptr && call.credentials->is_member;
   const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
   const CallId id = keep(call.response, token_client, std::move(done));
-  // These calls write no log entry, but must not be repeated at other members if one does not answer.
+  // These calls write no log entry, but must not be repeated at other members if one does not
+  // answer.
   const bool is_sent_once = is_any_of<api::DefragmentCall, api::MoveLeaderCall>(call.typed);
   const CallKind kind = call.writes || is_sent_once ? CallKind::write : CallKind::read;
   pending_.at(id).sent =
@@ -302,8 +305,9 @@ void Core::pass_on(const Unary& call, Done done) {
              }
              if (asks_for_health && upstream_.endpoints.size() > 1) drop_stall(call.typed);
              const auto& header = *call.header_of(*call.response);
-             if (shows_restore(call.typed, call.writes, header.revision(), seen_before))
+             if (shows_restore(call.typed, call.writes, header.revision(), seen_before)) {
                caches_.reset(header);
+             }
              caches_.note(header);
              invalidate_reads(call.typed, header.revision(), caches_.reads);
              finish(id, {});
@@ -314,16 +318,24 @@ void Core::wait(const Unary& call, Done done) {
   ++calls_;
   const std::shared_ptr<TokenClient> token_client = token_clients_.get(call.credentials);
   const CallId id = keep(call.response, token_client, std::move(done));
+  const auto received = [this, id](std::string_view reply) { pending_.at(id).reply = reply; };
+  const auto closed = [this, id, response = call.response,
+                       header_of = call.header_of](const CallStatus& status) {
+    const Pending& pending = pending_.at(id);
+    if (status.code != 0) {
+      const Outcome outcome = relayed({Errc::unavailable, status.message}, status);
+      judge_token(pending.token_client->token, outcome);
+      return finish(id, outcome);
+    }
+    if (!front::decode(pending.reply, *response)) {
+      return finish(id, relayed({Errc::unknown_outcome, ""}, {}));
+    }
+    caches_.note(*header_of(*response));
+    finish(id, {});
+  };
   pending_.at(id).waiting = std::make_unique<WaitingCall>(
       upstream_, token_client->token, call.method, call.request->SerializeAsString(),
-      [this, id, token = token_client->token, response = call.response, header_of = call.header_of](
-          const Outcome& outcome, const std::string& reply) {
-        judge_token(token, outcome);
-        const bool is_readable = outcome.is_refused() || front::decode(reply, *response);
-        if (!is_readable) return finish(id, relayed({Errc::unknown_outcome, ""}, {}));
-        if (!outcome.is_refused()) caches_.note(*header_of(*response));
-        finish(id, outcome);
-      });
+      Channel::StreamSink{received, closed});
 }
 
 void Core::read(const api::RangeCall& call, Done done) {

@@ -72,6 +72,7 @@ class Core {
     const google::protobuf::Message* response;
     std::shared_ptr<TokenClient> token_client;
     std::unique_ptr<WaitingCall> waiting{};
+    std::string reply{};              // of `waiting`, until its status has come
     client::Caller::CallId sent = 0;  // 0: other clients may wait for the same answer
   };
 

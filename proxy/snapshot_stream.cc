@@ -9,25 +9,18 @@ namespace conclave::proxy {
 
 SnapshotStream::SnapshotStream(const Upstream& upstream, const std::string& token,
                                std::function<void(api::Outcome)> begun)
-    : upstream_(upstream), begun_(std::move(begun)) {
-  connection_.emplace(
-      upstream, [this, token] { open(token); }, [this] { begin(api::Refusal::no_leader); });
-}
-
-void SnapshotStream::open(const std::string& token) {
-  stream_ = upstream_.endpoints.channel(upstream_.endpoints.current())
-                .open("/etcdserverpb.Maintenance/Snapshot", token,
-                      {.message = [this](std::string_view bytes) { received(bytes); },
-                       .closed = [this](const CallStatus& status) { closed(status); }});
-  stream_->send(etcdserverpb::SnapshotRequest().SerializeAsString());
-  stream_->finish_sending();
-}
+    : upstream_(upstream),
+      begun_(std::move(begun)),
+      call_(upstream, token, "/etcdserverpb.Maintenance/Snapshot",
+            etcdserverpb::SnapshotRequest().SerializeAsString(),
+            {.message = [this](std::string_view bytes) { received(bytes); },
+             .closed = [this](const CallStatus& status) { closed(status); }}) {}
 
 void SnapshotStream::received(std::string_view bytes) {
   etcdserverpb::SnapshotResponse response;
   if (!response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
   pieces_.push_back(std::move(*response.mutable_blob()));
-  stream_->pause();
+  call_.stream()->pause();
   begin({});
   give();
 }
@@ -64,7 +57,7 @@ void SnapshotStream::give() {
   } else if (last_) {
     std::exchange(waiting_, nullptr)(*last_);
   } else {
-    stream_->resume();
+    call_.stream()->resume();
   }
 }
 

@@ -2,7 +2,6 @@
 
 #include <deque>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,8 +9,8 @@
 #include "conclave/api/outcome.h"
 #include "conclave/base/result.h"
 #include "conclave/client/core/channel.h"
-#include "conclave/proxy/connection_wait.h"
 #include "conclave/proxy/upstream.h"
+#include "conclave/proxy/waiting_call.h"
 
 namespace conclave::proxy {
 
@@ -30,7 +29,6 @@ class SnapshotStream {
   void next(std::function<void(Piece)> done);
 
  private:
-  void open(const std::string& token);
   void received(std::string_view bytes);
   void closed(const CallStatus& status);
   void begin(const api::Outcome& outcome);
@@ -41,8 +39,7 @@ class SnapshotStream {
   std::function<void(Piece)> waiting_;
   std::deque<std::string> pieces_;
   std::optional<Piece> last_;  // the end or the error, which follows pieces_
-  std::unique_ptr<Stream> stream_;
-  std::optional<ConnectionWait> connection_;
+  WaitingCall call_;
 };
 
 }  // namespace conclave::proxy

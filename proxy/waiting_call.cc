@@ -1,41 +1,59 @@
 #include "conclave/proxy/waiting_call.h"
 
+#include <chrono>
 #include <utility>
 
+#include "conclave/api/errors.h"
 #include "conclave/client/core/verdict.h"
-#include "conclave/proxy/relayed.h"
 
 namespace conclave::proxy {
 
-WaitingCall::WaitingCall(const Upstream& upstream, const std::string& token, std::string method,
-                         std::string request, Done done)
+WaitingCall::WaitingCall(const Upstream& upstream, std::string token, std::string method,
+                         std::string request, Channel::StreamSink sink)
     : upstream_(upstream),
+      token_(std::move(token)),
       method_(std::move(method)),
       request_(std::move(request)),
-      done_(std::move(done)) {
-  connection_.emplace(
-      upstream, [this, token] { open(token); },
-      [this] { std::exchange(done_, nullptr)(api::Refusal::no_leader, {}); });
+      sink_(std::move(sink)) {
+  if (upstream_.dialer.connected()) {
+    open();
+    return;
+  }
+  connecting_ = upstream_.dialer.wait([this] {
+    connecting_ = 0;
+    upstream_.executor.cancel(std::exchange(connect_timer_, 0));
+    open();
+  });
+  const Instant end = upstream_.executor.now() + std::chrono::seconds(5);
+  connect_timer_ = upstream_.executor.run_at(end, [this] {
+    connect_timer_ = 0;
+    upstream_.dialer.cancel(std::exchange(connecting_, 0));
+    closed({.code = static_cast<int>(api::StatusCode::unavailable), .message = "", .sent = false});
+  });
+}
+
+WaitingCall::~WaitingCall() {
+  upstream_.dialer.cancel(connecting_);
+  upstream_.executor.cancel(connect_timer_);
 }
 
 // Uses a stream, since a unary call is a gRPC stream with one message in each direction.
-void WaitingCall::open(const std::string& token) {
+void WaitingCall::open() {
   endpoint_ = upstream_.endpoints.current();
   stream_ = upstream_.endpoints.channel(endpoint_).open(
-      method_, token,
-      {.message = [this](std::string_view bytes) { reply_ = bytes; },
+      method_, token_,
+      {.message = std::move(sink_.message),
        .closed = [this](const CallStatus& status) { closed(status); }});
   stream_->send(request_);
   stream_->finish_sending();
 }
 
 void WaitingCall::closed(const CallStatus& status) {
-  const Done done = std::exchange(done_, nullptr);
-  if (status.code == 0) return done({}, std::string(std::move(reply_)));
   // The client's next call must not go to the member that has just sent it away.
-  if (client::judge(status).fate == client::Fate::not_carried_out)
+  if (stream_ != nullptr && client::judge(status).fate == client::Fate::not_carried_out) {
     upstream_.endpoints.failed(endpoint_);
-  done(relayed({Errc::unavailable, status.message}, status), {});
+  }
+  std::exchange(sink_.closed, nullptr)(status);
 }
 
 }  // namespace conclave::proxy

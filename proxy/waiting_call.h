@@ -1,43 +1,44 @@
 #pragma once
 
-#include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 
-#include "conclave/api/outcome.h"
 #include "conclave/client/core/channel.h"
-#include "conclave/proxy/connection_wait.h"
 #include "conclave/proxy/upstream.h"
 
 namespace conclave::proxy {
 
-// A unary call, such as Lock, that blocks at the store until the client's turn comes. The
+// A call with one request that may last for any time: Lock, which blocks at the store until the
+// client's turn comes, or Snapshot. It first waits for a connection, for 5 s at most. The
 // destructor cancels the call, and the store then removes the client from the queue.
 //
 // Threads: the executor's tasks.
 class WaitingCall {
  public:
-  // Called once; it may destroy the call.
-  using Done = std::function<void(const api::Outcome& outcome, const std::string& reply)>;
+  // `sink.closed` may destroy the call. Without a connection it gets a status that is not `sent`.
+  WaitingCall(const Upstream& upstream, std::string token, std::string method, std::string request,
+              Channel::StreamSink sink);
+  ~WaitingCall();
 
-  WaitingCall(const Upstream& upstream, const std::string& token, std::string method,
-              std::string request, Done done);
+  WaitingCall(const WaitingCall&) = delete;
+  WaitingCall& operator=(const WaitingCall&) = delete;
 
-  bool was_sent() const { return stream_ != nullptr; }
+  // Null until the request is sent.
+  Stream* stream() const { return stream_.get(); }
 
  private:
-  void open(const std::string& token);
+  void open();
   void closed(const CallStatus& status);
 
   const Upstream upstream_;
+  const std::string token_;
   const std::string method_;
   const std::string request_;
-  Done done_;
+  Channel::StreamSink sink_;
+  client::Dialer::WaiterId connecting_ = 0;
+  Executor::TimerId connect_timer_ = 0;
   client::Endpoints::Index endpoint_ = 0;
-  std::string reply_;
   std::unique_ptr<Stream> stream_;
-  std::optional<ConnectionWait> connection_;
 };
 
 }  // namespace conclave::proxy
