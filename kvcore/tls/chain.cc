@@ -11,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/tls/validity.h"
 
 namespace conclave::tls {
@@ -205,8 +206,7 @@ bool fits_dns_name(std::string_view pattern, std::string_view host) {
     pattern.remove_prefix(1);
     host.remove_prefix(dot);
   }
-  const auto lower = [](char each) { return each >= 'A' && each <= 'Z' ? each - 'A' + 'a' : each; };
-  return std::ranges::equal(pattern, host, {}, lower, lower);
+  return lower_cased(pattern) == lower_cased(host);
 }
 
 bool is_for_host(const x509_st& certificate, const std::string& host) {

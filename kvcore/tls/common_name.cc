@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <memory>
 
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "conclave/base/text/pem.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::tls {
@@ -28,10 +28,7 @@ std::string common_name(const x509_st& certificate) {
 }
 
 std::string common_name(const std::string& pem) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> bio(
-      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
-  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-      PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), &X509_free);
+  const auto certificate = first_in_pem(pem, PEM_read_bio_X509, X509_free);
   return certificate == nullptr ? std::string() : common_name(*certificate);
 }
 

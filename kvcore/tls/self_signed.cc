@@ -12,6 +12,9 @@
 #include <sys/stat.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/file.h"
+#include "conclave/tls/chain.h"
+#include "conclave/tls/validity.h"
 
 namespace conclave::tls {
 namespace {
@@ -23,14 +26,10 @@ using File = std::unique_ptr<BIO, decltype(&BIO_free)>;
 // Usable if it does not expire within a day.
 bool is_usable(const SelfSigned& files) {
   constexpr int kDay_s = 24 * 60 * 60;
-  const File text(BIO_new_file(files.certificate.c_str(), "r"), &BIO_free);
-  const Certificate found(
-      text != nullptr ? PEM_read_bio_X509(text.get(), nullptr, nullptr, nullptr) : nullptr,
-      &X509_free);
-  ERR_clear_error();
-  if (found == nullptr || !std::filesystem::exists(files.private_key)) return false;
-  std::time_t tomorrow = std::time(nullptr) + kDay_s;
-  return X509_cmp_time(X509_get0_notAfter(found.get()), &tomorrow) > 0;
+  const Result<std::string> text = read_file(files.certificate);
+  const Chain found = text ? certificates_in(*text) : Chain();
+  return !found.empty() && std::filesystem::exists(files.private_key) &&
+         validity_of(*found.front()).not_after > std::time(nullptr) + kDay_s;
 }
 
 void extend(X509* certificate, int kind, const std::string& value) {

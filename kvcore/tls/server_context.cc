@@ -7,6 +7,7 @@
 #include <openssl/ssl.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/pem.h"
 #include "conclave/tls/client_check.h"
 
 namespace conclave::tls {
@@ -23,12 +24,8 @@ bool use_certificate(SSL_CTX* context, const Pem& pem) {
   for (std::size_t i = 1; i < chain.size(); ++i) {
     if (SSL_CTX_add1_chain_cert(context, chain[i].get()) != 1) return false;
   }
-  BIO* text = BIO_new_mem_buf(pem.private_key.data(), static_cast<int>(pem.private_key.size()));
-  EVP_PKEY* key = PEM_read_bio_PrivateKey(text, nullptr, nullptr, nullptr);
-  BIO_free(text);
-  const bool used = key != nullptr && SSL_CTX_use_PrivateKey(context, key) == 1;
-  EVP_PKEY_free(key);
-  return used;
+  const auto key = first_private_key(pem.private_key);
+  return key != nullptr && SSL_CTX_use_PrivateKey(context, key.get()) == 1;
 }
 
 // A server that requires certificates also names the CAs that may sign them.
@@ -59,14 +56,10 @@ void FreeSsl::operator()(ssl_st* ssl) const {
   SSL_free(ssl);
 }
 
-void ServerContext::FreeContext::operator()(ssl_ctx_st* context) const {
-  SSL_CTX_free(context);
-}
-
 Result<ServerContext::Context> ServerContext::context_of(const Files& files, const Pem& pem) {
   const Result<ClientRules> rules = ClientRules::make(files, pem);
   if (!rules) return rules.error();
-  Context made(SSL_CTX_new(TLS_server_method()));
+  Context made(SSL_CTX_new(TLS_server_method()), &SSL_CTX_free);
   SSL_CTX* context = made.get();
   CONCLAVE_CHECK(context != nullptr, "OpenSSL makes no context");
   const auto version = [](Files::Version version) {

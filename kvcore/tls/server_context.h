@@ -29,10 +29,7 @@ class ServerContext {
   Ssl accept(int fd);
 
  private:
-  struct FreeContext {
-    void operator()(ssl_ctx_st* context) const;
-  };
-  using Context = std::unique_ptr<ssl_ctx_st, FreeContext>;
+  using Context = std::shared_ptr<ssl_ctx_st>;
 
   ServerContext(std::shared_ptr<Certificates> certificates, std::shared_ptr<const Pem> used,
                 Context context)

@@ -3,13 +3,13 @@
 #include <array>
 #include <cstring>
 #include <utility>
-#include <vector>
 
 #include <openssl/err.h>
 #include <openssl/rand.h>
 #include <openssl/ssl.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::tls {
 namespace {
@@ -33,12 +33,11 @@ unsigned int name_shared_key(SSL* ssl, const char*, char* identity, unsigned int
 }  // namespace
 
 std::string random_digits(std::size_t count) {
-  std::vector<unsigned char> bytes(count);
-  CONCLAVE_CHECK(RAND_bytes(bytes.data(), static_cast<int>(count)) == 1, "no random bytes");
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string digits;
-  for (const unsigned char byte : bytes) digits += {kDigits[byte >> 4], kDigits[byte & 15]};
-  return digits;
+  std::string bytes(count, '\0');
+  const int made =
+      RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), static_cast<int>(count));
+  CONCLAVE_CHECK(made == 1, "no random bytes");
+  return hex_encoded(bytes);
 }
 
 SharedKeySession::SharedKeySession(Role role, std::string key) : key_(std::move(key)) {
