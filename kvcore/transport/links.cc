@@ -10,6 +10,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
@@ -24,7 +25,6 @@
 #include "conclave/transport/snapshots/counted_snapshot.h"
 #include "conclave/transport/snapshots/incoming_snapshot.h"
 #include "conclave/transport/snapshots/outgoing_snapshot.h"
-#include "conclave/transport/worker.h"
 
 namespace conclave::transport {
 namespace {
@@ -61,7 +61,7 @@ struct Links::Parts {
   std::vector<std::string> urls;
   std::once_flag stop_once;
 
-  Worker disk;
+  WorkThread disk;
   Prober prober;
   std::shared_ptr<DirectHub> hub;
   std::unique_ptr<listener::Listener> listener;
@@ -158,7 +158,7 @@ void Links::Parts::stop() {
   for (OutgoingSnapshot& snapshot : under_way) snapshot.cancel();
   under_way.clear();
   prober.stop();
-  disk.stop();
+  disk.cancel();
   server->Wait();
   loop->shutdown();
 }

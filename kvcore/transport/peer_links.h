@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/base/os/work_thread.h"
 #include "conclave/transport/channels.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/links.h"
@@ -19,7 +20,6 @@
 #include "conclave/transport/presence.h"
 #include "conclave/transport/prober.h"
 #include "conclave/transport/snapshots/snapshot_offers.h"
-#include "conclave/transport/worker.h"
 
 namespace conclave::transport {
 
@@ -41,7 +41,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
     Events& events;
     EventLoop& loop;
     DirectHub& hub;
-    Worker& disk;
+    WorkThread& disk;
     Prober& prober;
     SnapshotOffers& offers;
   };

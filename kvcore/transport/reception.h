@@ -2,13 +2,13 @@
 
 #include <functional>
 
+#include "conclave/base/os/work_thread.h"
 #include "conclave/transport/direct/direct_failures.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/events.h"
 #include "conclave/transport/links.h"
 #include "conclave/transport/peer.grpc.pb.h"
 #include "conclave/transport/snapshots/snapshot_offers.h"
-#include "conclave/transport/worker.h"
 
 namespace conclave::transport {
 
@@ -22,7 +22,7 @@ struct Reception {
   Events& events;
   EventLoop& loop;
   DirectHub& hub;
-  Worker& disk;  // for the sinks of snapshots
+  WorkThread& disk;  // for the sinks of snapshots
   SnapshotOffers& offers;
 
   std::function<void(IncomingLink&)> link_opened;

@@ -19,9 +19,19 @@ void WorkThread::stop() {
   if (thread_.joinable()) thread_.join();
 }
 
+void WorkThread::cancel() {
+  {
+    const std::lock_guard guard(mutex_);
+    is_cancelled_ = true;
+  }
+  stop();
+  waiting_.clear();
+}
+
 void WorkThread::run_soon(std::function<void()> work) {
   {
     const std::lock_guard guard(mutex_);
+    if (is_cancelled_) return;
     waiting_.push_back(std::move(work));
   }
   changed_.notify_one();
@@ -31,7 +41,7 @@ void WorkThread::run() {
   std::unique_lock lock(mutex_);
   for (;;) {
     changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
-    if (waiting_.empty()) return;
+    if (waiting_.empty() || is_cancelled_) return;
     {
       const std::function<void()> work = std::move(waiting_.front());
       waiting_.pop_front();

@@ -20,6 +20,9 @@ class WorkThread {
 
   // Finishes its jobs, then ends the thread.
   void stop();
+  // Waits only for the current job, and ends the thread. Drops the jobs that wait, and all that
+  // run_soon() gets later.
+  void cancel();
 
  private:
   void run();
@@ -29,6 +32,7 @@ class WorkThread {
   std::condition_variable changed_;
   std::deque<std::function<void()>> waiting_;
   bool stopping_ = false;
+  bool is_cancelled_ = false;
 
   std::thread thread_;
 };

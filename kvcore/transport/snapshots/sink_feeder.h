@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
+#include "conclave/base/os/work_thread.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/peer.pb.h"
 #include "conclave/transport/snapshots/snapshot_stream.h"
-#include "conclave/transport/worker.h"
 
 namespace conclave::transport {
 
@@ -17,7 +17,7 @@ class SinkFeeder {
  public:
   using Then = std::function<void(const Result<void>&)>;
 
-  SinkFeeder(EventLoop& loop, Worker& disk) : loop_(loop), disk_(disk) {}
+  SinkFeeder(EventLoop& loop, WorkThread& disk) : loop_(loop), disk_(disk) {}
   ~SinkFeeder() { drop(); }
   SinkFeeder(const SinkFeeder&) = delete;
   SinkFeeder& operator=(const SinkFeeder&) = delete;
@@ -25,7 +25,7 @@ class SinkFeeder {
   void begin(std::unique_ptr<SnapshotSink> sink) { sink_ = std::move(sink); }
   // Writes a chunk, which must live until `then` is called on the loop's thread.
   void feed(const SnapshotChunk& chunk, Then then) {
-    disk_.post([&chunk, sink = sink_, &loop = loop_, then = std::move(then)] {
+    disk_.run_soon([&chunk, sink = sink_, &loop = loop_, then = std::move(then)] {
       Result<void> result;
       if (!chunk.data().empty()) result = sink->write(chunk.data());
       if (result && chunk.is_last()) result = sink->finish();
@@ -33,12 +33,12 @@ class SinkFeeder {
     });
   }
   void drop() {
-    if (sink_ != nullptr) disk_.post([sink = std::move(sink_)] {});
+    if (sink_ != nullptr) disk_.run_soon([sink = std::move(sink_)] {});
   }
 
  private:
   EventLoop& loop_;
-  Worker& disk_;
+  WorkThread& disk_;
   std::shared_ptr<SnapshotSink> sink_;
 };
 

@@ -4,8 +4,9 @@
 
 namespace conclave::transport {
 
-SnapshotFetch::SnapshotFetch(EventLoop& loop, Worker& disk, std::shared_ptr<grpc::Channel> channel,
-                             const Hello& hello, std::uint64_t number)
+SnapshotFetch::SnapshotFetch(EventLoop& loop, WorkThread& disk,
+                             std::shared_ptr<grpc::Channel> channel, const Hello& hello,
+                             std::uint64_t number)
     : hold_(loop),
       loop_(loop),
       channel_(std::move(channel)),

@@ -17,7 +17,7 @@ namespace conclave::transport {
 // other, and then reports how it ended. gRPC's operations own it. Used on the loop's thread.
 class SnapshotFetch final : public std::enable_shared_from_this<SnapshotFetch> {
  public:
-  SnapshotFetch(EventLoop& loop, Worker& disk, std::shared_ptr<grpc::Channel> channel,
+  SnapshotFetch(EventLoop& loop, WorkThread& disk, std::shared_ptr<grpc::Channel> channel,
                 const Hello& hello, std::uint64_t number);
 
   // If `sink` is null, tells the sender that no snapshot is wanted.

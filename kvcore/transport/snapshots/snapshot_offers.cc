@@ -115,7 +115,7 @@ void SnapshotOffers::read(MemberId to, std::uint64_t number, std::uint64_t chunk
     return give(Error{Errc::not_found, "no such snapshot is offered"});
   }
   ++offer->chunks;
-  disk_.post([this, offer, to, number, give = std::move(give)] {
+  disk_.run_soon([this, offer, to, number, give = std::move(give)] {
     auto next = std::make_shared<Result<Chunk>>(offer->source->next());
     loop_.post([this, offer, to, number, give, next] {
       // After the last chunk there is no timeout: installing the snapshot may take long, and the
@@ -138,7 +138,7 @@ void SnapshotOffers::end(MemberId to, std::uint64_t number, const Result<void>& 
     offers_.erase(found);
   }
   offer->done(result);
-  disk_.post([ended = std::move(offer)] {});
+  disk_.run_soon([ended = std::move(offer)] {});
 }
 
 void SnapshotOffers::end_all(MemberId to, const Error& error) {
@@ -161,7 +161,7 @@ void SnapshotOffers::stop() {
   }
   for (auto& [number, offer] : under_way) {
     offer->done(Error{Errc::cancelled, "the links were stopped"});
-    disk_.post([ended = std::move(offer)] {});
+    disk_.run_soon([ended = std::move(offer)] {});
   }
 }
 

@@ -9,11 +9,11 @@
 #include <optional>
 #include <string>
 
+#include "conclave/base/os/work_thread.h"
 #include "conclave/base/result.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/events.h"
 #include "conclave/transport/snapshots/snapshot_stream.h"
-#include "conclave/transport/worker.h"
 
 namespace conclave::transport {
 
@@ -32,7 +32,7 @@ class SnapshotOffers {
   using Give = std::function<void(Result<Chunk>)>;
 
   // `idle_timeout` is how long an offer waits for the next request.
-  SnapshotOffers(EventLoop& loop, Worker& disk, std::chrono::milliseconds idle_timeout)
+  SnapshotOffers(EventLoop& loop, WorkThread& disk, std::chrono::milliseconds idle_timeout)
       : loop_(loop), disk_(disk), idle_timeout_(idle_timeout) {}
 
   // Offers a snapshot, and returns the number of the offer; 0 after stop().
@@ -60,7 +60,7 @@ class SnapshotOffers {
   void end_if_idle(std::uint64_t number, std::uint64_t chunks);
 
   EventLoop& loop_;
-  Worker& disk_;
+  WorkThread& disk_;
   const std::chrono::milliseconds idle_timeout_;
 
   std::mutex mutex_;  // guards what follows
