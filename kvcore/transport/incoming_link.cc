@@ -42,7 +42,7 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context,
     return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, "the caller does not say who it is");
   }
   hello = *said;
-  std::optional<LinkRefusal> refusal = refusal_of(hello, reception.self);
+  std::optional<LinkRefusal> refusal = refusal_of(hello, reception.options.self);
   if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
   if (refusal) return refusal_status(*refusal);
   return std::nullopt;
@@ -71,8 +71,9 @@ void IncomingLink::on_called(bool ok) {
   }
   writer_.emplace(reception_.options.waiting_bytes_max(hello_.lane.value_or(Lane::control)),
                   [this](LinkWriter::Batch batch) { write(std::move(batch)); });
-  write_greeting({reception_.self.incarnation, reception_.options.level, offer_direct_connection()},
-                 context_);
+  write_greeting(
+      {reception_.options.self.incarnation, reception_.options.level, offer_direct_connection()},
+      context_);
   writer_->open();
   read();
   reception_.link_opened(*this);
@@ -134,7 +135,7 @@ void IncomingLink::read() {
 }
 
 void IncomingLink::finish() {
-  stream_.Finish(status_, finished_.begin(shared_from_this()));
+  stream_.Finish(grpc::Status::OK, finished_.begin(shared_from_this()));
 }
 
 }  // namespace conclave::transport

@@ -66,7 +66,6 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   std::shared_ptr<DirectSwitch> direct_;  // if one was offered
   PacketBatch batch_;
   std::shared_ptr<PeerTraffic> traffic_;
-  grpc::Status status_;
   bool has_fallen_back_ = false;
   bool is_broken_ = false;
   Operation<IncomingLink, &IncomingLink::on_called> called_;

@@ -98,16 +98,10 @@ Result<void> Links::Parts::listen() {
       DirectConnection::KeepAlive{options.ping_interval, options.ping_timeout},
       options.dial_timeout);
   offers = std::make_unique<SnapshotOffers>(*loop, disk, kOfferIdleTimeout);
-  reception = std::unique_ptr<Reception>(
-      new Reception{.self = options.self,
-                    .options = options,
-                    .events = events,
-                    .loop = *loop,
-                    .hub = *hub,
-                    .disk = disk,
-                    .offers = *offers,
-                    .link_opened = [this](IncomingLink& link) { link_opened(link); },
-                    .link_broken = [this](const IncomingLink& link) { link_broken(link); }});
+  reception = std::make_unique<Reception>(
+      Context{options, channels, events, *loop, *hub, disk, prober, *offers});
+  reception->link_opened = [this](IncomingLink& link) { link_opened(link); };
+  reception->link_broken = [this](const IncomingLink& link) { link_broken(link); };
   reception->traffic_with = [this](MemberId id) {
     const std::shared_ptr<PeerLinks> peer = find(id);
     return peer != nullptr ? peer->traffic() : nullptr;
@@ -225,8 +219,7 @@ std::shared_ptr<PeerLinks> Links::Parts::find(MemberId id) {
 
 std::shared_ptr<PeerLinks> Links::Parts::find_or_add(MemberId id) {
   if (std::shared_ptr<PeerLinks> known = find(id)) return known;
-  const PeerLinks::Shared shared{options, channels, events, *loop, *hub, disk, prober, *offers};
-  const auto made = std::make_shared<PeerLinks>(shared, id);
+  const auto made = std::make_shared<PeerLinks>(*reception, id);
   const std::lock_guard lock(mutex);
   peers.emplace(id, made);
   return made;

@@ -16,10 +16,6 @@
 #include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/snapshots/snapshot_stream.h"
 
-namespace grpc {
-class CompletionQueue;
-}
-
 namespace conclave::transport {
 
 struct Peer {

@@ -22,15 +22,15 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
  public:
   explicit Call(std::shared_ptr<OutgoingLane> lane)
       : lane_(std::move(lane)),
-        hold_(lane_->loop_),
+        hold_(lane_->shared_.loop),
         stub_(PeerService::NewStub(lane_->channel_)),
-        writer_(lane_->settings_.waiting_bytes_max,
-                [this](LinkWriter::Batch batch) { write(std::move(batch)); }) {}
+        waiting_bytes_max_(lane_->shared_.options.waiting_bytes_max(*lane_->hello_.lane)),
+        writer_(waiting_bytes_max_, [this](LinkWriter::Batch batch) { write(std::move(batch)); }) {}
 
   void start(bool waits_for_connection) {
-    write_hello(lane_->settings_.hello, context_);
+    write_hello(lane_->hello_, context_);
     context_.set_wait_for_ready(waits_for_connection);
-    stream_ = stub_->PrepareAsyncLink(&context_, lane_->loop_.queue());
+    stream_ = stub_->PrepareAsyncLink(&context_, lane_->shared_.loop.queue());
     stream_->StartCall(started_.begin(shared_from_this()));
   }
   void cancel() { context_.TryCancel(); }
@@ -43,7 +43,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   void on_read(bool ok) {
     if (!ok) return end();
     if (!std::exchange(is_accepted_, true)) {
-      const Hello& hello = lane_->settings_.hello;
+      const Hello& hello = lane_->hello_;
       const Greeting greeting = read_greeting(context_.GetServerInitialMetadata());
       peer_ = {hello.from.cluster_id, hello.to, greeting.incarnation};
       lane_->call_accepted(*this, greeting.level);
@@ -62,18 +62,16 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
 
   // A link with TLS takes no ticket without a key.
   void dial_directly(const Ticket& ticket) {
-    const Settings& settings = lane_->settings_;
+    const Options& options = lane_->shared_.options;
     const std::optional<SocketAddress> reached = socket_address(address());
-    if (!settings.opens_direct_connection || lane_->closed_ || !reached ||
+    if (!options.opens_direct_connections || lane_->closed_ || !reached ||
         !ticket.is_usable(lane_->url_.is_tls())) {
       return;
     }
-    const auto deliver = [this](std::string packet) {
-      lane_->settings_.deliver(peer_, std::move(packet));
-    };
+    const auto deliver = [this](std::string packet) { lane_->deliver(peer_, std::move(packet)); };
     direct_ = std::make_shared<DirectSwitch>(
-        lane_->loop_, lane_->hub_,
-        DirectSwitch::Link{writer_, settings.waiting_bytes_max, settings.packet_bytes_max, deliver,
+        lane_->shared_.loop, lane_->shared_.hub,
+        DirectSwitch::Link{writer_, waiting_bytes_max_, options.packet_bytes_max, deliver,
                            [this] { cancel(); }});
     direct_->dial(*reached, ticket, [this] {
       if (const auto owner = lane_->owner_.lock()) owner->lane_fell_back("none could be opened");
@@ -84,7 +82,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   void ask() {
     if (is_ending_) return;
     writer_.ask(static_cast<std::uint64_t>(steady_clock::now().time_since_epoch().count()));
-    lane_->loop_.after(kAskPause, [weak = weak_from_this()] {
+    lane_->shared_.loop.after(kAskPause, [weak = weak_from_this()] {
       if (const auto call = weak.lock()) call->ask();
     });
   }
@@ -114,6 +112,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   const std::unique_ptr<PeerService::Stub> stub_;
   grpc::ClientContext context_;
   std::unique_ptr<grpc::ClientAsyncReaderWriter<PacketBatch, LinkAnswer>> stream_;
+  const std::uint64_t waiting_bytes_max_;
   LinkWriter writer_;
   std::shared_ptr<DirectSwitch> direct_;  // if the peer has offered one
   LinkAnswer answer_;
@@ -127,14 +126,14 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   Operation<Call, &Call::on_finished> finished_;
 };
 
-OutgoingLane::OutgoingLane(EventLoop& loop, DirectHub& hub, const ChannelMaker& channels,
-                           Settings settings, std::weak_ptr<Owner> owner)
-    : loop_(loop),
-      hub_(hub),
-      maker_(channels),
-      settings_(std::move(settings)),
+OutgoingLane::OutgoingLane(const Context& shared, const Hello& hello,
+                           std::shared_ptr<PeerTraffic> traffic, std::weak_ptr<Owner> owner)
+    : shared_(shared),
+      hello_(hello),
+      traffic_(std::move(traffic)),
       owner_(std::move(owner)),
-      redial_(settings_.pauses) {}
+      redial_({shared.options.redial_pause_min, shared.options.redial_pause_max,
+               shared.options.refused_pause}) {}
 
 void OutgoingLane::advertise(const std::vector<Url>& urls) {
   addresses_.advertise(urls);
@@ -149,18 +148,19 @@ void OutgoingLane::dial() {
   const std::uint64_t dial = ++dials_;
   was_accepted_ = has_timed_out_ = has_new_addresses_ = false;
   const Url& next = addresses_.next();
-  const auto credentials = next.is_tls() ? maker_.credentials() : nullptr;
+  const auto credentials = next.is_tls() ? shared_.channels.credentials() : nullptr;
   if (channel_ == nullptr || url_ != next || credentials_ != credentials) {
     url_ = next;
     credentials_ = credentials;
-    channel_ = maker_.connect(url_);
+    channel_ = shared_.channels.connect(url_);
   } else {
     // Otherwise gRPC backs off for up to two minutes when a host name does not resolve.
     grpc::experimental::ChannelResetConnectionBackoff(channel_.get());
   }
   call_ = std::make_shared<Call>(shared_from_this());
   call_->start(timed_out_ < kTimeoutsUntilFailFast);
-  loop_.after(addresses_.timeout(settings_.dial_timeout), [weak = weak_from_this(), dial] {
+  const milliseconds timeout = addresses_.timeout(shared_.options.dial_timeout);
+  shared_.loop.after(timeout, [weak = weak_from_this(), dial] {
     const auto lane = weak.lock();
     if (lane == nullptr || lane->dials_ != dial || lane->was_accepted_) return;
     lane->has_timed_out_ = true;
@@ -185,17 +185,20 @@ void OutgoingLane::call_accepted(Call& call, Level level) {
   accepted_at_ = steady_clock::now();
   addresses_.reached();
   if (const auto owner = owner_.lock(); owner != nullptr && !closed_) {
-    owner->lane_opened(*settings_.hello.lane, call.writer(), url_, call.address(), level);
+    owner->lane_opened(*hello_.lane, call.writer(), url_, call.address(), level);
   }
 }
 
 void OutgoingLane::call_answered(const Identity& from, LinkAnswer& answer) {
   if (const auto owner = owner_.lock(); owner != nullptr && !closed_) {
-    for (std::string& packet : *answer.mutable_packets()) {
-      settings_.deliver(from, std::move(packet));
-    }
+    for (std::string& packet : *answer.mutable_packets()) deliver(from, std::move(packet));
     owner->lane_answered(from, answer);
   }
+}
+
+void OutgoingLane::deliver(const Identity& from, std::string packet) {
+  traffic_->received_bytes += packet.size();
+  shared_.events.received(from, std::move(packet));
 }
 
 void OutgoingLane::call_ending(const LinkWriter& writer) {
@@ -237,7 +240,7 @@ void OutgoingLane::report_reason(const std::string& reason) {
 
 void OutgoingLane::dial_after(milliseconds pause) {
   if (pause <= milliseconds(0)) return dial();
-  loop_.after(pause, [weak = weak_from_this(), dials = dials_] {
+  shared_.loop.after(pause, [weak = weak_from_this(), dials = dials_] {
     const auto lane = weak.lock();
     if (lane != nullptr && lane->dials_ == dials) lane->dial();
   });

@@ -2,21 +2,18 @@
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
-#include "conclave/transport/channels.h"
+#include "conclave/transport/context.h"
 #include "conclave/transport/dial_list.h"
-#include "conclave/transport/event_loop.h"
 #include "conclave/transport/handshake.h"
 #include "conclave/transport/link_writer.h"
 #include "conclave/transport/redial.h"
 
 namespace conclave::transport {
 
-class DirectHub;
 class LinkAnswer;
 
 // One lane to one peer: a stream that is dialled again for as long as the lane is open. Used on the
@@ -40,17 +37,8 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
     ~Owner() = default;
   };
 
-  struct Settings {
-    Hello hello;  // with a lane
-    std::uint64_t waiting_bytes_max = 0;
-    std::uint64_t packet_bytes_max = 0;
-    bool opens_direct_connection = false;
-    std::function<void(const Identity& from, std::string packet)> deliver;  // called on any thread
-    std::chrono::milliseconds dial_timeout{};
-    Redial::Pauses pauses{};
-  };
-
-  OutgoingLane(EventLoop& loop, DirectHub& hub, const ChannelMaker& channels, Settings settings,
+  // `hello` must have a lane.
+  OutgoingLane(const Context& shared, const Hello& hello, std::shared_ptr<PeerTraffic> traffic,
                std::weak_ptr<Owner> owner);
 
   // Sets the peer's URLs, at least one, and dials. An established link stays, whatever its address.
@@ -73,12 +61,12 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   void call_answered(const Identity& from, LinkAnswer& answer);
   void call_ending(const LinkWriter& writer);  // nothing more may be written
   void call_ended(const grpc::Status& status, const std::string& address);
+  void deliver(const Identity& from, std::string packet);  // any thread
   void report_reason(const std::string& reason);
 
-  EventLoop& loop_;
-  DirectHub& hub_;
-  const ChannelMaker& maker_;
-  const Settings settings_;
+  const Context shared_;
+  const Hello hello_;
+  const std::shared_ptr<PeerTraffic> traffic_;
   const std::weak_ptr<Owner> owner_;
 
   DialList addresses_;

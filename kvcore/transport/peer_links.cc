@@ -17,8 +17,6 @@ constexpr std::size_t kReasonsMax = 16;
 
 }  // namespace
 
-PeerLinks::PeerLinks(const Shared& shared, MemberId id) : shared_(shared), id_(id) {}
-
 void PeerLinks::advertise(const std::vector<Url>& urls) {
   is_listed_ = true;
   if (urls.empty() || urls == advertised_) return;
@@ -31,21 +29,8 @@ void PeerLinks::advertise(const std::vector<Url>& urls) {
   for (const Lane lane : {Lane::control, Lane::bulk}) {
     auto& dialled = lanes_.at(static_cast<std::size_t>(lane));
     if (dialled == nullptr) {
-      const OutgoingLane::Settings settings{
-          .hello = {.from = options.self, .to = id_, .lane = lane, .level = options.level},
-          .waiting_bytes_max = options.waiting_bytes_max(lane),
-          .packet_bytes_max = options.packet_bytes_max,
-          .opens_direct_connection = options.opens_direct_connections,
-          .deliver =
-              [&events = shared_.events, traffic = traffic_](const Identity& from,
-                                                             std::string packet) {
-                traffic->received_bytes += packet.size();
-                events.received(from, std::move(packet));
-              },
-          .dial_timeout = options.dial_timeout,
-          .pauses = {options.redial_pause_min, options.redial_pause_max, options.refused_pause}};
-      dialled = std::make_shared<OutgoingLane>(shared_.loop, shared_.hub, shared_.channels,
-                                               settings, weak_from_this());
+      const Hello hello{.from = options.self, .to = id_, .lane = lane, .level = options.level};
+      dialled = std::make_shared<OutgoingLane>(shared_, hello, traffic_, weak_from_this());
     }
     dialled->advertise(urls);
   }

@@ -11,10 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "conclave/base/os/work_thread.h"
-#include "conclave/transport/channels.h"
-#include "conclave/transport/event_loop.h"
-#include "conclave/transport/links.h"
+#include "conclave/transport/context.h"
 #include "conclave/transport/outgoing_lane.h"
 #include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/presence.h"
@@ -34,19 +31,7 @@ class SnapshotFetch;
 // loop's thread.
 class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_from_this<PeerLinks> {
  public:
-  // Objects that all peers share; they outlive the PeerLinks.
-  struct Shared {
-    const Options& options;
-    const ChannelMaker& channels;
-    Events& events;
-    EventLoop& loop;
-    DirectHub& hub;
-    WorkThread& disk;
-    Prober& prober;
-    SnapshotOffers& offers;
-  };
-
-  PeerLinks(const Shared& shared, MemberId id);
+  PeerLinks(const Context& shared, MemberId id) : shared_(shared), id_(id) {}
 
   MemberId id() const { return id_; }
   const std::shared_ptr<PeerTraffic>& traffic() const { return traffic_; }
@@ -98,7 +83,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   void note_loss();  // any thread
   void report_loss();
 
-  const Shared shared_;
+  const Context shared_;
   const MemberId id_;
   const std::shared_ptr<PeerTraffic> traffic_ = std::make_shared<PeerTraffic>();
 
