@@ -1,5 +1,3 @@
-#include "conclave/transport/describe.h"
-
 #include <memory>
 #include <utility>
 #include <vector>
@@ -9,47 +7,11 @@
 #include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
 #include "conclave/transport/channels.h"
-#include "conclave/transport/event_loop.h"
-#include "conclave/transport/incoming_link.h"
 #include "conclave/transport/links.h"
+#include "conclave/transport/peer.grpc.pb.h"
 
 namespace conclave::transport {
 namespace {
-
-class DescribeCall final : public std::enable_shared_from_this<DescribeCall> {
- public:
-  explicit DescribeCall(Reception& reception)
-      : reception_(reception), hold_(reception.loop), writer_(&context_) {}
-
-  void await() {
-    reception_.service.RequestDescribe(&context_, &request_, &writer_, reception_.loop.queue(),
-                                       reception_.loop.queue(), called_.begin(shared_from_this()));
-  }
-
- private:
-  void on_called(bool ok) {
-    if (!ok) return;
-    await_describe(reception_);
-    request_.Clear();
-    if (const std::string fault = fault_of_caller(context_, reception_.options.tls);
-        !fault.empty()) {
-      const grpc::Status refused(grpc::StatusCode::PERMISSION_DENIED, fault);
-      return writer_.FinishWithError(refused, finished_.begin(shared_from_this()));
-    }
-    Description description;
-    description.set_text(reception_.events.description());
-    writer_.Finish(raw_message(description), grpc::Status::OK, finished_.begin(shared_from_this()));
-  }
-  void on_finished(bool) {}
-
-  Reception& reception_;
-  const EventLoop::Hold hold_;
-  grpc::ServerContext context_;
-  grpc::ByteBuffer request_;
-  grpc::ServerAsyncResponseWriter<grpc::ByteBuffer> writer_;
-  Operation<DescribeCall, &DescribeCall::on_called> called_;
-  Operation<DescribeCall, &DescribeCall::on_finished> finished_;
-};
 
 // The call to one of the members that are asked.
 struct Question {
@@ -69,10 +31,6 @@ struct Question {
 };
 
 }  // namespace
-
-void await_describe(Reception& reception) {
-  std::make_shared<DescribeCall>(reception)->await();
-}
 
 Result<void> fetch_description(const std::vector<std::string>& urls, const tls::Files& tls,
                                std::chrono::milliseconds timeout,

@@ -15,7 +15,6 @@
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/transport/channels.h"
-#include "conclave/transport/describe.h"
 #include "conclave/transport/direct/direct_hub.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/incoming_link.h"
@@ -25,6 +24,7 @@
 #include "conclave/transport/snapshots/counted_snapshot.h"
 #include "conclave/transport/snapshots/incoming_snapshot.h"
 #include "conclave/transport/snapshots/outgoing_snapshot.h"
+#include "conclave/transport/unary_calls.h"
 
 namespace conclave::transport {
 namespace {
@@ -112,8 +112,7 @@ Result<void> Links::Parts::listen() {
   for (const Url& url : listener->urls()) urls.push_back(url.text());
   IncomingLink::await(*reception);
   IncomingSnapshot::await(*reception);
-  await_snapshot_request(*reception);
-  await_describe(*reception);
+  await_unary_calls(*reception);
   loop->start();
   loop->post([this] { watch_snapshots(); });
   Result<void> started = listener->start([this](int connection, DirectHub::PassOn pass_on) {

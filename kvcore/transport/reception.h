@@ -27,10 +27,4 @@ struct Reception : Context {
       service;
 };
 
-// For the answer of a raw method.
-inline grpc::ByteBuffer raw_message(const google::protobuf::MessageLite& message) {
-  const grpc::Slice slice(message.SerializeAsString());
-  return {&slice, 1};
-}
-
 }  // namespace conclave::transport

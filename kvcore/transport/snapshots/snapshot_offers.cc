@@ -3,76 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include <grpcpp/grpcpp.h>
-
-#include "conclave/transport/incoming_link.h"
-#include "conclave/transport/reception.h"
-
 namespace conclave::transport {
-namespace {
-
-class SnapshotCall final : public std::enable_shared_from_this<SnapshotCall> {
- public:
-  explicit SnapshotCall(Reception& reception)
-      : reception_(reception), hold_(reception.loop), writer_(&context_) {}
-
-  void await() {
-    reception_.service.RequestFetchSnapshot(&context_, &bytes_, &writer_, reception_.loop.queue(),
-                                            reception_.loop.queue(),
-                                            called_.begin(shared_from_this()));
-  }
-
- private:
-  void on_called(bool ok) {
-    if (!ok) return;
-    await_snapshot_request(reception_);
-    Hello hello;
-    if (const auto refusal = check_caller(context_, reception_, hello)) return fail(*refusal);
-    if (!grpc::SerializationTraits<SnapshotRequest>::Deserialize(&bytes_, &request_).ok()) {
-      return fail({grpc::StatusCode::INVALID_ARGUMENT, "the request cannot be decoded"});
-    }
-    const MemberId receiver = hello.from.member;
-    if (request_.end() != NOT_ENDED) {
-      reception_.offers.end(receiver, request_.number(), told_end());
-      return writer_.Finish(raw_message(SnapshotChunk()), grpc::Status::OK,
-                            finished_.begin(shared_from_this()));
-    }
-    reception_.offers.read(
-        receiver, request_.number(), request_.chunk(),
-        [self = shared_from_this()](Result<SnapshotOffers::Chunk> chunk) { self->give(chunk); });
-  }
-  void on_finished(bool) {}
-
-  Result<void> told_end() const {
-    if (request_.end() == TAKEN) return {};
-    return Error{request_.end() == REFUSED ? Errc::refused : Errc::io, request_.reason()};
-  }
-  void give(Result<SnapshotOffers::Chunk>& read) {
-    if (!read) return fail({grpc::StatusCode::ABORTED, read.error().message});
-    SnapshotChunk chunk;
-    chunk.set_is_last(!read->has_value());
-    chunk.set_data(std::move(*read).value_or(std::string()));
-    writer_.Finish(raw_message(chunk), grpc::Status::OK, finished_.begin(shared_from_this()));
-  }
-  void fail(const grpc::Status& status) {
-    writer_.FinishWithError(status, finished_.begin(shared_from_this()));
-  }
-
-  Reception& reception_;
-  const EventLoop::Hold hold_;
-  grpc::ServerContext context_;
-  grpc::ByteBuffer bytes_;
-  SnapshotRequest request_;
-  grpc::ServerAsyncResponseWriter<grpc::ByteBuffer> writer_;
-  Operation<SnapshotCall, &SnapshotCall::on_called> called_;
-  Operation<SnapshotCall, &SnapshotCall::on_finished> finished_;
-};
-
-}  // namespace
-
-void await_snapshot_request(Reception& reception) {
-  std::make_shared<SnapshotCall>(reception)->await();
-}
 
 std::uint64_t SnapshotOffers::offer(MemberId to, std::unique_ptr<SnapshotSource> source,
                                     Done done) {
@@ -82,7 +13,7 @@ std::uint64_t SnapshotOffers::offer(MemberId to, std::unique_ptr<SnapshotSource>
       const std::uint64_t number = ++last_;
       offers_.emplace(number,
                       std::make_shared<Offer>(Offer{to, std::move(source), std::move(done)}));
-      loop_.post([this, number] { end_if_idle(number, 0); });
+      loop_.post([this, to, number] { end_if_idle(to, number, 0); });
       return number;
     }
   }
@@ -90,16 +21,11 @@ std::uint64_t SnapshotOffers::offer(MemberId to, std::unique_ptr<SnapshotSource>
   return 0;
 }
 
-void SnapshotOffers::end_if_idle(std::uint64_t number, std::uint64_t chunks) {
-  loop_.after(idle_timeout_, [this, number, chunks] {
-    std::shared_ptr<Offer> offer;
-    {
-      const std::lock_guard lock(mutex_);
-      const auto found = offers_.find(number);
-      if (found == offers_.end() || found->second->chunks != chunks) return;
-      offer = found->second;
-    }
-    end(offer->to, number, Error{Errc::unavailable, "the member does not come for its snapshot"});
+void SnapshotOffers::end_if_idle(MemberId to, std::uint64_t number, std::uint64_t chunks) {
+  loop_.after(idle_timeout_, [this, to, number, chunks] {
+    const std::shared_ptr<Offer> offer = find(to, number);
+    if (offer == nullptr || offer->chunks != chunks) return;
+    end(to, number, Error{Errc::unavailable, "the member does not come for its snapshot"});
   });
 }
 
@@ -121,7 +47,7 @@ void SnapshotOffers::read(MemberId to, std::uint64_t number, std::uint64_t chunk
       // After the last chunk there is no timeout: installing the snapshot may take long, and the
       // receiver's links show that it lives.
       offer->is_read = *next && !(*next)->has_value();
-      if (!offer->is_read) end_if_idle(number, offer->chunks);
+      if (!offer->is_read) end_if_idle(to, number, offer->chunks);
       if (!*next) end(to, number, next->error());
       give(std::move(*next));
     });

@@ -17,8 +17,6 @@
 
 namespace conclave::transport {
 
-struct Reception;
-
 // Snapshots for members that this one cannot dial: each offer waits until its receiver fetches it,
 // chunk by chunk. An offer ends if the receiver takes too long to ask for the next chunk, or if all
 // links to it break.
@@ -57,7 +55,7 @@ class SnapshotOffers {
   };
 
   std::shared_ptr<Offer> find(MemberId to, std::uint64_t number);
-  void end_if_idle(std::uint64_t number, std::uint64_t chunks);
+  void end_if_idle(MemberId to, std::uint64_t number, std::uint64_t chunks);
 
   EventLoop& loop_;
   WorkThread& disk_;
@@ -68,8 +66,5 @@ class SnapshotOffers {
   bool is_stopped_ = false;
   std::map<std::uint64_t, std::shared_ptr<Offer>> offers_;
 };
-
-// Answers FetchSnapshot calls, one after the other.
-void await_snapshot_request(Reception& reception);
 
 }  // namespace conclave::transport

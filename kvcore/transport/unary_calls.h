@@ -4,7 +4,7 @@
 
 namespace conclave::transport {
 
-// Answers calls that ask for the description, one after the other.
-void await_describe(Reception& reception);
+// Answers the calls of Describe and FetchSnapshot, one after the other.
+void await_unary_calls(Reception& reception);
 
 }  // namespace conclave::transport
