@@ -13,11 +13,18 @@
 #include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
 
-#include "conclave/listener/completion.h"
-
 namespace conclave::transport {
 
-using listener::Completion;
+// The tag of an operation whose end gRPC reports on a completion queue. Every operation on a queue
+// uses such a tag, so the thread that polls the queue can call complete() without knowing the
+// operation.
+class Completion {
+ public:
+  virtual void complete(bool ok) = 0;
+
+ protected:
+  ~Completion() = default;
+};
 
 // The tag of an asynchronous operation of a T, which keeps the T alive until the operation ends:
 //   stream_->Read(&message_, read_.begin(shared_from_this()));

@@ -1,11 +1,11 @@
 #include "conclave/transport/handshake.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <limits>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 
 namespace conclave::transport {
 namespace {
@@ -25,19 +25,13 @@ using Metadata = std::multimap<grpc::string_ref, grpc::string_ref>;
 constexpr grpc::StatusCode kTemporary = grpc::StatusCode::FAILED_PRECONDITION;
 constexpr grpc::StatusCode kFinal = grpc::StatusCode::NOT_FOUND;
 
-std::optional<std::uint64_t> number_in(const Metadata& metadata, const char* key) {
-  const auto found = metadata.find(key);
-  if (found == metadata.end()) return std::nullopt;
-  std::uint64_t value = 0;
-  const char* const end = found->second.data() + found->second.size();
-  const auto [stop, error] = std::from_chars(found->second.data(), end, value);
-  if (error != std::errc() || stop != end) return std::nullopt;
-  return value;
-}
-
 std::string text_in(const Metadata& metadata, const char* key) {
   const auto found = metadata.find(key);
   return found == metadata.end() ? "" : std::string(found->second.begin(), found->second.end());
+}
+
+std::optional<std::uint64_t> number_in(const Metadata& metadata, const char* key) {
+  return parse_integer<std::uint64_t>(text_in(metadata, key));
 }
 
 std::optional<Lane> lane_of(std::optional<std::uint64_t> number) {

@@ -21,7 +21,6 @@
 #include "conclave/transport/peer_links.h"
 #include "conclave/transport/prober.h"
 #include "conclave/transport/reception.h"
-#include "conclave/transport/snapshots/counted_snapshot.h"
 #include "conclave/transport/snapshots/incoming_snapshot.h"
 #include "conclave/transport/snapshots/outgoing_snapshot.h"
 #include "conclave/transport/unary_calls.h"
@@ -36,6 +35,24 @@ constexpr std::chrono::milliseconds kOfferIdleTimeout{10000};
 // log file has to stop. Client connections leave more, so that peers can still connect when clients
 // no longer can.
 constexpr int kReservedDescriptors = 24;
+
+// Adds the bytes of an outgoing snapshot to the traffic with its receiver.
+class CountedSource final : public SnapshotSource {
+ public:
+  CountedSource(std::unique_ptr<SnapshotSource> source, std::shared_ptr<PeerTraffic> traffic)
+      : source_(std::move(source)), traffic_(std::move(traffic)) {}
+
+  Result<std::optional<std::string>> next() override {
+    Result<std::optional<std::string>> chunk = source_->next();
+    if (!chunk) return chunk;
+    if (const std::optional<std::string>& bytes = *chunk) traffic_->sent_bytes += bytes->size();
+    return chunk;
+  }
+
+ private:
+  const std::unique_ptr<SnapshotSource> source_;
+  const std::shared_ptr<PeerTraffic> traffic_;
+};
 
 }  // namespace
 
@@ -270,7 +287,7 @@ std::shared_ptr<Inbox> Links::inbox() const {
 void Links::send_snapshot(MemberId to, std::unique_ptr<SnapshotSource> source,
                           std::function<void(Result<void>)> done) {
   const std::shared_ptr<PeerLinks> peer = parts_->find(to);
-  if (peer != nullptr) source = counted(std::move(source), peer->traffic());
+  if (peer != nullptr) source = std::make_unique<CountedSource>(std::move(source), peer->traffic());
   if (const auto writer = peer == nullptr ? nullptr : peer->writer_if_undialable()) {
     const std::uint64_t number = parts_->offers->offer(to, std::move(source), std::move(done));
     if (number != 0) writer->offer_snapshot(number);

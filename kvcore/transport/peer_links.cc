@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/transport/incoming_link.h"
-#include "conclave/transport/snapshots/counted_snapshot.h"
 #include "conclave/transport/snapshots/snapshot_fetch.h"
 
 namespace conclave::transport {
@@ -177,7 +176,7 @@ void PeerLinks::fetch_snapshot(const Identity& from, std::uint64_t number) {
       std::make_shared<SnapshotFetch>(shared_.loop, shared_.disk, connect(),
                                       Hello{.from = shared_.options.self, .to = id_}, number);
   fetch_ = fetch;
-  fetch->start(counted(shared_.events.snapshot_begins(from), traffic_));
+  fetch->start(shared_.events.snapshot_begins(from), traffic_);
 }
 
 void PeerLinks::lane_not_opened(const std::string& reason) {

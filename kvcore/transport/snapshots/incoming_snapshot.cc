@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/transport/incoming_link.h"
-#include "conclave/transport/snapshots/counted_snapshot.h"
 
 namespace conclave::transport {
 
@@ -25,7 +24,7 @@ void IncomingSnapshot::on_called(bool ok) {
   if (const auto refusal = check_caller(context_, reception_, hello_)) return fail(*refusal);
   auto sink = reception_.events.snapshot_begins(hello_.from);
   if (sink == nullptr) return fail(refusal_status({"no snapshot is wanted now"}));
-  sink_.begin(counted(std::move(sink), reception_.traffic_with(hello_.from.member)));
+  sink_.begin(std::move(sink), reception_.traffic_with(hello_.from.member));
   read();
 }
 

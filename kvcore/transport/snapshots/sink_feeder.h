@@ -7,6 +7,7 @@
 #include "conclave/base/os/work_thread.h"
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/peer.pb.h"
+#include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/snapshots/snapshot_stream.h"
 
 namespace conclave::transport {
@@ -22,9 +23,14 @@ class SinkFeeder {
   SinkFeeder(const SinkFeeder&) = delete;
   SinkFeeder& operator=(const SinkFeeder&) = delete;
 
-  void begin(std::unique_ptr<SnapshotSink> sink) { sink_ = std::move(sink); }
+  // Counts the chunks in `traffic`, unless that is null.
+  void begin(std::unique_ptr<SnapshotSink> sink, std::shared_ptr<PeerTraffic> traffic) {
+    sink_ = std::move(sink);
+    traffic_ = std::move(traffic);
+  }
   // Writes a chunk, which must live until `then` is called on the loop's thread.
   void feed(const SnapshotChunk& chunk, Then then) {
+    if (traffic_ != nullptr) traffic_->received_bytes += chunk.data().size();
     disk_.run_soon([&chunk, sink = sink_, &loop = loop_, then = std::move(then)] {
       Result<void> result;
       if (!chunk.data().empty()) result = sink->write(chunk.data());
@@ -40,6 +46,7 @@ class SinkFeeder {
   EventLoop& loop_;
   WorkThread& disk_;
   std::shared_ptr<SnapshotSink> sink_;
+  std::shared_ptr<PeerTraffic> traffic_;
 };
 
 }  // namespace conclave::transport

@@ -15,9 +15,10 @@ SnapshotFetch::SnapshotFetch(EventLoop& loop, WorkThread& disk,
       number_(number),
       sink_(loop, disk) {}
 
-void SnapshotFetch::start(std::unique_ptr<SnapshotSink> sink) {
+void SnapshotFetch::start(std::unique_ptr<SnapshotSink> sink,
+                          std::shared_ptr<PeerTraffic> traffic) {
   if (sink == nullptr) return tell_end(REFUSED, "no snapshot is wanted now");
-  sink_.begin(std::move(sink));
+  sink_.begin(std::move(sink), std::move(traffic));
   ask({});
 }
 

@@ -21,7 +21,7 @@ class SnapshotFetch final : public std::enable_shared_from_this<SnapshotFetch> {
                 const Hello& hello, std::uint64_t number);
 
   // If `sink` is null, tells the sender that no snapshot is wanted.
-  void start(std::unique_ptr<SnapshotSink> sink);
+  void start(std::unique_ptr<SnapshotSink> sink, std::shared_ptr<PeerTraffic> traffic);
   void cancel();
 
  private:
