@@ -2,13 +2,14 @@
 
 #include <chrono>
 #include <functional>
+#include <list>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
-#include <vector>
 
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/url.h"
 
 namespace conclave::transport {
@@ -45,27 +46,24 @@ class Prober {
   struct Probe {
     SocketAddress address;
     Done done;
-    int fd = -1;
+    UniqueFd fd{};  // invalid until the first try
     bool is_connected = false;
     int tries_left = 0;
-    Clock::time_point deadline;
+    Clock::time_point deadline{};
   };
   enum class Outcome { pending, refused, not_refused };
 
   void run();
-  void wait();
-  void start_new();
+  void wait(const std::list<Probe>& probes) const;
+  static bool proceed(Probe& probe);
   static Outcome connect(Probe& probe);
   static Outcome check(Probe& probe);
 
   std::mutex mutex_;
-  std::vector<Probe> new_;
+  std::list<Probe> new_;
   bool stopping_ = false;
-  int wake_fd_;
+  const UniqueFd wake_;
   std::thread thread_;
-
-  // The prober's thread only.
-  std::vector<Probe> probes_;
 };
 
 }  // namespace conclave::transport
