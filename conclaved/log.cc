@@ -1,5 +1,6 @@
 #include "conclave/conclaved/log.h"
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
@@ -21,32 +22,19 @@
 namespace conclave::server {
 namespace {
 
-std::string_view name_of(LogLevel level) {
-  switch (level) {
-    case LogLevel::debug:
-      return "debug";
-    case LogLevel::info:
-      return "info";
-    case LogLevel::warn:
-      return "warn";
-    case LogLevel::error:
-      return "error";
-  }
-  return "info";
-}
+struct LevelNames {
+  std::string_view name;
+  spdlog::level::level_enum in_spdlog;
+  int syslog_priority;
+};
 
-spdlog::level::level_enum spdlog_level(LogLevel level) {
-  switch (level) {
-    case LogLevel::debug:
-      return spdlog::level::debug;
-    case LogLevel::info:
-      return spdlog::level::info;
-    case LogLevel::warn:
-      return spdlog::level::warn;
-    case LogLevel::error:
-      return spdlog::level::err;
-  }
-  return spdlog::level::info;
+const LevelNames& names_of(LogLevel level) {
+  // In the order of LogLevel.
+  static constexpr std::array<LevelNames, 4> kLevels{{{"debug", spdlog::level::debug, 7},
+                                                      {"info", spdlog::level::info, 6},
+                                                      {"warn", spdlog::level::warn, 4},
+                                                      {"error", spdlog::level::err, 3}}};
+  return kLevels.at(static_cast<std::size_t>(level));
 }
 
 // A JSON string in quotes; bytes that are no UTF-8 are replaced, so that the line stays JSON.
@@ -102,21 +90,6 @@ void take_protobuf_log(bool takes) {
 #else
 void take_protobuf_log(bool) {}
 #endif
-
-// The priority in syslog that corresponds to the level.
-int priority_of(LogLevel level) {
-  switch (level) {
-    case LogLevel::debug:
-      return 7;
-    case LogLevel::info:
-      return 6;
-    case LogLevel::warn:
-      return 4;
-    case LogLevel::error:
-      return 3;
-  }
-  return 6;
-}
 
 std::string console_text(std::string_view message, Log::Fields fields) {
   // A message may hold what another member has sent, which must not begin a line of its own.
@@ -180,37 +153,25 @@ Result<std::unique_ptr<Log>> Log::open(const LogOptions& options) {
                         (options.outputs[0] == "stdout" && is_journal(STDOUT_FILENO, stream)));
   auto output = std::make_unique<Output>(sinks, options.format, journal);
   output->logger.set_pattern("%v");
-  output->logger.set_level(spdlog_level(options.level));
+  output->logger.set_level(names_of(options.level).in_spdlog);
   output->logger.flush_on(spdlog::level::trace);
   output->logger.set_error_handler([](const std::string&) {});
   return std::unique_ptr<Log>(new Log(std::move(output)));
-}
-
-void Log::debug(std::string_view message, Fields fields) {
-  write(LogLevel::debug, message, fields);
-}
-void Log::info(std::string_view message, Fields fields) {
-  write(LogLevel::info, message, fields);
-}
-void Log::warn(std::string_view message, Fields fields) {
-  write(LogLevel::warn, message, fields);
-}
-void Log::error(std::string_view message, Fields fields) {
-  write(LogLevel::error, message, fields);
 }
 
 void Log::write(LogLevel level, std::string_view message, Fields fields) {
   constexpr int kUnwrittenMax = 10'000;
   constexpr std::chrono::milliseconds kWriteTimeout{100};
   Output& output = *output_;
-  if (!output.logger.should_log(spdlog_level(level)) || output.unwritten >= kUnwrittenMax) return;
+  if (!output.logger.should_log(names_of(level).in_spdlog) || output.unwritten >= kUnwrittenMax)
+    return;
   const auto format = output.is_journal ? format_journal_line : format_log_line;
   std::string line = format(output.format, timestamp_now(), level, message, fields);
   const auto written = std::make_shared<std::promise<void>>();
   const std::future<void> done = written->get_future();
   if (output.unwritten++ == 0) output.is_blocked = false;
   output.writer.run_soon([&output, level, line = std::move(line), written] {
-    output.logger.log(spdlog_level(level), std::string_view(line));
+    output.logger.log(names_of(level).in_spdlog, std::string_view(line));
     --output.unwritten;
     written->set_value();
   });
@@ -228,14 +189,14 @@ void take_grpc_log(Log* log) {
 std::string format_log_line(LogFormat format, std::string_view timestamp, LogLevel level,
                             std::string_view message, Log::Fields fields) {
   if (format == LogFormat::json) {
-    std::string line = R"({"level":)" + json_string(name_of(level)) + R"(,"ts":)" +
+    std::string line = R"({"level":)" + json_string(names_of(level).name) + R"(,"ts":)" +
                        json_string(timestamp) + R"(,"msg":)" + json_string(message);
     for (const LogField& field : fields) {
       line += "," + json_string(field.key) + ":" + json_string(field.value);
     }
     return line + "}";
   }
-  return fmt::format("{} {:<5} {}", timestamp, name_of(level), console_text(message, fields));
+  return fmt::format("{} {:<5} {}", timestamp, names_of(level).name, console_text(message, fields));
 }
 
 std::string format_journal_line(LogFormat format, std::string_view timestamp, LogLevel level,
@@ -243,7 +204,7 @@ std::string format_journal_line(LogFormat format, std::string_view timestamp, Lo
   const std::string text = format == LogFormat::json
                                ? format_log_line(format, timestamp, level, message, fields)
                                : console_text(message, fields);
-  return fmt::format("<{}>{}", priority_of(level), text);
+  return fmt::format("<{}>{}", names_of(level).syslog_priority, text);
 }
 
 bool is_journal(int descriptor, std::string_view journal_stream) {

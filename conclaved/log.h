@@ -47,10 +47,10 @@ class Log {
   Log(const Log&) = delete;
   Log& operator=(const Log&) = delete;
 
-  void debug(std::string_view message, Fields fields = {});
-  void info(std::string_view message, Fields fields = {});
-  void warn(std::string_view message, Fields fields = {});
-  void error(std::string_view message, Fields fields = {});
+  void debug(std::string_view text, Fields fields = {}) { write(LogLevel::debug, text, fields); }
+  void info(std::string_view text, Fields fields = {}) { write(LogLevel::info, text, fields); }
+  void warn(std::string_view text, Fields fields = {}) { write(LogLevel::warn, text, fields); }
+  void error(std::string_view text, Fields fields = {}) { write(LogLevel::error, text, fields); }
 
  private:
   struct Output;
