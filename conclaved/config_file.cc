@@ -1,7 +1,6 @@
 #include "conclave/conclaved/config_file.h"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <cstdint>
@@ -11,6 +10,8 @@
 #include <yaml-cpp/yaml.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/conclaved/flag_list.h"
 
@@ -47,11 +48,6 @@ std::string flag_of(std::string_view prefix, const std::string& key) {
   return std::string(prefix) + key;
 }
 
-std::string in_small_letters(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
-
 // A whole number of YAML 1.1: 1_000, 0x10, 0o17, 017, 0b11, +5, 8e9, 2.0.
 std::optional<std::int64_t> yaml_number(std::string text) {
   std::erase(text, '_');
@@ -65,9 +61,8 @@ std::optional<std::int64_t> yaml_number(std::string text) {
                      : digits.starts_with("0b") ? 2
                                                 : 0;
   const int base = marked != 0 ? marked : digits.starts_with('0') ? 8 : 10;
-  std::int64_t whole = 0;
-  const auto read = std::from_chars(digits.data() + (marked != 0 ? 2 : 0), end, whole, base);
-  if (read.ec == std::errc() && read.ptr == end) return sign * whole;
+  const auto whole = parse_integer<std::int64_t>(digits.substr(marked != 0 ? 2 : 0), base);
+  if (whole) return sign * *whole;
   double real = 0;
   const auto [last, error] = std::from_chars(digits.data(), digits.data() + digits.size(), real);
   if (error != std::errc() || last != end || !(real < 9e18) || real != std::floor(real)) {
@@ -90,9 +85,8 @@ std::string number_as_flag(std::string_view name, std::int64_t number) {
 // for the reader of flags to refuse.
 std::string as_flag(std::string_view name, const std::string& text) {
   const Flag* const flag = find_flag(name);
-  const IdleFlag* const idle = find_idle_flag(name);
-  const std::string small = in_small_letters(text);
-  if ((flag != nullptr && flag->is_boolean()) || (idle != nullptr && idle->is_boolean)) {
+  const std::string small = lower_cased(text);
+  if (is_boolean_flag(name)) {
     if (small == "yes" || small == "y" || small == "on") return "true";
     if (small == "no" || small == "n" || small == "off") return "false";
     return text;
@@ -115,7 +109,7 @@ class Reader {
     if (depth > kDepthMax) return wrong(path_, node.Mark(), "is nested too deeply");
     for (const auto& entry : node) {
       if (++entries_ > kEntriesMax) return wrong(path_, node.Mark(), "has too many entries");
-      const std::string key = in_small_letters(entry.first.as<std::string>());
+      const std::string key = lower_cased(entry.first.as<std::string>());
       if (Result<void> taken = read(key, entry.second, section, depth + 1); !taken) return taken;
     }
     return {};
@@ -147,8 +141,7 @@ class Reader {
 
   Result<void> take(const std::string& name, const YAML::Node& value) {
     if (value.IsNull()) return {};
-    const std::string_view current = current_name(name);
-    const bool is_known = find_flag(current) != nullptr || find_idle_flag(current) != nullptr;
+    const bool is_known = is_known_flag(name);
     const bool is_etcds = std::ranges::count(kRetired, name) > 0 || name.starts_with("discovery-");
     // Other characters come with text from a web page, and may hide a flag.
     const bool is_plain = name.find_first_not_of(kKeyCharacters) == std::string::npos;
@@ -158,7 +151,7 @@ class Reader {
     }
     std::string text;
     if (value.IsScalar()) {
-      text = as_flag(current, value.Scalar());
+      text = as_flag(current_name(name), value.Scalar());
       if (text.empty() && !value.Scalar().empty()) return {};
     } else if (value.IsSequence()) {
       for (const YAML::Node& each : value) {

@@ -38,9 +38,9 @@ struct IdleFlag {
   const char* name;
   bool is_boolean;
   const char* why;
-  // If set, only these values (separated by "|") are accepted: any other asks for something that
-  // this server cannot do and must not ignore.
-  const char* harmless;
+  // Any value but an empty one is refused: it asks for something that this server cannot do and
+  // must not ignore.
+  bool is_refused = false;
 };
 
 std::span<const IdleFlag> idle_flags();
@@ -52,6 +52,9 @@ const IdleFlag* find_idle_flag(std::string_view name);
 // to NAME.
 std::string_view current_name(std::string_view name);
 
+// Both take any name that etcd has used for a flag of either table.
+bool is_known_flag(std::string_view name);
+bool is_boolean_flag(std::string_view name);
 // Returns the known name that `name` is probably a misspelling of.
 std::optional<std::string> nearest_flag(std::string_view name);
 

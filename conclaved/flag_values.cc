@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <charconv>
 
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
+
 namespace conclave::server {
 namespace {
 
@@ -18,17 +22,12 @@ constexpr double kDurationMax_ms = 3'600'000.0 * 24 * 365 * 100;
 }  // namespace
 
 std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value > max) return std::nullopt;
-  return value;
+  const auto value = parse_integer<std::uint64_t>(text);
+  return value && *value <= max ? value : std::nullopt;
 }
 
 std::optional<bool> parse_bool(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
+  const std::string lower = lower_cased(text);
   if (lower == "true" || lower == "t" || lower == "1") return true;
   if (lower == "false" || lower == "f" || lower == "0") return false;
   return std::nullopt;
@@ -45,11 +44,8 @@ std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
     if (error != std::errc() || amount < 0 || text.front() == '-') return std::nullopt;
     text.remove_prefix(static_cast<std::size_t>(end - text.data()));
     const std::string_view name = text.substr(0, text.find_first_of("0123456789."));
-    const Unit* unit = nullptr;
-    for (const Unit& known : kUnits) {
-      if (known.name == name) unit = &known;
-    }
-    if (unit == nullptr) return std::nullopt;
+    const Unit* unit = std::ranges::find(kUnits, name, &Unit::name);
+    if (unit == std::end(kUnits)) return std::nullopt;
     total_ms += amount * unit->milliseconds;
     text.remove_prefix(name.size());
   }
@@ -59,9 +55,7 @@ std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
 
 std::vector<std::string> split_list(std::string_view text) {
   std::vector<std::string> parts;
-  while (!text.empty()) {
-    std::string_view part = text.substr(0, text.find(','));
-    text.remove_prefix(std::min(text.size(), part.size() + 1));
+  for (std::string_view part : split_at(text, ',')) {
     while (part.starts_with(' ')) part.remove_prefix(1);
     while (part.ends_with(' ')) part.remove_suffix(1);
     if (!part.empty()) parts.emplace_back(part);

@@ -8,6 +8,8 @@
 
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/input.h"
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/split.h"
 #include "conclave/conclaved/config_file.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_values.h"
@@ -24,33 +26,15 @@ std::string unknown(const std::string& origin, std::string_view name, std::strin
          (nearest ? "; did you mean " + std::string(prefix) + *nearest + "?" : "");
 }
 
-bool is_known(std::string_view name) {
-  return find_flag(current_name(name)) != nullptr || find_idle_flag(current_name(name)) != nullptr;
-}
-
-bool is_boolean(std::string_view name) {
-  const Flag* flag = find_flag(current_name(name));
-  const IdleFlag* idle = find_idle_flag(current_name(name));
-  return (flag != nullptr && flag->is_boolean()) || (idle != nullptr && idle->is_boolean);
-}
-
 // Turns ETCD_DATA_DIR into data-dir.
 std::string flag_of_variable(std::string_view variable) {
-  std::string name(variable);
-  for (char& c : name) {
-    if (c == '_') c = '-';
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
+  std::string name = lower_cased(variable);
+  std::ranges::replace(name, '_', '-');
   return name;
 }
 
 bool is_one_of(std::string_view text, std::string_view choices) {
-  while (true) {
-    const std::size_t end = choices.find('|');
-    if (text == choices.substr(0, end)) return true;
-    if (end == std::string_view::npos) return false;
-    choices.remove_prefix(end + 1);
-  }
+  return std::ranges::count(split_at(choices, '|'), text) > 0;
 }
 
 // The rule follows from the kind of value that the flag's row names.
@@ -89,7 +73,7 @@ class Gatherer {
     const IdleFlag* idle = find_idle_flag(name);
     CONCLAVE_CHECK(idle != nullptr, "the flag is known");
     const std::string text(without_padding(raw_text));
-    if (idle->harmless != nullptr && !is_one_of(text, idle->harmless)) {
+    if (idle->is_refused && !text.empty()) {
       return invalid_flag(origin + "=" + text + ": " + idle->why);
     }
     // A switch that is off has no effect, so nothing was ignored.
@@ -131,10 +115,11 @@ Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
     Argument flag{std::string(without_padding(argument.substr(begin, equals - begin))), "", ""};
     flag.origin = "--" + flag.name;
     const bool asks = flag.name == "help" || flag.name == "h" || flag.name == "version";
-    if (!asks && !is_known(flag.name)) return invalid_flag(unknown(flag.origin, flag.name, "--"));
+    if (!asks && !is_known_flag(flag.name))
+      return invalid_flag(unknown(flag.origin, flag.name, "--"));
     if (equals != std::string_view::npos) {
       flag.text = argument.substr(equals + 1);
-    } else if (asks || is_boolean(flag.name)) {
+    } else if (asks || is_boolean_flag(flag.name)) {
       flag.text = "true";
     } else if (i + 1 < arguments.size()) {
       flag.text = arguments[++i];
@@ -152,7 +137,7 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
   for (const auto& [variable, text] : environment) {
     if (!variable.starts_with(prefix) || without_line_end(text).empty()) continue;
     const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
-    if (is_known(name)) {
+    if (is_known_flag(name)) {
       if (Result<void> taken = gatherer.take(name, text, variable); !taken) return taken;
     } else if (prefix == kEtcdPrefix || nearest_flag(name)) {
       const std::string notice = "ignored: " + unknown(variable, name, "--");
@@ -192,7 +177,7 @@ void note_ignored(const std::string& path, const std::vector<Argument>& argument
     for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
       if (!variable.starts_with(prefix) || text.empty()) continue;
       const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
-      if (name != "config-file" && is_known(name)) ignored.insert(variable);
+      if (name != "config-file" && is_known_flag(name)) ignored.insert(variable);
     }
   }
   if (ignored.empty()) return;
@@ -209,7 +194,7 @@ Result<void> take_file(const std::string& path, Gatherer& gatherer) {
   }
   for (const auto& [name, text] : file->flags) {
     const std::string origin = path + ": " + name;
-    if (!is_known(name)) return invalid_flag(unknown(origin, name, ""));
+    if (!is_known_flag(name)) return invalid_flag(unknown(origin, name, ""));
     if (Result<void> taken = gatherer.take(name, text, origin); !taken) return taken;
   }
   return {};

@@ -11,6 +11,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/pem.h"
 #include "conclave/conclaved/flag_values.h"
 #include "conclave/conclaved/jwt_library.h"
 
@@ -29,25 +30,12 @@ namespace {
 using SigningKey = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
 using KeyText = std::unique_ptr<BIO, decltype(&BIO_free)>;
 
-// Refuses encrypted keys: OpenSSL would otherwise ask for the password on the terminal.
-int no_password(char*, int, int, void*) {
-  return 0;
-}
-
 // A public key may also be that of a certificate, as in etcd. Null if the text holds none.
-SigningKey key_in(std::string_view pem, bool is_private) {
-  const auto text = [pem] {
-    return KeyText(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
-  };
-  EVP_PKEY* key = is_private ? PEM_read_bio_PrivateKey(text().get(), nullptr, no_password, nullptr)
-                             : PEM_read_bio_PUBKEY(text().get(), nullptr, no_password, nullptr);
-  if (key == nullptr && !is_private) {
-    X509* certificate = PEM_read_bio_X509(text().get(), nullptr, no_password, nullptr);
-    if (certificate != nullptr) key = X509_get_pubkey(certificate);
-    X509_free(certificate);
-  }
-  ERR_clear_error();
-  return {key, &EVP_PKEY_free};
+SigningKey key_in(const std::string& pem, bool is_private) {
+  if (is_private) return first_private_key(pem);
+  if (SigningKey key = first_in_pem(pem, PEM_read_bio_PUBKEY, EVP_PKEY_free)) return key;
+  const auto certificate = first_in_pem(pem, PEM_read_bio_X509, X509_free);
+  return {certificate != nullptr ? X509_get_pubkey(certificate.get()) : nullptr, &EVP_PKEY_free};
 }
 
 std::string public_pem_of(const EVP_PKEY& key) {

@@ -99,7 +99,7 @@ std::string idle_table(bool refused) {
   std::vector<std::string> names;
   std::string_view why;
   for (const server::IdleFlag& flag : server::idle_flags()) {
-    if ((flag.harmless != nullptr) != refused) continue;
+    if (flag.is_refused != refused) continue;
     if (flag.why != why && !names.empty()) {
       out += table_row({joined(std::exchange(names, {}), ", "), plain(why)});
     }
