@@ -1,6 +1,6 @@
 # Only the program conclaved needs this, not an embedded server: flags, log, and the service manager.
 conclave_room(conclaved
-  SOURCES auto_tls.cc certificate_monitor.cc config_file.cc data_paths.cc
+  SOURCES certificate_monitor.cc config_file.cc data_paths.cc
           flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
           log.cc service_manager.cc
   DEPENDS base client front proxy tls transport

@@ -21,7 +21,8 @@
 
 #include "conclave/base/os/program_start.h"
 #include "conclave/base/os/resolver.h"
-#include "conclave/conclaved/auto_tls.h"
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/base/text/display.h"
 #include "conclave/conclaved/certificate_monitor.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
@@ -30,6 +31,7 @@
 #include "conclave/front/front.h"
 #include "conclave/node/node.h"
 #include "conclave/proxy/proxy.h"
+#include "conclave/tls/self_signed.h"
 
 namespace conclave::server {
 namespace {
@@ -52,28 +54,23 @@ int cannot_start(Error error, const Config& config) {
 // Passes the first failure of the node from the node's thread to the main thread.
 class FailureMail {
  public:
-  FailureMail() : event_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-    CONCLAVE_CHECK(event_fd_ >= 0, "eventfd");
-  }
-  ~FailureMail() { close(event_fd_); }
-  FailureMail(const FailureMail&) = delete;
-  FailureMail& operator=(const FailureMail&) = delete;
+  FailureMail() { CONCLAVE_CHECK(event_.valid(), "eventfd"); }
 
   void post(const Error& error) {
     {
       const std::lock_guard lock(mutex_);
       if (!error_) error_ = error;
     }
-    eventfd_write(event_fd_, 1);
+    eventfd_write(event_.get(), 1);
   }
   std::optional<Error> error() {
     const std::lock_guard lock(mutex_);
     return error_;
   }
-  int event_fd() const { return event_fd_; }
+  int event_fd() const { return event_.get(); }
 
  private:
-  const int event_fd_;
+  const UniqueFd event_{eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::mutex mutex_;
   std::optional<Error> error_;
 };
@@ -111,10 +108,41 @@ void raise_open_file_limit() {
   setrlimit(RLIMIT_NOFILE, &files);
 }
 
-std::string joined(const std::vector<Url>& urls) {
+std::string url_list(const std::vector<Url>& urls) {
   std::string text;
   for (const Url& url : urls) text += (text.empty() ? "" : ",") + url.text();
   return text;
+}
+
+Result<void> make_certificate(const std::string& directory, const std::vector<std::string>& urls,
+                              std::chrono::hours validity, tls::Files& files) {
+  std::vector<std::string> hosts;
+  for (const std::string& text : urls) {
+    const Result<Url> url = parse_client_url(text);
+    if (url && !url->is_local() && !is_wildcard_host(url->host)) hosts.push_back(url->host);
+  }
+  const Result<tls::SelfSigned> made = tls::self_signed_in(directory, hosts, validity);
+  if (!made) return made.error();
+  files.certificate = made->certificate;
+  files.private_key = made->private_key;
+  return {};
+}
+
+// Makes the self-signed certificates that --auto-tls and --peer-auto-tls ask for, in the data
+// directory, and sets their paths in `config`. Errors: Errc::io.
+Result<void> make_own_certificates(Config& config) {
+  const std::string directory = config.node.data_dir + "/tls";
+  if (config.auto_tls) {
+    const Result<void> made = make_certificate(directory + "/clients", config.node.client_urls,
+                                               config.certificate_validity, config.front.tls);
+    if (!made) return made;
+  }
+  if (!config.peer_auto_tls) return {};
+  // Each member signs its own certificate. The others cannot check that, so they accept any
+  // certificate.
+  config.node.peer_tls.trusts_any = true;
+  return make_certificate(directory + "/members", config.node.peer_urls,
+                          config.certificate_validity, config.node.peer_tls);
 }
 
 front::Hooks hooks_of(const CertificateMonitor& certificates, Log& log) {
@@ -138,11 +166,7 @@ std::size_t members_of(const Config& config) {
 
 std::string peer_urls_of(const Config& config) {
   if (config.node.listens_only_for_others && members_of(config) == 1) return "none";
-  std::string text;
-  for (const std::string& url : config.node.listen_peer_urls) {
-    text += (text.empty() ? "" : ",") + url;
-  }
-  return text;
+  return joined(config.node.listen_peer_urls, ",");
 }
 
 // Any page that is opened in a browser can send requests to the ports that the browser reaches.
@@ -153,6 +177,30 @@ bool is_open_to_web_pages(const front::FrontOptions& front) {
   };
   return front.access.allows_any_origin() && (std::ranges::any_of(front.listen_urls, is_open) ||
                                               std::ranges::any_of(front.http_urls, is_open));
+}
+
+// Waits once, for a signal or for `failure_fd`, which may be -1. Returns the name of a signal that
+// ends the program. Looks after the certificates at SIGHUP and at the timeout.
+std::optional<std::string> next_signal(int signal_fd, int failure_fd, int timeout_ms,
+                                       CertificateMonitor& certificates) {
+  pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure_fd, POLLIN, 0}};
+  if (poll(fds, 2, timeout_ms) <= 0) {
+    certificates.check(std::time(nullptr));
+    return std::nullopt;
+  }
+  if (fds[1].revents != 0) return std::nullopt;
+  signalfd_siginfo info{};
+  if (read(signal_fd, &info, sizeof(info)) != sizeof(info)) return std::nullopt;
+  if (info.ssi_signo != SIGHUP) return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
+  certificates.report(std::time(nullptr));
+  return std::nullopt;
+}
+
+// From now on, a second signal ends the process at once.
+void begin_stopping(const std::string& signal, Log& log) {
+  log.info("stopping", {{"signal", signal}});
+  const sigset_t set = ending_signals();
+  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
 }
 
 // Waits for a signal to end, or a failure of the node. Returns the name of the signal, or nothing
@@ -172,9 +220,9 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
             "authentication is off, so any web page in a browser that reaches this port can read "
             "and change the store; enable authentication, or name the allowed pages with --cors");
       }
-      manager.tell("READY=1\nSTATUS=serving clients on " + joined(front.urls()));
+      manager.tell("READY=1\nSTATUS=serving clients on " + url_list(front.urls()));
       log.info("ready to serve client requests", {{"name", config.node.name},
-                                                  {"client_url", joined(front.urls())},
+                                                  {"client_url", url_list(front.urls())},
                                                   {"peer_url", peer_urls_of(config)},
                                                   {"data_dir", config.node.data_dir},
                                                   {"version", CONCLAVE_VERSION}});
@@ -185,34 +233,10 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
                {{"name", config.node.name}, {"members", std::to_string(members_of(config))}});
       manager.tell("STATUS=there is no leader; waiting for a majority of the members");
     }
-    pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure.event_fd(), POLLIN, 0}};
     constexpr int kReadyPoll_ms = 10;
-    const int woken = poll(fds, 2, ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms);
-    if (woken <= 0) {
-      certificates.check(std::time(nullptr));
-      continue;
-    }
-    if (fds[1].revents != 0) return std::nullopt;
-    signalfd_siginfo info{};
-    if (read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
-    if (info.ssi_signo == SIGHUP) {
-      certificates.report(std::time(nullptr));
-      continue;
-    }
-    return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
-  }
-}
-
-// Waits for a signal to end, and returns its name.
-std::string wait_for_signal(int signal_fd, CertificateMonitor& certificates) {
-  while (true) {
-    pollfd ready{signal_fd, POLLIN, 0};
-    signalfd_siginfo info{};
-    const int woken = poll(&ready, 1, CertificateMonitor::kCheckInterval_ms);
-    if (woken <= 0) certificates.check(std::time(nullptr));
-    if (woken <= 0 || read(signal_fd, &info, sizeof(info)) != sizeof(info)) continue;
-    if (info.ssi_signo != SIGHUP) return info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT";
-    certificates.report(std::time(nullptr));
+    const int timeout_ms = ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms;
+    auto signal = next_signal(signal_fd, failure.event_fd(), timeout_ms, certificates);
+    if (signal || failure.error()) return signal;
   }
 }
 
@@ -262,19 +286,17 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log,
         "unless the store has authentication on, any web page in a browser that reaches this port "
         "can read and change it; --cors names the allowed pages");
   }
-  std::string store;
-  for (const std::string& endpoint : config.proxy->endpoints) {
-    store += (store.empty() ? "" : ",") + endpoint;
-  }
-  const std::string urls = joined((*front)->urls());
+  const std::string store = joined(config.proxy->endpoints, ",");
+  const std::string urls = url_list((*front)->urls());
   manager.tell("READY=1\nSTATUS=serving clients on " + urls + " from " + store);
   log.info("ready to serve client requests as a proxy",
            {{"client_url", urls}, {"store", store}, {"version", CONCLAVE_VERSION}});
-  const std::string signal = wait_for_signal(signal_fd, certificates);
+  std::optional<std::string> signal;
+  while (!signal) {
+    signal = next_signal(signal_fd, -1, CertificateMonitor::kCheckInterval_ms, certificates);
+  }
   manager.tell("STOPPING=1");
-  log.info("stopping", {{"signal", signal}});
-  const sigset_t set = ending_signals();
-  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+  begin_stopping(*signal, log);
   (*front)->shutdown(kDrainPatience);
   (*proxy)->stop();
   log.info("stopped");
@@ -327,17 +349,11 @@ int serve(Config config, int signal_fd) {
       wait_for_the_end(*node, signal_fd, failure, config, **front, log, manager, certificates);
   manager.tell("STOPPING=1");
   if (signal) {
-    log.info("stopping", {{"signal", *signal}});
-    // A second signal ends the process at once.
-    const sigset_t set = ending_signals();
-    pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
-  } else {
-    log.error("the node failed", {{"error", failure.error()->message}});
-  }
-  // Start the leadership transfer while the front can still respond to pending proposals.
-  if (signal) {
+    begin_stopping(*signal, log);
+    // Start the leadership transfer while the front can still respond to pending proposals.
     (*front)->shutdown(kDrainPatience, [&node] { node->begin_stop(); });
   } else {
+    log.error("the node failed", {{"error", failure.error()->message}});
     (*front)->shutdown(std::chrono::seconds(0));
   }
   node->stop();
