@@ -49,7 +49,7 @@ std::string public_pem_of(const EVP_PKEY& key) {
 // RSA-PSS with a digest, and Ed25519 without one. cpp-jwt lacks both, so this has the form of its
 // own algorithms.
 template <const EVP_MD* (*kDigest)()>
-struct FurtherSign {
+struct OpenSslSign {
   static jwt::sign_result_t sign(jwt::string_view pem, jwt::string_view text) {
     const SigningKey key = key_of<PEM_read_bio_PrivateKey>(pem);
     const Context context = begun(EVP_DigestSignInit, key.get());
@@ -120,10 +120,10 @@ constexpr std::array<JwtSignature::Algorithm, 13> kAlgorithms{{
     with_key_pair<jwt::PEMSign<jwt::algo::ES256>>("ES256", EVP_PKEY_EC, 256),
     with_key_pair<jwt::PEMSign<jwt::algo::ES384>>("ES384", EVP_PKEY_EC, 384),
     with_key_pair<jwt::PEMSign<jwt::algo::ES512>>("ES512", EVP_PKEY_EC, 521),
-    with_key_pair<FurtherSign<EVP_sha256>>("PS256", EVP_PKEY_RSA),
-    with_key_pair<FurtherSign<EVP_sha384>>("PS384", EVP_PKEY_RSA),
-    with_key_pair<FurtherSign<EVP_sha512>>("PS512", EVP_PKEY_RSA),
-    with_key_pair<FurtherSign<no_digest>>("EdDSA", EVP_PKEY_ED25519),
+    with_key_pair<OpenSslSign<EVP_sha256>>("PS256", EVP_PKEY_RSA),
+    with_key_pair<OpenSslSign<EVP_sha384>>("PS384", EVP_PKEY_RSA),
+    with_key_pair<OpenSslSign<EVP_sha512>>("PS512", EVP_PKEY_RSA),
+    with_key_pair<OpenSslSign<no_digest>>("EdDSA", EVP_PKEY_ED25519),
 }};
 
 // Empty if `path` is.

@@ -53,12 +53,13 @@ void DirectConnection::on_ready(std::uint32_t events) {
 
 // The peer's ping may wait behind many packets, and this end may not read yet. So the peer gets a
 // sign of life in both cases without asking.
-void DirectConnection::look_after(std::chrono::milliseconds passed, const KeepAlive& keep_alive) {
+void DirectConnection::check_liveness(std::chrono::milliseconds passed,
+                                      const KeepAlive& keep_alive) {
   const std::lock_guard lock(mutex_);
   if (silence_ >= keep_alive.ping_interval + keep_alive.ping_timeout) return fail();
   if (is_reading_) silence_ += passed;
-  if (silence_ > keep_alive.ping_interval) return send_signal(kPingFrame);
-  if (owes_frame_ || !is_reading_) send_signal(kPongFrame);
+  if (silence_ > keep_alive.ping_interval) return send_control_frame(kPingFrame);
+  if (owes_frame_ || !is_reading_) send_control_frame(kPongFrame);
 }
 
 void DirectConnection::close() {
@@ -80,7 +81,7 @@ bool DirectConnection::read_some() {
     if (!is_reading_) return false;
     has_more = receive(found);
     owes_frame_ = owes_frame_ || found.has_data;
-    if (found.has_ping) send_signal(kPongFrame);
+    if (found.has_ping) send_control_frame(kPongFrame);
   }
   for (std::string& packet : found.packets) settings_.deliver(std::move(packet));
   return has_more;
@@ -104,10 +105,10 @@ bool DirectConnection::receive(FrameReader::Found& found) {
   return false;
 }
 
-void DirectConnection::send_signal(std::uint32_t frame) {
+void DirectConnection::send_control_frame(std::uint32_t frame) {
   if (is_broken_) return;
-  if (frame == kPingFrame) signal_.clear();
-  if (signal_.empty()) append_le(signal_, frame);
+  if (frame == kPingFrame) control_frame_.clear();
+  if (control_frame_.empty()) append_le(control_frame_, frame);
   if (!is_blocked_) write_some();
 }
 
@@ -116,8 +117,8 @@ bool DirectConnection::prepare_output() {
   if (sent_ < output_.size()) return true;
   sent_ = 0;
   if (output_.capacity() > 2 * kDirectPieceBytes) std::string().swap(output_);
-  output_ = signal_;
-  signal_.clear();
+  output_ = control_frame_;
+  control_frame_.clear();
   for (const std::string& packet : queue_.take(kDirectPieceBytes)) append_frame(output_, packet);
   if (output_.empty() || socket_.tls == nullptr) return !output_.empty();
   const bool is_encrypted = socket_.tls->encrypt(output_);
@@ -153,7 +154,7 @@ void DirectConnection::await(std::uint32_t events) {
   epoll_event event{};
   event.events = events;
   event.data.u64 = number_;
-  // If the system has no memory for it, the connection is silent, and look_after() ends it.
+  // If the system has no memory for it, the connection is silent, and check_liveness() ends it.
   if (epoll_ctl(epoll_->get(), change, socket_.fd.get(), &event) == 0) awaited_ = events;
 }
 

@@ -48,7 +48,7 @@ class DirectConnection {
   void begin_reading();
   void on_ready(std::uint32_t events);
   // Pings a silent peer, and breaks if it stays silent. `passed`: since the last call.
-  void look_after(std::chrono::milliseconds passed, const KeepAlive& keep_alive);
+  void check_liveness(std::chrono::milliseconds passed, const KeepAlive& keep_alive);
   // Delivers what has arrived, and closes the socket.
   void close();
 
@@ -57,7 +57,7 @@ class DirectConnection {
 
   // mutex_ must be held for these.
   bool receive(FrameReader::Found& found);
-  void send_signal(std::uint32_t frame);
+  void send_control_frame(std::uint32_t frame);
   bool prepare_output();
   void write_some();
   void await(std::uint32_t events);
@@ -74,9 +74,9 @@ class DirectConnection {
   DirectSocket socket_;
   FrameReader reader_;
   LaneQueue queue_;
-  std::string signal_;    // a ping or pong that waits
-  std::string output_;    // as it goes to the socket
-  std::size_t sent_ = 0;  // of output_
+  std::string control_frame_;  // a ping or pong that waits
+  std::string output_;         // as it goes to the socket
+  std::size_t sent_ = 0;       // of output_
   std::uint32_t awaited_ = 0;
   bool is_reading_ = false;
   bool is_blocked_ = false;  // something waits until on_ready() finds room in the socket

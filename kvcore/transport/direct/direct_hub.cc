@@ -15,8 +15,8 @@
 namespace conclave::transport {
 namespace {
 
-constexpr std::chrono::milliseconds kHubLookPauseMin{10};
-constexpr std::chrono::milliseconds kHubLookPauseMax{500};
+constexpr std::chrono::milliseconds kLivenessIntervalMin{10};
+constexpr std::chrono::milliseconds kLivenessIntervalMax{500};
 // A caller that sends nothing for so long is left to gRPC, whose first bytes a Prober waits for.
 constexpr std::chrono::milliseconds kCallerSilenceMax{500};
 
@@ -126,11 +126,11 @@ void DirectHub::set_lent(bool is_lent) {
 void DirectHub::run() {
   const std::chrono::milliseconds pause =
       std::clamp(std::min(keep_alive_.ping_interval, keep_alive_.ping_timeout) / 4,
-                 kHubLookPauseMin, kHubLookPauseMax);
+                 kLivenessIntervalMin, kLivenessIntervalMax);
   std::list<Attempt> attempts;
-  Clock::time_point next_look = Clock::now() + pause;
+  Clock::time_point next_check = Clock::now() + pause;
   while (true) {
-    if (wait(attempts, next_look)) receive();
+    if (wait(attempts, next_check)) receive();
     {
       const std::lock_guard lock(mutex_);
       if (stopping_) return;
@@ -139,10 +139,10 @@ void DirectHub::run() {
     for (auto next = attempts.begin(); next != attempts.end();) {
       next = proceed(*next) ? std::next(next) : attempts.erase(next);
     }
-    if (Clock::now() < next_look) continue;
+    if (Clock::now() < next_check) continue;
     // However long this process has stood still, only one pause counts against the peers.
-    look_after(pause);
-    next_look = Clock::now() + pause;
+    check_liveness(pause);
+    next_check = Clock::now() + pause;
   }
 }
 
@@ -189,14 +189,14 @@ bool DirectHub::proceed(Attempt& attempt) {
 }
 
 // Reads first: the thread that has the inbox may be held up, which is not the peers' fault.
-void DirectHub::look_after(std::chrono::milliseconds passed) {
+void DirectHub::check_liveness(std::chrono::milliseconds passed) {
   receive();
   std::map<std::uint64_t, std::shared_ptr<DirectConnection>> all;
   {
     const std::lock_guard lock(mutex_);
     all = connections_;
   }
-  for (const auto& [number, connection] : all) connection->look_after(passed, keep_alive_);
+  for (const auto& [number, connection] : all) connection->check_liveness(passed, keep_alive_);
 }
 
 }  // namespace conclave::transport

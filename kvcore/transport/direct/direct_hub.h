@@ -75,7 +75,7 @@ class DirectHub final : public Inbox {
   bool proceed(Attempt& attempt);
   void accept(Opening& opening);
   std::optional<Ticket> find_ticket(const std::string& name);
-  void look_after(std::chrono::milliseconds passed);
+  void check_liveness(std::chrono::milliseconds passed);
 
   const DirectConnection::KeepAlive keep_alive_;
   const std::chrono::milliseconds opening_timeout_;
