@@ -69,23 +69,6 @@ bool shows_restore(const api::AnyCall& call, bool writes, std::int64_t revision,
   return (range != nullptr ? !range->request->serializable() : writes) && revision < seen_before;
 }
 
-// Evicts cached responses that are older than the response the client is about to get.
-void invalidate_reads(const api::AnyCall& call, std::int64_t revision, ReadCache& reads) {
-  if (const auto* range = std::get_if<api::RangeCall>(&call)) {
-    reads.note(range->request->key(), range->request->range_end(), revision);
-  } else if (const auto* erase = std::get_if<api::DeleteRangeCall>(&call)) {
-    reads.note(erase->request->key(), erase->request->range_end(), revision);
-  } else if (const auto* put = std::get_if<api::PutCall>(&call)) {
-    reads.note(put->request->key(), {}, revision);
-  } else if (const auto* txn = std::get_if<api::TxnCall>(&call)) {
-    reads.note(*txn->request, revision);
-  } else if (is_any_of<api::LeaseRevokeCall, api::CompactCall, api::UnlockCall, api::ProclaimCall,
-                       api::ResignCall>(call)) {
-    // These calls delete keys that the request does not name, and a compaction removes revisions.
-    reads.clear();
-  }
-}
-
 }  // namespace
 
 // What every call has, so that one function can pass on all of them.
@@ -289,7 +272,7 @@ void Core::pass_on(const Unary& call, Done done) {
              const bool is_kept = is_pending(id);
              if (!is_kept) return caches_.reads.clear();
              if (!reply) {
-               invalidate_reads(call.typed, INT64_MAX, caches_.reads);
+               caches_.reads.note(call.typed, INT64_MAX);
                const bool serves = asks_for_health && answers_health(reply.error(), call.typed);
                return finish(id, serves ? Outcome() : relayed(reply.error(), last));
              }
@@ -309,7 +292,7 @@ void Core::pass_on(const Unary& call, Done done) {
                caches_.reset(header);
              }
              caches_.note(header);
-             invalidate_reads(call.typed, header.revision(), caches_.reads);
+             caches_.reads.note(call.typed, header.revision());
              finish(id, {});
            });
 }

@@ -1,6 +1,7 @@
 #include "conclave/proxy/read_cache.h"
 
 #include <utility>
+#include <variant>
 
 namespace conclave::proxy {
 namespace {
@@ -67,6 +68,25 @@ void ReadCache::note(std::string_view key, std::string_view range_end, std::int6
     return !is_newer && reaches(key, range_end, entry.key) &&
            reaches(entry.key, entry.range_end, key);
   });
+}
+
+void ReadCache::note(const api::AnyCall& call, std::int64_t revision) {
+  if (const auto* range = std::get_if<api::RangeCall>(&call)) {
+    note(range->request->key(), range->request->range_end(), revision);
+  } else if (const auto* erase = std::get_if<api::DeleteRangeCall>(&call)) {
+    note(erase->request->key(), erase->request->range_end(), revision);
+  } else if (const auto* put = std::get_if<api::PutCall>(&call)) {
+    note(put->request->key(), {}, revision);
+  } else if (const auto* txn = std::get_if<api::TxnCall>(&call)) {
+    note(*txn->request, revision);
+  } else if (std::holds_alternative<api::LeaseRevokeCall>(call) ||
+             std::holds_alternative<api::CompactCall>(call) ||
+             std::holds_alternative<api::UnlockCall>(call) ||
+             std::holds_alternative<api::ProclaimCall>(call) ||
+             std::holds_alternative<api::ResignCall>(call)) {
+    // These calls delete keys that the request does not name, and a compaction removes revisions.
+    clear();
+  }
 }
 
 void ReadCache::note(const etcdserverpb::RequestOp& operation, std::int64_t revision) {

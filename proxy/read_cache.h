@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/api/calls.h"
 #include "conclave/api/outcome.h"
-#include "conclave/api/rpc.pb.h"
 #include "conclave/base/clock.h"
 
 namespace conclave::proxy {
@@ -53,8 +53,7 @@ class ReadCache {
   // Evicts responses that cover these keys and are older than this revision. Call it whenever a
   // client learns the state of the keys at this revision.
   void note(std::string_view key, std::string_view range_end, std::int64_t revision);
-  void note(const etcdserverpb::RequestOp& operation, std::int64_t revision);
-  void note(const etcdserverpb::TxnRequest& request, std::int64_t revision);
+  void note(const api::AnyCall& call, std::int64_t revision);  // for all keys that it concerns
   void clear() { entries_.clear(); }
 
   std::uint64_t hits() const { return hits_; }
@@ -69,6 +68,8 @@ class ReadCache {
     Body response{};  // null until the read has ended
   };
 
+  void note(const etcdserverpb::RequestOp& operation, std::int64_t revision);
+  void note(const etcdserverpb::TxnRequest& request, std::int64_t revision);
   void make_room(Instant now);
 
   const Duration age_max_;
